@@ -94,12 +94,18 @@ pub(crate) struct ShortfallSummary {
     /// If the job has several.
     pub group: Option<String>,
     pub least: RunningCount,
+    /// How many more may have worked.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unknown: i64,
     /// `least` leaves out allocations that Nomad called running, because some of their tasks did not run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_working: bool,
     /// More than `least` ran for a part of the time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_varied: bool,
+    /// It can have begun earlier than the log shows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
     /// How often it happened in a row.
     pub times: usize,
     pub course: ShortfallCourse,
@@ -144,4 +150,9 @@ pub(crate) enum ShortfallCause {
     Failure(Id),
     Restart(Id),
     End(Id),
+    FailedChecks(Id),
+}
+
+fn is_zero(number: &i64) -> bool {
+    *number == 0
 }

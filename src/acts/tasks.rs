@@ -21,6 +21,8 @@ pub(crate) enum TaskFailure {
     OutOfMemory,
     /// A health check or a hook made the client end the task.
     Killed(ClientMessage),
+    /// The client started again, and the task was gone, as after a reboot.
+    NotRestored,
     /// `step` is the type of the event, such as `driver failure`.
     Start {
         step: String,
@@ -37,6 +39,11 @@ impl TaskFailure {
             true => TaskFailure::OutOfMemory,
             false => TaskFailure::Exit { code: event.exit_code, signal: event.signal },
         }
+    }
+
+    /// Returns true if a health check with `check_restart` stopped the task.
+    pub fn is_by_check(&self) -> bool {
+        matches!(self, TaskFailure::Killed(message) if message.unredacted().starts_with("healthcheck"))
     }
 
     pub fn is_at_start(&self) -> bool {
@@ -343,6 +350,7 @@ impl TaskReader {
             | "Failed Validation"
             | "Failed Artifact Download"
             | "Task hook failed" => cannot_start(event.kind.to_lowercase()),
+            "Failed Restoring Task" => Some(TaskStep::Failed(TaskFailure::NotRestored)),
             "Template" if event.message.starts_with("Missing") => Some(TaskStep::Waiting(message())),
             "Driver" => Some(TaskStep::Preparing),
             "Signaling" => Some(TaskStep::Signalled),

@@ -17,6 +17,7 @@ pub(crate) enum Trouble {
         signal: i64,
     },
     OutOfMemory,
+    NotRestored,
     Killed {
         message: Option<String>,
     },
@@ -36,6 +37,7 @@ impl Trouble {
         match failure {
             &TaskFailure::Exit { code, signal } => Trouble::Exit { code, signal },
             TaskFailure::OutOfMemory => Trouble::OutOfMemory,
+            TaskFailure::NotRestored => Trouble::NotRestored,
             TaskFailure::Killed(message) => Trouble::Killed { message: quoted(message, job()) },
             TaskFailure::Start { step, message } => {
                 Trouble::NotStarted { step: step.clone(), message: quoted(message, job()) }
@@ -45,7 +47,7 @@ impl Trouble {
 
     pub fn message_mut(&mut self) -> Option<&mut String> {
         match self {
-            Trouble::Exit { .. } | Trouble::OutOfMemory => None,
+            Trouble::Exit { .. } | Trouble::OutOfMemory | Trouble::NotRestored => None,
             Trouble::Killed { message }
             | Trouble::NotStarted { message, .. }
             | Trouble::WaitsForTemplate { message } => message.as_mut(),

@@ -43,9 +43,9 @@ use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
 pub use crate::health::Mark;
 use crate::health::TrackedRequest;
-pub(crate) use crate::health::capacity::{Capacity, LowestCapacity};
 use crate::health::outages::ShortfallQueue;
 use crate::health::stored::StoredValues;
+use crate::health::timeline::JobAvailability;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
@@ -160,10 +160,12 @@ impl<'b> Doctor<'b> {
     }
 
     /// Each service and system job that is not stopped, in no order.
-    pub(crate) fn capacities<'s>(&'s self, state: &'s State) -> impl Iterator<Item = (&'s JobKey, Capacity)> {
-        state
-            .jobs()
-            .filter_map(|job| Some((&job.key, Capacity::of(job, &self.tracker.health.job(&job.key).allocs.groups)?)))
+    pub(crate) fn availabilities<'s>(
+        &'s self,
+        state: &'s State,
+    ) -> impl Iterator<Item = (&'s JobKey, JobAvailability)> {
+        let availability = |job: &JobKey| JobAvailability::of(&self.tracker.health.job(job).timeline);
+        state.jobs().filter_map(move |job| Some((&job.key, availability(&job.key)?)))
     }
 
     /// The last snapshot that the doctor had to take its state from.
@@ -358,7 +360,7 @@ impl Subscriber for Doctor<'_> {
         if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {
             self.reader.forget_unused(entry.state, self.now.index, |_| false);
             self.tracker.forget_old();
-            self.episodes.forget_old(self.now);
+            self.episodes.forget_old(&self.tracker.health);
         }
         let outdated = self.episodes.follow_operations(&self.tracker, self.now.index);
         self.tracker.touched.extend(outdated);

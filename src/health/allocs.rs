@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::counts::AllocPhase;
+use super::needs::{GroupNeeds, TaskStage};
 use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
@@ -36,6 +37,8 @@ pub struct TrackedAlloc {
     pub updated: Option<Mark>,
     /// When its client first called it healthy.
     pub healthy: Option<Mark>,
+    /// When its client called it unhealthy because of its checks, unless it has called it healthy since.
+    pub failed_checks: Option<Box<Mark>>,
     pub ports: Box<[HeldPort]>,
     pub has_run: bool,
     pub tasks: Vec<TrackedTask>,
@@ -45,6 +48,8 @@ pub struct TrackedAlloc {
     pub interrupted: Option<Mark>,
     /// A drain has marked it for migration.
     pub is_drained: bool,
+    /// Its client has called it unhealthy in its current deployment.
+    has_verdict: bool,
     status: Word,
     version: u64,
     /// For reports without a state.
@@ -64,11 +69,23 @@ impl TrackedAlloc {
         self.interrupted.unwrap_or(self.placed)
     }
 
+    /// Since when it has run in its current version.
+    pub fn running_since(&self) -> Option<Mark> {
+        self.tasks.iter().filter_map(|task| task.running_since).chain(self.updated).max_by_key(|at| at.time)
+    }
+
+    /// When its tasks will have shown that they pass the check that stopped them; `None` if no check has stopped one.
+    pub(super) fn end_of_trial(&self, now: Mark) -> Option<Mark> {
+        self.steady_from(now, |name| self.tasks.iter().any(|task| *task.name == *name && task.check_window().is_some()))
+    }
+
     /// When its essential tasks will have run long enough to count as steady; `None` if none of them has failed.
     /// A client can still call a task running when it has exited again. Such a task counts from `recovered`.
     pub(super) fn steady_from(&self, recovered: Mark, is_essential: impl Fn(&str) -> bool) -> Option<Mark> {
-        let of_task =
-            |task: &TrackedTask| Some(task.running_since.unwrap_or(recovered).after(task.probation(self.version)?));
+        let of_task = |task: &TrackedTask| {
+            let probation = task.probation(self.version).or(task.check_window().filter(|_| self.healthy.is_none()))?;
+            Some(task.running_since.unwrap_or(recovered).after(probation))
+        };
         self.tasks.iter().filter(|task| is_essential(&task.name)).filter_map(of_task).max_by_key(|steady| steady.time)
     }
 
@@ -124,7 +141,9 @@ impl TrackedAlloc {
     /// If `at` is inexact, each event keeps its own time.
     fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, stored: &StoredValues<'_>) {
         let origin = self.job;
-        let job = &|| stored.job(origin?);
+        let (job, name) = (&|| stored.job(origin?), self.name.clone());
+        let restart_window = &|| stored.needs(origin?).restart_window(&name);
+        let context = EventContext { at, placed: self.placed, version: self.version, job, restart_window };
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         if !tasks.tasks.0.is_empty() {
             // A new version can lack a task that was handed down.
@@ -137,7 +156,7 @@ impl TrackedAlloc {
                 self.tasks.push(TrackedTask::named(name));
             }
             if let Some(task) = self.tasks.iter_mut().find(|task| *task.name == **name) {
-                self.has_run |= task.read(state, EventContext { at, placed: self.placed, version: self.version, job });
+                self.has_run |= task.read(state, context);
             }
         }
     }
@@ -165,9 +184,34 @@ impl TrackedAlloc {
 
     /// A failure that was reported before the job was known has no message yet.
     fn word_failures(&mut self, stored: &StoredValues<'_>) {
-        let runs = self.tasks.iter_mut().filter_map(|task| task.run.as_mut());
-        for run in runs.filter(|run| run.message().is_none()) {
-            run.word(|| stored.job(self.job?));
+        for task in &mut self.tasks {
+            if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
+                run.word(|| stored.job(self.job?));
+                run.judge_check(None, || stored.needs(self.job?).restart_window(&self.name));
+            }
+        }
+    }
+
+    /// Takes its client's verdict for a deployment. The client gives the same reason whether the tasks started too late
+    /// or their checks did not pass, so only tasks that had run for long enough show that it was the checks.
+    fn note_verdict(&mut self, row: &Alloc, at: Mark, stored: &StoredValues<'_>) {
+        match row.health.and_then(|health| health.healthy) {
+            Some(true) => self.failed_checks = None,
+            Some(false) if self.failed_checks.is_none() && !self.has_verdict && self.unhealthy_message().is_some() => {
+                let needs = self.job.map(|job| stored.needs(job)).unwrap_or_default();
+                let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
+                    let ran = task.last_start().and_then(|start| at.since(start));
+                    group.stage(&task.name) != Some(TaskStage::Main)
+                        || (!task.has_failed_here && ran > Some(group.min_healthy_time))
+                };
+                let is_due_to_checks = needs.group(&row.task_group).is_some_and(|group| {
+                    group.is_judged_by_checks && self.tasks.iter().all(|task| has_run_long_enough(group, task))
+                });
+                self.failed_checks = is_due_to_checks.then(|| Box::new(at));
+                self.has_verdict = true;
+            }
+            Some(false) => {}
+            None => self.has_verdict = false,
         }
     }
 
@@ -269,7 +313,7 @@ impl HealthRecord {
             tracked.describe(&details);
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
                 if !is_new && tracked.version != job.version {
-                    tracked.updated = Some(now);
+                    (tracked.updated, tracked.has_verdict) = (Some(now), false);
                 }
                 tracked.version = job.version;
                 tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
@@ -291,6 +335,9 @@ impl HealthRecord {
         let is_healthy = body.deployment_status.is_some_and(|health| health.healthy == Some(true));
         tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
         tracked.read(read_at(request.data, body.at), at, request.stored);
+        if let Some(row) = row {
+            tracked.note_verdict(row, at, request.stored);
+        }
     }
 
     pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
@@ -334,6 +381,8 @@ impl HealthRecord {
             let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
             tracked.healthy = tracked.healthy.or(healthy);
             tracked.read(value.read(), changed, stored);
+            let verdict = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
+            tracked.note_verdict(alloc, verdict.unwrap_or(changed), stored);
             self.doubt_first_failures(&alloc.id, &details.reschedules);
             self.continue_failures(&alloc.id, &alloc.previous);
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::acts::ActTarget;
 use super::allocs::TrackedAlloc;
-use super::counts::{AllocPhase, JobAllocs};
+use super::counts::{AllocPhase, GroupTally, JobAllocs};
 use super::nodes::TrackedNode;
 use super::recount::belongs_to;
 use super::stored::StoredValues;
@@ -80,6 +80,7 @@ impl HealthRecord {
         let loss = |row: &Alloc| match self.allocs.get(&row.id) {
             Some(alloc) if row.is_terminal() => Some(alloc.stopped.unwrap_or(alloc.changed)),
             Some(alloc) if alloc.phase == Some(AllocPhase::Unknown) => Some(alloc.changed),
+            Some(alloc) if alloc.phase == Some(AllocPhase::Unhealthy) => alloc.running_since(),
             Some(alloc) if alloc.phase.is_some_and(AllocPhase::is_starting) => Some(alloc.idle_since()),
             _ => None,
         };
@@ -116,7 +117,7 @@ impl HealthRecord {
         // A group that found no node only some time after the job's submission had been placed before.
         let refusal = tracked.unplaced.as_ref().map(|unplaced| unplaced.since);
         let late_refusal = refusal.filter(|at| at.elapsed(submitted).is_some_and(|later| later > TIME_TO_PLACE));
-        tracked.availability.load(job, &tracked.allocs.groups, |group| {
+        let lost_by = |group: &GroupTally| {
             let mut rows = own().filter(|row| row.task_group == group.name).peekable();
             // Garbage collection removes the evaluation of a submission together with its allocations.
             if rows.peek().is_none() && state.evals_of(&job.key).all(|eval| eval.indexes.create != submitted.index) {
@@ -128,14 +129,21 @@ impl HealthRecord {
                     && loss(row).is_some_and(|at| at.index > submitted.index)
             });
             has_lost_one.then_some(group.downtime?.from)
-        });
+        };
+        for group in &tracked.allocs.groups {
+            if tracked.timeline.has_never_seen_working(&group.name)
+                && let Some(since) = lost_by(group)
+            {
+                tracked.timeline.backdate_group(&group.name, since, now);
+            }
+        }
         let short_since = tracked.allocs.short_since().filter(|_| !is_start_hidden).unwrap_or(now.at_the_latest());
-        let JobAllocs { groups, outage, .. } = &mut tracked.allocs;
-        if let Some(outage) = outage.as_mut().filter(|outage| outage.since == now) {
-            let downtimes = groups.iter().filter_map(|group| group.downtime).map(|downtime| downtime.from);
-            let is_down = outage.lowest.capacity.working == 0 && !is_start_hidden;
-            let lowest_since = downtimes.max_by_key(|from| from.time).filter(|_| is_down).unwrap_or(now);
-            outage.backdate(first_loss.map_or(short_since, |loss| loss.earliest(short_since)), lowest_since);
+        if tracked.timeline.outage().is_some_and(|outage| outage.since == now) {
+            let downtimes = tracked.allocs.groups.iter().filter_map(|group| Some(group.downtime?.from));
+            let is_idle = tracked.timeline.capacity().is_some_and(|capacity| capacity.working == 0) && !is_start_hidden;
+            let counts_since = downtimes.max_by_key(|from| from.time).filter(|_| is_idle).unwrap_or(now);
+            let since = first_loss.map_or(short_since, |loss| loss.earliest(short_since));
+            tracked.timeline.backdate_outage(since, counts_since, now);
         }
     }
 }

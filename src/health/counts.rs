@@ -9,15 +9,18 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::allocs::TrackedAlloc;
+use super::hindsight::Doubt;
+use super::losses::{Loss, Recurrence};
 use super::needs::{GroupNeeds, Objection};
 use super::nodes::TrackedNode;
-use super::outages::{Loss, Outage, PastOutage};
 use super::restart_history::RestartTally;
 use super::runs::FailedTaskFacts;
+use super::statuses::{ClientStatus, JobType};
 use super::tasks::TrackedTask;
+use super::timeline::{AllocStanding, Correction, GroupAllocs};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllocPhase {
@@ -25,6 +28,8 @@ pub enum AllocPhase {
     /// Nomad calls it running, but a prestart task, a main task or a sidecar has yet to start.
     Waiting,
     Working,
+    /// It runs, but had not passed its health checks by the deadline. The log would not show a later success.
+    Unhealthy,
     /// Its node is disconnected.
     Unknown,
     /// It was told to stop, and its client still calls it running.
@@ -36,17 +41,25 @@ pub enum AllocPhase {
 impl AllocPhase {
     /// The phase as far as the row shows it. Only the allocation's tasks can tell `Waiting` from `Working`.
     pub fn of_row(row: &Alloc) -> Self {
-        match row.client_status.as_str() {
-            "running" if row.is_server_terminal() => AllocPhase::Stopping,
+        match ClientStatus::of(row) {
+            ClientStatus::Running if row.is_server_terminal() => AllocPhase::Stopping,
             _ if row.is_terminal() => AllocPhase::Ended,
-            "pending" => AllocPhase::Pending,
-            "running" => AllocPhase::Working,
+            ClientStatus::Pending => AllocPhase::Pending,
+            ClientStatus::Running => AllocPhase::Working,
             _ => AllocPhase::Unknown,
         }
     }
 
+    pub fn standing(self) -> AllocStanding {
+        match self {
+            AllocPhase::Working => AllocStanding::Working,
+            AllocPhase::Unhealthy | AllocPhase::Unknown => AllocStanding::Unknown,
+            _ => AllocStanding::NotWorking,
+        }
+    }
+
     pub fn is_running(self) -> bool {
-        matches!(self, AllocPhase::Waiting | AllocPhase::Working)
+        matches!(self, AllocPhase::Waiting | AllocPhase::Working | AllocPhase::Unhealthy)
     }
 
     pub fn is_starting(self) -> bool {
@@ -71,11 +84,16 @@ pub struct JobAllocs {
     pub outdated: HashSet<Id>,
     /// The first with a failed task in the newest deployment that has one.
     pub first_failure: Option<Box<DeploymentFailure>>,
-    /// The current or last outage.
-    pub outage: Option<Box<Outage>>,
-    /// The recent outages before the last one, oldest first.
+    /// The allocations whose past a later report can correct.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) doubts: BTreeMap<Id, Doubt>,
+    /// What the current entry corrects.
+    #[serde(skip)]
+    pub(super) corrections: Vec<Correction>,
+    /// The jobs that have preempted its allocations since it last lacked nothing. Garbage collection can remove those.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub past_outages: Vec<PastOutage>,
+    pub preemptors: Vec<JobKey>,
+    pub(super) recurrence: Option<Box<Recurrence>>,
     /// Since when everything that the job wants has worked without a restart; `None` while something does not work.
     pub whole_since: Option<Mark>,
     /// The live allocations with a task that was restarted again and again without a request.
@@ -125,6 +143,7 @@ pub struct PhaseCounts {
     /// As Nomad counts them, without those that were told to stop.
     pub running: i64,
     pub working: i64,
+    pub unknown: i64,
     pub stopping: i64,
 }
 
@@ -134,6 +153,7 @@ impl PhaseCounts {
         self.pending += step * i64::from(phase == AllocPhase::Pending);
         self.running += step * i64::from(phase.is_running());
         self.working += step * i64::from(phase == AllocPhase::Working);
+        self.unknown += step * i64::from(phase.standing() == AllocStanding::Unknown);
         self.stopping += step * i64::from(phase == AllocPhase::Stopping);
     }
 
@@ -201,7 +221,42 @@ impl JobAllocs {
 
     /// A snapshot reports no event, although counting its allocations looks like many.
     pub(super) fn forget_events(&mut self) {
-        (self.loss, self.has_restarted) = (None, false);
+        (self.loss, self.has_restarted, self.corrections) = (None, false, Vec::new());
+    }
+
+    /// Returns the numbers of a service or a system job for its timeline. A stopped job has none.
+    pub(super) fn group_counts(&self, job: &Job) -> Box<[GroupAllocs]> {
+        let groups = self.groups.iter().zip(job.groups.iter()).filter(|_| !job.stop && !job.is_parent());
+        let counts = groups.filter_map(|(group, spec)| {
+            let (name, PhaseCounts { working, unknown, running, .. }) = (group.name.clone(), group.count);
+            match JobType::of(job) {
+                JobType::Service => Some(GroupAllocs { name, wanted: spec.count, working, unknown, running }),
+                JobType::System => Some(self.count_nodes(group)),
+                _ => None,
+            }
+        });
+        counts.collect()
+    }
+
+    fn count_nodes(&self, group: &GroupTally) -> GroupAllocs {
+        let wanted = group.nodes.len() as i64;
+        let working = wanted - group.lacking.len() as i64;
+        let mut count = GroupAllocs { name: group.name.clone(), wanted, working, unknown: 0, running: working };
+        for slot in group.lacking.keys().filter_map(|node| self.slot_on(group, node)) {
+            count.unknown += i64::from(slot.count.unknown > 0);
+            count.running += i64::from(slot.count.running > 0);
+        }
+        count
+    }
+
+    /// Returns true if the allocation is part of the numbers in the job's timeline.
+    pub(super) fn is_in_timeline(&self, row: &Alloc) -> bool {
+        !self.is_on_every_node || self.group(&row.task_group).is_some_and(|group| group.nodes.contains(&row.node_id))
+    }
+
+    /// Returns true if the client of one of its allocations has yet to say what became of it.
+    pub fn awaits_client(&self) -> bool {
+        self.doubts.values().any(Doubt::awaits_client)
     }
 
     pub fn is_empty(&self) -> bool {

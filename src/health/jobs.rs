@@ -4,7 +4,6 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use super::availability::Availability;
 use super::counts::JobAllocs;
 use super::evals::{EvalRate, FailedEvals, Unplaced};
 use super::needs::JobNeeds;
@@ -13,6 +12,7 @@ use super::rollouts::Rollout;
 use super::run_tally::RunTally;
 use super::runs::{ParentRuns, RunEnd};
 use super::stored::StoredValues;
+use super::timeline::Timeline;
 use super::{HealthRecord, Mark};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
@@ -22,7 +22,10 @@ use crate::types::{Index, JobKey};
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TrackedJob {
     pub allocs: JobAllocs,
-    pub availability: Availability,
+    /// It is empty unless the job is a service or a system job.
+    pub timeline: Timeline,
+    /// The version whose crashes only an earlier replay saw. Nothing shows how long its tasks ran between them.
+    pub(super) doubted_version: Option<u64>,
     /// Only for a service or a system job.
     #[serde(skip)]
     pub needs: Option<Rc<JobNeeds>>,
@@ -160,8 +163,7 @@ impl HealthRecord {
     fn compare(&mut self, job: &Job, state: &State) {
         if let Some(tracked) = self.jobs.get_mut(&job.key) {
             tracked.allocs.compare(job, self.now);
-            tracked.availability.follow(job, &tracked.allocs.groups, self.now);
-            self.follow_outage(job, state);
+            self.follow_timeline(job, state);
         }
     }
 

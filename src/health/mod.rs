@@ -5,8 +5,8 @@
 //!
 //! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
-//! - `outages.rs` turns the counts into stretches in which less works than is wanted.
-//! - `availability.rs` has the stretches in which nothing of a group works.
+//! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
+//!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
 //! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail.
 //!
 //! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
@@ -14,16 +14,17 @@
 
 pub mod acts;
 pub mod allocs;
-pub mod availability;
 mod backdating;
-pub mod capacity;
 mod checkpoint;
+mod clean_exits;
 mod client_clock;
 pub mod constraints;
 pub mod counts;
 pub mod evals;
+mod hindsight;
 pub mod jobs;
 pub mod joint_exits;
+pub mod losses;
 pub mod needs;
 pub mod nodes;
 pub mod outages;
@@ -35,10 +36,11 @@ pub mod run_tally;
 pub mod runs;
 pub mod series;
 pub mod services;
+pub mod statuses;
 pub mod stored;
-pub mod supply;
 pub mod tasks;
 pub mod thresholds;
+pub mod timeline;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -63,6 +65,9 @@ use outages::ShortfallQueue;
 use services::Providers;
 use stored::StoredValues;
 use thresholds::RECENT_CHANGE;
+
+/// The timelines settle their old steps once in so many entries.
+const SETTLE_ENTRIES: u64 = 1024;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct HealthRecord {
@@ -202,6 +207,9 @@ impl HealthRecord {
     pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>) {
         (self.now, self.changes) = (now, HealthChanges::default());
         let (state, data) = (entry.state, entry.record.data);
+        if now.index.0.is_multiple_of(SETTLE_ENTRIES) {
+            self.settle_timelines(state);
+        }
         let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
         self.request(TrackedRequest { message, data, state: Some(state), stored });
         for change in &entry.step.changes {
@@ -246,8 +254,12 @@ impl HealthRecord {
         }
     }
 
-    fn set_node(&mut self, id: &Id, node: Option<TrackedNode>) {
+    fn set_node(&mut self, id: &Id, mut node: Option<TrackedNode>) {
         let before = self.nodes.remove(id);
+        if let Some((before, node)) = before.as_ref().zip(node.as_mut()) {
+            node.contact_regained =
+                if before.is_down && !node.is_down { Some(self.now) } else { before.contact_regained };
+        }
         let old = before.as_ref().map(|old| old.traits.clone()).unwrap_or_default();
         match before.filter(|_| node.is_none()) {
             Some(tracked) => self.removed_nodes.insert(id.clone(), RemovedNode::new(tracked, self.now)),

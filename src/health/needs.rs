@@ -1,11 +1,15 @@
 //! What a job needs of a node, whatever room it takes, and when its allocations count as started.
 
+mod checks;
 mod networks;
+
+use jiff::SignedDuration;
 
 use super::constraints::{Constraint, DistinctProperty, is_glob_match};
 use super::nodes::TrackedNode;
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::entry::body::details::{GroupDetails, JobDetails, RequestedVolume};
+pub use checks::GroupChecks;
 use networks::NetworkNeeds;
 
 #[derive(Debug, Default)]
@@ -33,6 +37,9 @@ pub struct GroupNeeds {
     /// Nanoseconds.
     pub min_healthy_time: i64,
     pub has_manual_health: bool,
+    pub checks: GroupChecks,
+    /// A deployment waits for its checks, and not only for its tasks.
+    pub is_judged_by_checks: bool,
     /// Devices and CSI volumes exclude nodes too, by rules that only Nomad knows.
     has_other_needs: bool,
 }
@@ -84,6 +91,14 @@ impl JobNeeds {
     /// Returns true if the allocations of a group are known to work without this task.
     pub fn works_without(&self, group: &str, task: &str) -> bool {
         self.group(group).and_then(|group| group.stage(task)).is_some_and(|stage| !stage.is_essential())
+    }
+
+    /// The time within which a check stops a task that fails it from its start. `alloc` is a name such as `web.api[0]`.
+    pub fn restart_window(&self, alloc: &str) -> Option<SignedDuration> {
+        let (job_and_group, _) = alloc.rsplit_once('[')?;
+        let is_own =
+            |group: &&GroupNeeds| job_and_group.strip_suffix(&*group.name).is_some_and(|job| job.ends_with('.'));
+        self.groups.iter().filter(is_own).max_by_key(|group| group.name.len())?.checks.restart_window
     }
 
     pub fn of(job: &JobDetails<'_>) -> Self {
@@ -147,7 +162,10 @@ impl GroupNeeds {
         let lenders = job.groups.iter().filter(|_| group.networks.is_empty());
         let for_job = job.constraints.iter().filter_map(|details| DistinctProperty::of(details, true));
         let for_group = group.constraints.iter().filter_map(|details| DistinctProperty::of(details, false));
+        let checks = GroupChecks::of(services.clone());
         GroupNeeds {
+            checks,
+            is_judged_by_checks: checks.exist() && group.update.health_check == "checks",
             name: group.name.to_string(),
             datacenters: job.datacenters.iter().map(ToString::to_string).collect(),
             pool: job.pool.to_string(),

@@ -23,6 +23,8 @@ pub struct TrackedNode {
     pub takes_work: bool,
     /// True if it is down or disconnected.
     pub is_down: bool,
+    /// The last entry by which its client was back, after the node had been down or disconnected.
+    pub contact_regained: Option<Mark>,
     pub is_ineligible: bool,
     pub capacity: ResourceAmounts,
     #[serde(default, skip_serializing_if = "NodeProperties::is_in_state")]
@@ -116,6 +118,7 @@ impl TrackedNode {
             pool: node.node_pool.clone(),
             takes_work: node.status == "ready" && node.eligibility != "ineligible" && node.drain.is_none(),
             is_down: is_lost(node.status.as_str()),
+            contact_regained: None,
             is_ineligible: node.eligibility == "ineligible",
             capacity: value.read::<NodeCapacity>().0,
             properties: NodeProperties { values: properties, is_node_removed: false },

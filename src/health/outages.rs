@@ -1,195 +1,51 @@
-//! The stretches in which less of a service or a system job works than is wanted.
-//!
-//! A *shortfall* lasts while the counts are too low. An *outage* is one or more shortfalls without a steady run between
-//! them: it goes on through retries and through the short runs between two crashes. Once the tasks have run steadily,
-//! the outage is over, and its end is the moment at which the last of them began to work.
+//! Adds a step to the timeline of a service or a system job whenever its counts change.
 
 use std::cell::RefCell;
+use std::mem::take;
 use std::rc::Rc;
 
 use jiff::SignedDuration;
-use serde::{Deserialize, Serialize};
 
-use super::capacity::{Capacity, LowestCapacity};
 use super::counts::AllocPhase;
-use super::supply::Supply;
+use super::statuses::JobType;
 use super::thresholds::UNRELATED_FAILURES;
+use super::timeline::{OutageDepth, Recovery, ServiceState, ShortfallNews, Step};
 use super::{HealthRecord, Mark};
 use crate::fsm::id::Id;
-use crate::fsm::row::{Alloc, Job};
+use crate::fsm::row::Job;
 use crate::fsm::state::State;
-use crate::types::JobKey;
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Outage {
-    pub since: Mark,
-    /// True if the outage began because a working allocation was lost, rather than because the job asked for more.
-    pub began_with_loss: bool,
-    pub lowest: LowestCapacity,
-    /// The worst count, which can be that of a single group.
-    pub fewest_running: Option<Supply>,
-    /// `None` while too few allocations work.
-    pub recovery: Option<Recovery>,
-    /// The current or last shortfall.
-    shortfall: Shortfall,
-    /// The version whose crashes only an earlier replay saw. Nothing shows how long its tasks ran between them.
-    doubted_version: Option<u64>,
-}
-
-/// An outage that is over. A later crash can show that it was part of a crash loop.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct PastOutage {
-    pub since: Mark,
-    pub until: Mark,
-    pub lowest: LowestCapacity,
-    pub fewest_running: Option<Supply>,
-}
-
-/// Everything that the job wants has worked since `at`.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Recovery {
-    pub at: Mark,
-    /// The outage is over when this much time has passed since `at` without another loss.
-    pub probation: SignedDuration,
-}
-
-/// An unbroken time in which too few allocations worked.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Shortfall {
-    pub from: Mark,
-    /// `None` while it lasts.
-    pub until: Option<Mark>,
-    /// The counts at the first moment at which the fewest allocations worked.
-    pub fewest: Supply,
-    /// More than the fewest have worked for a part of the time.
-    pub has_varied: bool,
-    /// `None` if no allocation was lost, and the job only waits for what it asked for.
-    pub loss: Option<Loss>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Loss {
-    pub kind: LossKind,
-    /// The node for a drain or a lost node, and otherwise the allocation.
-    pub object: Id,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum LossKind {
-    Drain,
-    /// Somebody stopped the allocation.
-    Request,
-    /// The scheduler stopped the allocation, mostly for a new version of the job.
-    Update,
-    LostNode,
-    Failure,
-    /// The allocation's tasks are started again in place.
-    Restart,
-    Preemption,
-    /// The allocation's tasks ended by themselves.
-    End,
-}
+use crate::types::{Index, JobKey};
 
 /// Carries the shortfalls of services from the record to a history.
-pub type ShortfallQueue = Rc<RefCell<Vec<JobShortfall>>>;
+pub type ShortfallQueue = Rc<RefCell<Vec<JobShortfalls>>>;
 
-pub struct JobShortfall {
+pub struct JobShortfalls {
     pub job: JobKey,
-    pub shortfall: Shortfall,
-}
-
-impl Loss {
-    /// Says why an allocation no longer works. `is_drained` is true if a drain marked it for migration.
-    pub fn of(alloc: &Alloc, is_drained: bool) -> Self {
-        let kind = match alloc.client_status.as_str() {
-            "lost" | "unknown" => LossKind::LostNode,
-            "failed" => LossKind::Failure,
-            _ if !alloc.preempted_by.is_empty() => LossKind::Preemption,
-            _ if !alloc.is_terminal() => LossKind::Restart,
-            _ if is_drained => LossKind::Drain,
-            _ if alloc.transition.migrate == Some(true) => LossKind::Request,
-            _ if alloc.is_server_terminal() => LossKind::Update,
-            _ => LossKind::End,
-        };
-        let is_of_node = matches!(kind, LossKind::Drain | LossKind::LostNode);
-        Loss { kind, object: if is_of_node { &alloc.node_id } else { &alloc.id }.clone() }
-    }
-}
-
-impl Outage {
-    fn begin(now: Mark, capacity: Capacity, fewest: Supply, loss: Option<Loss>) -> Self {
-        Outage {
-            since: now,
-            began_with_loss: loss.is_some(),
-            lowest: LowestCapacity::new(capacity, now),
-            fewest_running: None,
-            recovery: None,
-            shortfall: Shortfall { from: now, until: None, fewest, has_varied: false, loss },
-            doubted_version: None,
-        }
-    }
-
-    /// Without times, nothing shows how long a task has run, so the outage is over as soon as everything works.
-    pub fn is_over(&self, now: Mark) -> bool {
-        self.recovery.is_some_and(|recovery| !now.is_within(recovery.probation, recovery.at))
-    }
-
-    fn into_past(self) -> Option<PastOutage> {
-        let Outage { since, lowest, fewest_running, recovery, .. } = self;
-        Some(PastOutage { since, until: recovery?.at, lowest, fewest_running })
-    }
-
-    /// Moves the start of an outage that a snapshot shows to the earliest time that the evidence supports.
-    pub(super) fn backdate(&mut self, since: Mark, lowest_since: Mark) {
-        (self.since, self.began_with_loss) = (since, false);
-        self.lowest = LowestCapacity::partial(self.lowest.capacity, lowest_since);
-    }
+    pub news: ShortfallNews,
 }
 
 impl HealthRecord {
-    /// Brings the job's outage up to date with its counts, after the current entry has changed them.
-    pub(super) fn follow_outage(&mut self, job: &Job, state: &State) {
+    /// Brings the job's timeline up to date with its counts, after the current entry has changed them.
+    pub(super) fn follow_timeline(&mut self, job: &Job, state: &State) {
         let now = self.now;
         let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
-        let (loss, capacity) = (allocs.loss.take(), Capacity::of(job, &allocs.groups));
-        let has_restarted = std::mem::take(&mut allocs.has_restarted);
-        let (Some(capacity), Some(fewest)) = (capacity.filter(|capacity| capacity.is_short()), Supply::of(job, allocs))
-        else {
-            allocs.whole_since = capacity.map(|_| allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now));
+        let (loss, corrections) = (allocs.loss.take(), take(&mut allocs.corrections));
+        let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
+        let (groups, is_by_node) = (allocs.group_counts(job), JobType::of(job) == JobType::System);
+        let mut step = Step { at: now, groups, is_by_node, loss, is_repeat, probation: SignedDuration::ZERO };
+        let has_restarted = take(&mut allocs.has_restarted);
+        if step.state() == ServiceState::Whole {
+            let whole_since = allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now);
+            allocs.whole_since = (!step.groups.is_empty()).then_some(whole_since);
+            allocs.preemptors.clear();
             self.changes.nodes.append(&mut allocs.lost_on);
-            return self.recover(job, state);
-        };
-        allocs.whole_since = None;
-        let running = Some(fewest.clone());
-        let mut news = Vec::new();
-        let outage = match &mut allocs.outage {
-            Some(outage) if !outage.is_over(now) => {
-                // A loss begins a new shortfall, so that it is not blamed for the time before it.
-                if outage.recovery.take().is_some() || (loss.is_some() && outage.shortfall.loss.is_none()) {
-                    let next = Shortfall { from: now, until: None, fewest, has_varied: false, loss };
-                    let last = std::mem::replace(&mut outage.shortfall, next);
-                    news.extend(last.until.is_none().then_some(Shortfall { until: Some(now), ..last }));
-                    news.push(outage.shortfall.clone());
-                } else if fewest.is_worse_than(&outage.shortfall.fewest) {
-                    (outage.shortfall.fewest, outage.shortfall.has_varied) = (fewest, true);
-                    news.push(outage.shortfall.clone());
-                } else if fewest.running > outage.shortfall.fewest.running && !outage.shortfall.has_varied {
-                    outage.shortfall.has_varied = true;
-                    news.push(outage.shortfall.clone());
-                }
-                outage.lowest = outage.lowest.followed_by(capacity, now);
-                outage
-            }
-            over => {
-                allocs.past_outages.extend(over.take().and_then(|outage| outage.into_past()));
-                allocs.past_outages.retain(|past| now.is_within(UNRELATED_FAILURES, past.until));
-                let outage = over.insert(Box::new(Outage::begin(now, capacity, fewest, loss)));
-                news.push(outage.shortfall.clone());
-                outage
-            }
-        };
-        outage.fewest_running = Supply::worse(outage.fewest_running.take(), running);
-        if job.kind == "service" {
+            step.probation = self.probation(job, !corrections.is_empty(), state);
+        } else {
+            allocs.whole_since = None;
+        }
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
+        let news = tracked.timeline.advance(step, &corrections);
+        if JobType::of(job) == JobType::Service {
             self.announce(&job.key, news);
         }
     }
@@ -200,46 +56,37 @@ impl HealthRecord {
         let now = self.now;
         let mut tasks = state.allocs_of(&job.key).flat_map(|alloc| &self.alloc(&alloc.id).tasks);
         let is_in_doubt = is_crash_loop && !tasks.any(|task| task.run.as_ref().is_some_and(|run| run.count > 1));
-        let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
-        if is_crash_loop
-            && allocs.outage.as_ref().is_none_or(|outage| outage.is_over(now))
-            && let (Some(whole_since), Some(capacity), Some(supply)) =
-                (allocs.whole_since, Capacity::of(job, &allocs.groups), Supply::of(job, allocs))
-        {
-            let mut outage = Outage::begin(whole_since, capacity, supply, None);
-            outage.shortfall.until = Some(whole_since);
-            outage.recovery = Some(Recovery { at: whole_since, probation: UNRELATED_FAILURES });
-            allocs.outage = Some(Box::new(outage));
-        }
-        let Some(outage) = allocs.outage.as_mut().filter(|outage| !outage.is_over(now)) else { return };
-        outage.doubted_version = is_in_doubt.then_some(job.version);
-        if since.index < outage.since.index {
-            outage.since = since;
-            outage.lowest.is_partial = true;
-        }
-        if outage.recovery.is_some() {
-            self.recover(job, state);
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
+        let recovery = tracked.allocs.whole_since.map(|at| Recovery { at, probation: UNRELATED_FAILURES });
+        tracked.timeline.recall_outage(since, recovery.filter(|_| is_crash_loop), now);
+        if tracked.timeline.outage().is_some_and(|outage| !outage.is_over(now)) {
+            tracked.doubted_version = is_in_doubt.then_some(job.version);
+            self.follow_timeline(job, state);
         }
     }
 
-    /// Notes that the job lacks nothing, and how long its tasks must run before the outage is over.
-    fn recover(&mut self, job: &Job, state: &State) {
-        let now = self.now;
-        let Some(outage) = self.job(&job.key).allocs.outage.as_deref().filter(|outage| !outage.is_over(now)) else {
-            return;
-        };
-        let at = outage.recovery.map_or(now, |recovery| recovery.at);
-        let is_in_doubt = outage.doubted_version == Some(job.version) && !job.stop;
-        let probation = if is_in_doubt { UNRELATED_FAILURES } else { self.probation(job, at, state) };
-        let recovery = Recovery { at, probation };
-        self.end_shortfall(&job.key, recovery, job.kind == "service");
+    /// How long after its recovery a job that lacks nothing must go on working to end its outage. `is_corrected` is true
+    /// if the current entry shows an outage that the timeline does not have yet.
+    fn probation(&mut self, job: &Job, is_corrected: bool, state: &State) -> SignedDuration {
+        let (now, tracked) = (self.now, self.job(&job.key));
+        let outage = tracked.timeline.outage().filter(|outage| !outage.is_over(now));
+        if job.stop || (outage.is_none() && !is_corrected) {
+            self.job_mut(&job.key).doubted_version = None;
+            return SignedDuration::ZERO;
+        }
+        if tracked.doubted_version == Some(job.version) {
+            return UNRELATED_FAILURES;
+        }
+        let at = outage.and_then(|outage| outage.recovery).map_or(now, |recovery| recovery.at);
+        let of_recurrence = tracked.allocs.recurrence.as_ref().map(|fault| fault.probation(job, &tracked.allocs, at));
+        self.time_until_steady(job, at, state).max(of_recurrence.unwrap_or_default())
     }
 
     /// How long after `at` the job has enough allocations that have run steadily since they last failed.
-    fn probation(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
+    fn time_until_steady(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
         let allocs = &self.job(&job.key).allocs;
         let needs = self.job(&job.key).needs.as_deref();
-        let of_group = allocs.groups.iter().zip(job.groups.iter()).filter(|_| !job.stop).filter_map(|(group, spec)| {
+        let of_group = allocs.groups.iter().zip(job.groups.iter()).filter_map(|(group, spec)| {
             let own =
                 allocs.unsettled.iter().filter(|id| state.alloc(id).is_some_and(|row| row.task_group == group.name));
             let working = own.map(|id| self.alloc(id)).filter(|alloc| alloc.phase == Some(AllocPhase::Working));
@@ -247,25 +94,35 @@ impl HealthRecord {
             let mut waits =
                 Vec::from_iter(working.filter_map(|alloc| alloc.steady_from(at, is_essential)?.elapsed(at)));
             waits.sort_unstable();
-            let spare = if job.kind == "system" { 0 } else { group.count.working - spec.count };
+            let spare = if JobType::of(job) == JobType::System { 0 } else { group.count.working - spec.count };
             waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0))
         });
         of_group.fold(SignedDuration::ZERO, SignedDuration::max)
     }
 
-    fn end_shortfall(&mut self, job: &JobKey, recovery: Recovery, is_announced: bool) {
-        let Some(outage) = self.jobs.get_mut(job).and_then(|tracked| tracked.allocs.outage.as_mut()) else { return };
-        if outage.recovery.replace(recovery).is_none() {
-            (outage.lowest, outage.shortfall.until) = (outage.lowest.ended(recovery.at), Some(recovery.at));
-            let ended = Vec::from_iter(is_announced.then(|| outage.shortfall.clone()));
-            self.announce(job, ended);
-        }
+    /// Returns true if the node that caused the job's last outage is down again. The loss of the job's allocations, which
+    /// continues that outage, can come some entries after the first symptom.
+    pub fn is_outage_returning(&self, job: &JobKey) -> bool {
+        let allocs = &self.job(job).allocs;
+        let node = allocs.recurrence.as_ref().and_then(|recurrence| recurrence.node_at_fault(self.now));
+        node.is_some_and(|id| allocs.working_on.contains_key(id) && self.nodes.get(id).is_some_and(|node| node.is_down))
+    }
+
+    /// Measures the job's outage, with the runs that a check may yet stop as unknown. `None` if it has no such run.
+    pub fn depth_with_trials(&self, job: &JobKey, from: Index, state: &State) -> Option<OutageDepth> {
+        let (tracked, now) = (self.job(job), self.now);
+        let doubts = tracked.allocs.doubts.iter().filter(|(_, doubt)| doubt.is_on_trial(now));
+        let trials = Vec::from_iter(doubts.filter_map(|(id, doubt)| Some(doubt.as_unknown(state.alloc(id)?))));
+        (!trials.is_empty()).then(|| tracked.timeline.depth_supposing(from, &trials))
     }
 
     /// Ends the shortfall of a job that no longer exists, or that the record is about to forget.
     pub(super) fn abandon_shortfall(&mut self, job: &JobKey, at: Mark) {
-        let is_service = !self.system_jobs.contains(job);
-        self.end_shortfall(job, Recovery { at, probation: SignedDuration::ZERO }, is_service);
+        let Some(tracked) = self.jobs.get_mut(job) else { return };
+        let news = tracked.timeline.advance(Step { at, ..Step::default() }, &[]);
+        if !self.system_jobs.contains(job) {
+            self.announce(job, news);
+        }
     }
 
     pub(super) fn interrupt_shortfalls(&mut self, at: Mark) {
@@ -274,10 +131,21 @@ impl HealthRecord {
         }
     }
 
-    fn announce(&self, job: &JobKey, shortfalls: Vec<Shortfall>) {
-        if let Some(listener) = &self.listener {
-            let news = shortfalls.into_iter().map(|shortfall| JobShortfall { job: job.clone(), shortfall });
-            listener.borrow_mut().extend(news);
+    fn announce(&self, job: &JobKey, news: ShortfallNews) {
+        if let Some(listener) = self.listener.as_ref().filter(|_| !news.shortfalls.is_empty()) {
+            listener.borrow_mut().push(JobShortfalls { job: job.clone(), news });
+        }
+    }
+
+    /// Settles the steps that no later report can correct, and that no problem which is found late can need.
+    pub(super) fn settle_timelines(&mut self, state: &State) {
+        let now = self.now;
+        let recent = Mark { time: now.time.and_then(|time| time.checked_sub(2 * UNRELATED_FAILURES).ok()), ..now };
+        for tracked in self.jobs.values_mut() {
+            let doubts = &mut tracked.allocs.doubts;
+            doubts.retain(|id, doubt| state.alloc(id).is_some_and(|row| doubt.is_open(row, now)));
+            let horizon = doubts.values().map(|doubt| doubt.since).chain([recent]).min_by_key(|at| at.time);
+            tracked.timeline.settle_before(horizon.unwrap_or(recent));
         }
     }
 

@@ -4,13 +4,16 @@ mod coverage;
 
 use std::rc::Rc;
 
-use super::HealthRecord;
 use super::allocs::TrackedAlloc;
-use super::counts::AllocPhase;
+use super::counts::{AllocPhase, JobAllocs};
+use super::hindsight::AllocUpdate;
+use super::losses::{Loss, Recurrence};
 use super::needs::{JobNeeds, TaskStage};
-use super::outages::Loss;
 use super::rollouts::Rollout;
+use super::statuses::JobType;
 use super::stored::StoredValues;
+use super::timeline::AllocStanding;
+use super::{HealthRecord, Mark};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
@@ -31,15 +34,43 @@ fn is_long_running(job: &Job) -> bool {
 }
 
 fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeeds>) -> AllocPhase {
-    let mut pending = tracked.tasks.iter().filter(|task| task.pending.is_some()).peekable();
+    let mut pending =
+        tracked.tasks.iter().filter(|task| task.pending.is_some() || task.is_stopped_by_check()).peekable();
+    let is_waiting = || {
+        let needs = pending.peek().map(|_| needs());
+        let stage = |task: &str| needs.as_ref()?.group(&row.task_group)?.stage(task);
+        pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential))
+    };
     match AllocPhase::of_row(row) {
-        AllocPhase::Working if pending.peek().is_some() => {
-            let needs = needs();
-            let stage = |task: &str| needs.group(&row.task_group)?.stage(task);
-            let is_waiting = pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential));
-            if is_waiting { AllocPhase::Waiting } else { AllocPhase::Working }
-        }
+        AllocPhase::Working => match (is_waiting(), &tracked.failed_checks) {
+            (true, _) => AllocPhase::Waiting,
+            (false, Some(_)) => AllocPhase::Unhealthy,
+            (false, None) => AllocPhase::Working,
+        },
         phase => phase,
+    }
+}
+
+/// Only the first loss of an entry counts.
+fn note_loss(allocs: &mut JobAllocs, row: &Alloc, tracked: &TrackedAlloc, job: &Job, now: Mark) {
+    if allocs.loss.is_some() {
+        return;
+    }
+    allocs.loss = Some(Loss::of(row, tracked));
+    if allocs.whole_since.is_some()
+        && JobType::of(job) == JobType::Service
+        && let Some(recurrence) = Recurrence::with(allocs.recurrence.as_deref(), row, tracked, job, now)
+    {
+        allocs.recurrence = Some(Box::new(recurrence));
+    }
+}
+
+fn reconsider(allocs: &mut JobAllocs, update: &AllocUpdate<'_>) {
+    let earlier = allocs.doubts.remove(&update.row.id);
+    if allocs.is_in_timeline(update.row) {
+        let correction = update.correction_of(earlier);
+        allocs.doubts.extend(update.doubt(earlier, correction.is_some()).map(|doubt| (update.row.id.clone(), doubt)));
+        allocs.corrections.extend(correction);
     }
 }
 
@@ -58,9 +89,8 @@ impl HealthRecord {
         let mut allocs: Vec<_> = state.allocs_of(&job.key).collect();
         allocs.sort_by_key(|alloc| (alloc.indexes.create, &alloc.id));
         for alloc in allocs {
-            let was_working =
-                self.allocs.get_mut(&alloc.id).and_then(|alloc| alloc.phase.take()) == Some(AllocPhase::Working);
-            self.count(alloc, was_working, state, stored);
+            let before = self.allocs.get_mut(&alloc.id).and_then(|alloc| alloc.phase.take());
+            self.count(alloc, before, state, stored);
         }
         if job.kind == "system" && !job.stop {
             self.system_jobs.insert(job.key.clone());
@@ -73,14 +103,13 @@ impl HealthRecord {
 
     /// `row` is the allocation after the entry, or before it if the entry deleted it.
     pub(super) fn alloc_changed(&mut self, row: &Alloc, state: &State, stored: &StoredValues<'_>) {
-        let was_working = self.alloc(&row.id).phase == Some(AllocPhase::Working);
-        self.count(row, was_working, state, stored);
+        self.count(row, self.alloc(&row.id).phase, state, stored);
         if let Some(job) = state.job(&row.job_key).filter(|job| self.system_jobs.contains(&job.key)) {
             self.cover(job, &row.node_id);
         }
     }
 
-    fn count(&mut self, row: &Alloc, was_working: bool, state: &State, stored: &StoredValues<'_>) {
+    fn count(&mut self, row: &Alloc, before: Option<AllocPhase>, state: &State, stored: &StoredValues<'_>) {
         let (now, exists) = (self.now, state.alloc(&row.id).is_some());
         let job = state.job(&row.job_key).filter(|job| belongs_to(row, job));
         let Some((job, of_job)) = job.zip(self.jobs.get_mut(&row.job_key)) else { return };
@@ -90,11 +119,23 @@ impl HealthRecord {
         let old = std::mem::replace(&mut tracked.phase, new);
         match new {
             Some(AllocPhase::Working) => tracked.interrupted = None,
-            _ if was_working => {
+            _ if new != before && matches!(before, Some(AllocPhase::Working | AllocPhase::Unhealthy)) => {
                 tracked.interrupted = Some(now);
-                of_job.allocs.loss.get_or_insert_with(|| Loss::of(row, tracked.is_drained));
+                note_loss(&mut of_job.allocs, row, tracked, job, now);
             }
             _ => {}
+        }
+        if let Some(needs) = &of_job.needs {
+            let was = before.map_or(AllocStanding::NotWorking, AllocPhase::standing);
+            let has_checks = needs.group(&row.task_group).is_some_and(|group| group.checks.exist());
+            reconsider(&mut of_job.allocs, &AllocUpdate { row, tracked, was, has_checks, now });
+        }
+        if new != before
+            && !row.preempted_by.is_empty()
+            && let Some(winner) = state.alloc(&row.preempted_by).filter(|_| exists && of_job.needs.is_some())
+            && !of_job.allocs.preemptors.contains(&winner.job_key)
+        {
+            of_job.allocs.preemptors.push(winner.job_key.clone());
         }
         of_job.allocs.count(row, tracked, old, new);
         if of_job.allocs.is_settled(row, tracked, now) {

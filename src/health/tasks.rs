@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::Mark;
+use super::clean_exits::CleanExits;
 use super::client_clock::ClientClock;
 use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
 use super::runs::FailedTaskFacts;
@@ -41,6 +42,7 @@ pub struct TrackedTask {
     pub killed: Option<ClientMessage>,
     /// Why the client called the task's allocation unhealthy.
     pub unhealthy: Option<ClientMessage>,
+    pub clean_exits: Option<Box<CleanExits>>,
     /// When the task's last steady run ended, in this allocation or an earlier one.
     pub(super) down_since: Option<Mark>,
     /// What ended the last run, until the task is started again.
@@ -110,12 +112,37 @@ pub struct FailureRun {
     pub reloaded: Option<Mark>,
     /// The longest run between two of the failures.
     pub longest: SignedDuration,
+    /// Set if a health check ended the last run.
+    pub check: Option<CheckFailure>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct CheckFailure {
+    /// A task that fails the check from its start is stopped within this time.
+    window: SignedDuration,
+    /// The start of the run that the check has ended, if that run did not outlast the window.
+    pub refuted_start: Option<Mark>,
 }
 
 impl FailureRun {
     /// `job` shows what is secret in the client's message.
     pub(super) fn word(&mut self, job: impl FnOnce() -> Option<Rc<Row>>) {
         self.trouble = Trouble::of_failure(&self.failure, job);
+    }
+
+    /// Notes what the job's checks say of the last failure. `attempt` is the run that it has ended.
+    pub(super) fn judge_check(&mut self, attempt: Option<TaskRun>, window: impl FnOnce() -> Option<SignedDuration>) {
+        // A task that could not start has shown nothing about the check that stopped it before.
+        if self.failure.is_at_start() {
+            self.check.iter_mut().for_each(|check| check.refuted_start = None);
+            return;
+        }
+        self.check = self.failure.is_by_check().then(window).flatten().map(|window| CheckFailure {
+            window,
+            refuted_start: attempt
+                .filter(|run| run.lasted.is_some_and(|lasted| lasted <= window))
+                .map(|run| run.started),
+        });
     }
 
     /// What the client said of the last failure, without secrets.
@@ -130,7 +157,8 @@ impl FailureRun {
     /// Returns true if a failure after a run of this length, in this version of the job, is one more of these failures.
     fn goes_on(&self, failure: &TaskFailure, lasted: SignedDuration, version: u64) -> bool {
         let is_same = failure.is_like(&self.failure);
-        let recovery = if self.count == 1 && is_same { UNRELATED_FAILURES } else { self.steady_after() };
+        let recovery =
+            self.steady_after().max(if self.count == 1 && is_same { UNRELATED_FAILURES } else { STEADY_RUN });
         lasted < recovery && failure.is_at_start() == self.failure.is_at_start() && (is_same || self.version == version)
     }
 
@@ -141,7 +169,8 @@ impl FailureRun {
 
     /// How long the task must run to show that it does better than in these attempts.
     pub fn steady_after(&self) -> SignedDuration {
-        self.longest.saturating_mul(3).clamp(STEADY_RUN, UNRELATED_FAILURES)
+        let window = self.check.map(|check| check.window).unwrap_or_default();
+        self.longest.saturating_mul(3).clamp(STEADY_RUN, UNRELATED_FAILURES).max(window)
     }
 }
 
@@ -161,6 +190,7 @@ pub struct EventContext<'c> {
     pub placed: Mark,
     pub version: u64,
     pub job: &'c dyn Fn() -> Option<Rc<Row>>,
+    pub restart_window: &'c dyn Fn() -> Option<SignedDuration>,
 }
 
 impl TrackedTask {
@@ -241,6 +271,36 @@ impl TrackedTask {
         Some(self.run.as_deref().filter(is_in_doubt)?.steady_after().unsigned_abs())
     }
 
+    /// How long the task must run to outlast the check that stopped it or its predecessor, even in another version.
+    pub(super) fn check_window(&self) -> Option<Duration> {
+        Some(self.run.as_ref()?.check?.window.unsigned_abs())
+    }
+
+    /// Nomad calls such a task running until it has exited.
+    pub(super) fn is_stopped_by_check(&self) -> bool {
+        self.running_since.is_none()
+            && self.has_failed_here
+            && self.run.as_ref().is_some_and(|run| run.failure.is_by_check())
+    }
+
+    /// When the task began its current run, by its client's account.
+    pub(super) fn last_start(&self) -> Option<Mark> {
+        Some(Mark::at(self.running_since?.index, self.clock.server_time(self.started)))
+    }
+
+    /// Counts an exit with 0 after which the client restarts the task. Returns true if the task exits by design.
+    fn note_clean_exit(&mut self, attempt: Option<TaskRun>, time: i64, at: Mark) -> bool {
+        let Some(lasted) = attempt.and_then(|attempt| attempt.lasted) else { return true };
+        let run_before = self.good.filter(|run| !run.has_finished).and_then(|run| run.lasted);
+        let exits = CleanExits::with(self.clean_exits.as_deref().copied(), lasted, run_before, at);
+        self.clean_exits = Some(Box::new(exits));
+        let pause = match self.pending {
+            Some(TaskWait::Restart { due, .. }) => due.saturating_sub(self.clock.server_time(time)),
+            _ => 0,
+        };
+        lasted >= SHORTEST_WORK && !exits.is_regression(lasted, SignedDuration::from_nanos(pause))
+    }
+
     /// Notes that a run has ended, for a reason other than that its work is done.
     fn end_run(&mut self, attempt: Option<TaskRun>, at: Mark) {
         let Some(attempt) = attempt else { return };
@@ -254,6 +314,9 @@ impl TrackedTask {
         let (placed, lasted) = (context.placed.index, Some(since(self.started)));
         let attempt = self.running_since.map(|started| TaskRun::new(started, placed, lasted));
         let finished = attempt.map(|attempt| TaskRun { has_finished: true, ..attempt });
+        let is_restarted_after_work = step == TaskStep::Failed(TaskFailure::CLEAN_EXIT)
+            && !is_final
+            && self.note_clean_exit(attempt, time, context.at);
         match step {
             TaskStep::Missed => {
                 (self.good, self.trigger) = (Some(TaskRun::new(context.placed, placed, None)), None);
@@ -277,14 +340,14 @@ impl TrackedTask {
             TaskStep::Failed(TaskFailure::CLEAN_EXIT) | TaskStep::Finished
                 if attempt.is_none() && self.run.as_ref().is_some_and(|run| run.failure.is_at_start()) => {}
             // A worker that exits with 0 and is restarted works as designed.
-            TaskStep::Failed(TaskFailure::CLEAN_EXIT)
-                if !is_final && (attempt.is_none() || lasted >= Some(SHORTEST_WORK)) =>
-            {
+            TaskStep::Failed(_) if is_restarted_after_work => {
                 // Exits with 0 still count as failures if they have used up the restarts of the previous allocation.
                 self.run.take_if(|run| self.has_failed_here || run.failure != TaskFailure::CLEAN_EXIT);
                 (self.running_since, self.good) = (None, finished.or(self.good));
                 self.down_since = None;
             }
+            // A client also fails to restore a task that had yet to start.
+            TaskStep::Failed(TaskFailure::NotRestored) if attempt.is_none() => {}
             // A hook can fail after the start, as when no server takes the task's services. The task runs on.
             TaskStep::Failed(TaskFailure::Start { step, .. }) if attempt.is_some() && step == "task hook failed" => {}
             TaskStep::Finished => {
@@ -315,12 +378,7 @@ impl TrackedTask {
             }
             TaskStep::Failed(failure) => {
                 let signal = self.signal.take().filter(|signal| since(signal.sent) < SIGNAL_EFFECT);
-                let reason = match &failure {
-                    TaskFailure::Killed(message) if message.unredacted().starts_with("healthcheck") => {
-                        RestartReason::Check
-                    }
-                    _ => RestartReason::Crash,
-                };
+                let reason = if failure.is_by_check() { RestartReason::Check } else { RestartReason::Crash };
                 self.end_run(attempt, context.at);
                 self.fail(failure, time, attempt, context);
                 if let Some(run) = self.run.as_deref().filter(|run| !run.failure.is_at_start()) {
@@ -356,11 +414,13 @@ impl TrackedTask {
                 signalled: None,
                 reloaded: self.reloaded.take().map(|at| *at).filter(|_| lasted < STEADY_RUN),
                 longest: SignedDuration::ZERO,
+                check: None,
             },
         };
         if is_reworded {
             run.word(context.job);
         }
+        run.judge_check(attempt, context.restart_window);
         self.run = Some(Box::new(run));
         self.last_failure = Some(Box::new(latest));
         (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);
@@ -387,6 +447,7 @@ impl TrackedTask {
         let steady = running.filter(|now| self.run.as_ref().is_none_or(|run| now.lasted >= Some(run.steady_after())));
         let run = self.run.clone().filter(|_| steady.is_none());
         let down_since = stopped.into_iter().chain(self.down_since.filter(|_| steady.is_none())).reduce(Mark::earliest);
-        TrackedTask { name: self.name.clone(), good: steady.or(self.good), run, down_since, ..TrackedTask::default() }
+        let (name, good, clean_exits) = (self.name.clone(), steady.or(self.good), self.clean_exits.clone());
+        TrackedTask { name, good, run, down_since, clean_exits, ..TrackedTask::default() }
     }
 }

@@ -24,6 +24,12 @@ pub const SHORTEST_WORK: SignedDuration = seconds(3);
 pub const ROUTINE_TEMPLATE_RESTARTS: SignedDuration = seconds(90);
 /// A client's clock counts as right if it differs from the servers' by less than this.
 pub const CLOCK_TOLERANCE: SignedDuration = seconds(3);
+/// A client that has contact reports an event within this time.
+pub const TIME_TO_REPORT: SignedDuration = seconds(10);
+/// A client may take this long to notice that a check has failed for the last time, and to stop the task.
+pub const TIME_TO_ACT_ON_CHECK: SignedDuration = seconds(2);
+/// A task that has run for this long counts as steady, even if its check could only stop it later.
+pub const LONGEST_CHECK_WINDOW: SignedDuration = minutes(60);
 /// A signal explains an exit within this time.
 pub const SIGNAL_EFFECT: SignedDuration = seconds(10);
 /// The time of a task's next attempt is worth saying if it is at least this long after the failure.
@@ -37,6 +43,8 @@ pub const FAIL_AFTER: SignedDuration = minutes(5);
 pub const SHORTEST_OUTAGE: SignedDuration = seconds(10);
 /// A group that wants several allocations is an error once it has had nothing working for this long.
 pub const TOLERATED_OUTAGE: SignedDuration = seconds(30);
+/// A service of low priority that yields to a batch job is an error once it has had nothing working for this long.
+pub const TOLERATED_PREEMPTION: SignedDuration = minutes(60);
 /// A value that a template needs may come this long after its job, as when a pipeline deploys both.
 pub const TIME_TO_PROVIDE: SignedDuration = seconds(30);
 /// Two crashes are a loop if the task ran for less than this between them.
@@ -116,6 +124,7 @@ pub struct SeriesLimits {
 
 pub const ELECTIONS: SeriesLimits = SeriesLimits { longest_gap: minutes(5), shortest_calm: minutes(1) };
 pub const NODE_FAILURES: SeriesLimits = SeriesLimits { longest_gap: minutes(10), shortest_calm: minutes(1) };
+pub const REPEATED_LOSSES: SeriesLimits = SeriesLimits { longest_gap: UNRELATED_FAILURES, shortest_calm: minutes(1) };
 pub const RESTARTS: SeriesLimits = SeriesLimits { longest_gap: minutes(30), shortest_calm: minutes(5) };
 pub const ROLLBACKS: SeriesLimits = SeriesLimits { longest_gap: minutes(60), shortest_calm: minutes(10) };
 pub const IDENTITY_CHANGES: SeriesLimits = SeriesLimits { longest_gap: minutes(24 * 60), shortest_calm: minutes(60) };

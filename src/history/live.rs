@@ -5,7 +5,10 @@ use std::collections::HashSet;
 use super::ActHistory;
 use super::stretches::SummedUp;
 use crate::acts::{Act, Scope};
+use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
+use crate::health::counts::AllocPhase;
+use crate::health::statuses::ClientStatus;
 use crate::types::Index;
 
 pub(crate) struct DrainedStretches {
@@ -59,9 +62,12 @@ impl ActHistory<'_> {
             return false;
         }
         // A line says how the deployment that caused it ended, and a job restart stands for the lines within it.
+        // A client that returns can correct the lines since its loss.
         let restarted: HashSet<_> = self.restarts.restarted_jobs().collect();
         self.shortfalls.forget_settled(|job| {
-            restarted.contains(job) || state.deployments_of(job).any(|deployment| deployment.is_active())
+            restarted.contains(job)
+                || state.deployments_of(job).any(|deployment| deployment.is_active())
+                || state.allocs_of(job).any(|alloc| may_report_late(alloc))
         });
         let shortfalls = self.shortfalls.lines(None);
         let lost: HashSet<_> =
@@ -70,4 +76,8 @@ impl ActHistory<'_> {
         self.causes.forget_unused(&self.restarts, &shortfalls, state);
         true
     }
+}
+
+fn may_report_late(alloc: &Alloc) -> bool {
+    ClientStatus::of(alloc).is_out_of_contact() || AllocPhase::of_row(alloc) == AllocPhase::Stopping
 }

@@ -4,15 +4,19 @@ use std::collections::BTreeMap;
 
 use crate::acts::Stamp;
 use crate::fsm::state::State;
-use crate::health::outages::{JobShortfall, Loss, Shortfall, ShortfallQueue};
+use crate::health::losses::Loss;
+use crate::health::outages::{JobShortfalls, ShortfallQueue};
 use crate::health::stored::StoredValues;
-use crate::health::supply::Supply;
-use crate::health::thresholds::{SAME_SHORTFALL, TIME_TO_START};
+use crate::health::thresholds::{SAME_SHORTFALL, TIME_TO_START, UNRELATED_FAILURES};
+use crate::health::timeline::{Shortfall, Supply};
 use crate::health::{HealthRecord, Mark, RecordCoverage};
 use crate::replay::Replayed;
 use crate::replay::clock::EntryTime;
 use crate::rows::Bodies;
-use crate::types::{Index, JobKey};
+use crate::types::{Index, JobKey, Term};
+
+/// A job's last shortfalls stay apart up to this number, so that a late report can replace them.
+const MOST_RECENT: usize = 32;
 
 /// One shortfall, or several of one kind that followed each other closely.
 #[derive(Clone, Debug)]
@@ -23,6 +27,8 @@ pub(super) struct ShortfallLine {
     pub fewest: Supply,
     /// More than the fewest worked for a part of the time.
     pub has_varied: bool,
+    /// It can have begun before `from`.
+    pub is_partial: bool,
     pub loss: Option<Loss>,
     pub times: usize,
     /// The length of all the shortfalls, in nanoseconds; `None` if the log has no times.
@@ -37,7 +43,9 @@ pub(super) struct ShortfallEdge {
 
 #[derive(Default)]
 struct JobLines {
-    ended: Vec<ShortfallLine>,
+    settled: Vec<ShortfallLine>,
+    /// The shortfalls that have ended since, one on each line.
+    recent: Vec<ShortfallLine>,
     current: Option<ShortfallLine>,
 }
 
@@ -51,6 +59,10 @@ pub(super) struct Shortfalls<'b> {
     pub edges: Vec<ShortfallEdge>,
     /// The last entry, with the last time that any entry had.
     now: Stamp,
+    /// The last snapshot that the record was loaded from.
+    loaded: Index,
+    /// Each term that the entries have had, by its first entry.
+    terms: BTreeMap<Index, Term>,
 }
 
 struct OwnRecord<'b> {
@@ -63,6 +75,11 @@ fn mark(at: Stamp) -> Mark {
 }
 
 impl ShortfallLine {
+    fn of(shortfall: Shortfall, from: Stamp, until: Option<Stamp>) -> Self {
+        let Shortfall { from: Mark { or_earlier: is_partial, .. }, fewest, has_varied, loss, .. } = shortfall;
+        ShortfallLine { from, until, fewest, has_varied, is_partial, loss, times: 1, lasted: None }
+    }
+
     /// Returns the line with its length up to `now`, or `None` if the shortfall is only an ordinary start.
     fn listed(&self, now: Stamp) -> Option<Self> {
         let (from, end) = (mark(self.from), mark(self.until.unwrap_or(now)));
@@ -73,15 +90,33 @@ impl ShortfallLine {
     fn is_continued_by(&self, next: &ShortfallLine) -> bool {
         let kind = |line: &ShortfallLine| line.loss.as_ref().map(|loss| loss.kind);
         kind(self) == kind(next)
+            && (self.fewest.unknown > 0) == (next.fewest.unknown > 0)
             && self.until.is_some_and(|until| mark(next.from).is_within(SAME_SHORTFALL, mark(until)))
     }
 
     fn append_to(self, lines: &mut Vec<ShortfallLine>) {
         let Some(last) = lines.last_mut().filter(|last| last.is_continued_by(&self)) else { return lines.push(self) };
-        (last.until, last.times, last.has_varied) = (self.until, last.times + 1, true);
+        let is_unbroken = last.until == Some(self.from);
+        last.has_varied |= self.has_varied || !is_unbroken || self.fewest.running != last.fewest.running;
+        (last.until, last.times) = (self.until, last.times + usize::from(!is_unbroken));
         last.lasted = Some(last.lasted.unwrap_or(0).saturating_add(self.lasted.unwrap_or(0)));
         if self.fewest.is_worse_than(&last.fewest) {
             last.fewest = self.fewest;
+        }
+    }
+}
+
+impl JobLines {
+    fn settle(&mut self, count: usize) {
+        self.recent.drain(..count).for_each(|line| line.append_to(&mut self.settled));
+    }
+
+    fn add(&mut self, line: ShortfallLine, now: Stamp) {
+        if line.until.is_none() {
+            self.current = Some(line);
+        } else {
+            self.recent.extend(line.listed(now));
+            self.settle(self.recent.len().saturating_sub(MOST_RECENT));
         }
     }
 }
@@ -104,12 +139,16 @@ impl<'b> Shortfalls<'b> {
         if let Some(own) = &mut self.own {
             own.record.load(state, &own.stored, Mark { index, ..mark(self.now) });
         }
+        self.loaded = index;
         self.take_queue(false);
     }
 
     pub fn entry(&mut self, entry: &Replayed<'_>) {
         let time = EntryTime::of(entry).or(self.now.time);
         self.now = Stamp { index: entry.record.index, term: entry.record.term, time };
+        if self.terms.last_key_value().is_none_or(|(_, term)| *term != self.now.term) {
+            self.terms.insert(self.now.index, self.now.term);
+        }
         if let Some(own) = &mut self.own {
             own.record.entry(entry, mark(self.now), &own.stored);
         }
@@ -117,26 +156,75 @@ impl<'b> Shortfalls<'b> {
     }
 
     fn take_queue(&mut self, accepts_new: bool) {
-        for JobShortfall { job, shortfall } in self.queue.take() {
-            let Shortfall { from, until, fewest, has_varied, loss } = shortfall;
-            let known = self.jobs.get_mut(&job).and_then(|lines| lines.current.take());
-            let is_new = known.is_none();
-            if is_new && (!accepts_new || from.index != self.now.index) {
-                continue;
-            }
-            let (from, until) = (known.map_or(self.now, |known| known.from), until.map(|_| self.now));
-            let line = ShortfallLine { from, until, fewest, has_varied, loss, times: 1, lasted: None };
-            let listed = line.listed(self.now);
-            if let Some(line) = listed.clone().filter(|_| is_new || until.is_some()) {
-                self.edges.push(ShortfallEdge { job: job.clone(), line });
-            }
-            let lines = self.jobs.entry(job).or_default();
-            match (until, listed) {
-                (None, _) => lines.current = Some(line),
-                (Some(_), Some(listed)) => listed.append_to(&mut lines.ended),
-                (Some(_), None) => {}
+        for JobShortfalls { job, news } in self.queue.take() {
+            match news.corrected_from {
+                Some(from) => self.replace(job, from, news.shortfalls),
+                None => news.shortfalls.into_iter().for_each(|shortfall| self.note(&job, shortfall, accepts_new)),
             }
         }
+    }
+
+    fn note(&mut self, job: &JobKey, shortfall: Shortfall, accepts_new: bool) {
+        let known = self.jobs.get_mut(job).and_then(|lines| lines.current.take());
+        let is_new = known.is_none();
+        if is_new && (!accepts_new || shortfall.from.index != self.now.index) {
+            return;
+        }
+        let (from, until) = (known.map_or(self.now, |known| known.from), shortfall.until.map(|_| self.now));
+        let line = ShortfallLine::of(shortfall, from, until);
+        if is_new || until.is_some() {
+            self.add_edge(job, &line);
+        }
+        self.jobs.entry(job.clone()).or_default().add(line, self.now);
+    }
+
+    fn add_edge(&mut self, job: &JobKey, line: &ShortfallLine) {
+        self.edges.extend(line.listed(self.now).map(|line| ShortfallEdge { job: job.clone(), line }));
+    }
+
+    /// Replaces the shortfalls that went on after the entry `from`. A stream cannot take back what it has printed, so
+    /// it gets an edge only if the job has now begun or ceased to be short.
+    fn replace(&mut self, job: JobKey, from: Index, mut shortfalls: Vec<Shortfall>) {
+        let mut lines = self.jobs.remove(&job).unwrap_or_default();
+        let current = lines.current.take();
+        let was_short = current.is_some();
+        let is_replaced = |until: Option<Index>| until.is_none_or(|until| until > from || until == self.now.index);
+        // A correction can split a line, whose first part then ends where the correction begins.
+        let removed = lines.recent.extract_if(.., |line| is_replaced(line.until.map(|until| until.index)));
+        let first_removed = removed.chain(current).map(|line| line.from.index).min().unwrap_or(from);
+        let settled = lines.settled.last().and_then(|line| line.until).map_or(Index(0), |until| until.index);
+        // A shortfall appears once for each of its changes, and the last has all its facts.
+        shortfalls.reverse();
+        shortfalls.dedup_by(|earlier, later| earlier.from == later.from && earlier.until.is_none());
+        shortfalls.retain(|one| {
+            let is_first_part = (first_removed..from).contains(&one.from.index);
+            (is_first_part || is_replaced(one.until.map(|until| until.index)))
+                && one.from.index > self.loaded
+                && one.from.index >= settled
+        });
+        let (stamps, now) =
+            (|one: &Shortfall| (self.stamp(one.from), one.until.map(|until| self.stamp(until))), self.now);
+        let new = Vec::from_iter(shortfalls.into_iter().rev().map(|one| {
+            let (from, until) = stamps(&one);
+            ShortfallLine::of(one, from, until)
+        }));
+        match new.last() {
+            Some(last) if last.until.is_none() && !was_short => {
+                self.add_edge(&job, &ShortfallLine { from: now, ..last.clone() })
+            }
+            Some(last) if last.until.is_some() && was_short => {
+                self.add_edge(&job, &ShortfallLine { until: Some(now), ..last.clone() })
+            }
+            _ => {}
+        }
+        new.into_iter().for_each(|line| lines.add(line, now));
+        self.jobs.insert(job, lines);
+    }
+
+    fn stamp(&self, at: Mark) -> Stamp {
+        let term = self.terms.range(..=at.index).next_back().map_or(self.now.term, |(_, term)| *term);
+        let time_from = self.now.time.and_then(|now| now.time_from);
+        Stamp { index: at.index, term, time: at.time.map(|time| EntryTime { time, time_from }) }
     }
 
     /// The lines of one service, or of all, in order of their starts.
@@ -146,11 +234,10 @@ impl<'b> Shortfalls<'b> {
             None => Vec::from_iter(&self.jobs),
         };
         let mut all = Vec::new();
-        for (job, JobLines { ended, current }) in jobs {
-            let mut lines = ended.clone();
-            if let Some(current) = current.as_ref().and_then(|current| current.listed(self.now)) {
-                current.append_to(&mut lines);
-            }
+        for (job, JobLines { settled, recent, current }) in jobs {
+            let mut lines = settled.clone();
+            let current = current.as_ref().and_then(|current| current.listed(self.now));
+            recent.iter().cloned().chain(current).for_each(|line| line.append_to(&mut lines));
             all.extend(lines.into_iter().map(|line| (job.clone(), line)));
         }
         all.sort_by_key(|(_, line)| line.from.index);
@@ -161,11 +248,17 @@ impl<'b> Shortfalls<'b> {
     pub fn forget_settled(&mut self, is_needed: impl Fn(&JobKey) -> bool) {
         self.edges.clear();
         self.jobs.retain(|job, lines| {
-            let next = mark(lines.current.as_ref().map_or(self.now, |current| current.from));
             if !is_needed(job) {
-                lines.ended.retain(|line| line.until.is_some_and(|until| next.is_within(SAME_SHORTFALL, mark(until))));
+                let ends_within = |line: &ShortfallLine, limit, at: Stamp| {
+                    line.until.is_some_and(|until| mark(at).is_within(limit, mark(until)))
+                };
+                lines.settle(
+                    lines.recent.iter().take_while(|line| !ends_within(line, UNRELATED_FAILURES, self.now)).count(),
+                );
+                let next = lines.recent.first().or(lines.current.as_ref()).map_or(self.now, |next| next.from);
+                lines.settled.retain(|line| ends_within(line, SAME_SHORTFALL, next));
             }
-            lines.current.is_some() || !lines.ended.is_empty()
+            lines.current.is_some() || !lines.recent.is_empty() || !lines.settled.is_empty()
         });
     }
 }

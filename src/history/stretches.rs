@@ -13,7 +13,7 @@ use crate::acts::{
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 use crate::fsm::state::State;
-use crate::health::outages::{Loss, LossKind};
+use crate::health::losses::{Loss, LossKind};
 use crate::replay::clock::EntryTime;
 use crate::restarts::runs::RunSenders;
 use crate::restarts::{Collector, Member, Moment, Restart, RestartKind, RestartStatus};
@@ -290,6 +290,7 @@ impl ActHistory<'_> {
             LossKind::Request => (Sender::Unnamed, ShortfallCause::Request(object)),
             LossKind::Failure => (Sender::Client, ShortfallCause::Failure(object)),
             LossKind::Restart => (Sender::Client, ShortfallCause::Restart(object)),
+            LossKind::FailedChecks => (Sender::Client, ShortfallCause::FailedChecks(object)),
             LossKind::End => (Sender::Client, ShortfallCause::End(object)),
         };
         act(at, sender, Some(cause))
@@ -330,13 +331,15 @@ impl ActHistory<'_> {
 }
 
 fn summary(job: &JobKey, shortfall: &ShortfallLine, course: ShortfallCourse, cause: Option<ShortfallCause>) -> Action {
-    let ShortfallLine { fewest, has_varied, times, .. } = shortfall.clone();
+    let ShortfallLine { fewest, has_varied, is_partial, times, .. } = shortfall.clone();
     let least = RunningCount { running: fewest.running, wanted: fewest.wanted };
     let summary = ShortfallSummary {
         group: fewest.group,
         least,
+        unknown: fewest.unknown,
         counts_working: fewest.counts_working,
         has_varied,
+        is_partial,
         times,
         course,
         cause,

@@ -237,7 +237,10 @@ CREATE TABLE health (
                                -- idle; for a node: ready, unready
     working INTEGER,           -- for a service or system job: how many allocations work, and how many it wants
     wanted INTEGER,
-    facts TEXT NOT NULL        -- JSON, from which `raftscope doctor NAME` makes its verdict
+    facts TEXT NOT NULL,       -- JSON, from which `raftscope doctor NAME` makes its verdict
+    unknown INTEGER,           -- how many more allocations may work
+    state TEXT,                -- that of the job's worst group, as it was known then: whole, degraded, unknown, down
+    correction TEXT            -- JSON: if the entry corrects the past, the job's states from the first corrected moment
 );
 CREATE INDEX health_by_idx ON health (idx);
 

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::Observation;
 use super::families::{Families, Series, unix_seconds};
-use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity, ViewClock};
+use crate::doctor::{DoctorReport, Incident, Problem, ProblemSeverity, ViewClock};
+use crate::health::timeline::{JobAvailability, ServiceState};
 use crate::types::JobKey;
 use crate::words::first_of;
 
@@ -17,7 +18,7 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
     let mut incidents = report.incidents(true);
     let mut problems = Vec::from_iter(report.problems.iter().filter(|problem| problem.open));
     let mut jobs = Vec::from_iter(observation.replayed.iter().flat_map(|replayed| &replayed.jobs));
-    jobs.sort_by_key(|(key, capacity)| (!capacity.is_short(), capacity.working > 0, key));
+    jobs.sort_by_key(|(key, job)| (std::cmp::Reverse(job.state), key));
     let is_of = |severity| move |incident: &&Incident<'_>| worst(incident) == severity;
     let totals = [ProblemSeverity::Error, ProblemSeverity::Warning].map(|severity| {
         Series::new(incidents.iter().filter(is_of(severity)).count() as f64).label("severity", severity.name())
@@ -157,15 +158,19 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
     families.gauges("error_start_index", help, series.into_values());
 }
 
-fn add_jobs(families: &mut Families, jobs: &[&(JobKey, Capacity)]) {
+fn add_jobs(families: &mut Families, jobs: &[&(JobKey, JobAvailability)]) {
     // Prometheus gives each target a `job` label of its own.
-    let series = |number: fn(&Capacity) -> i64| {
-        jobs.iter().map(move |(key, capacity)| {
-            Series::new(number(capacity) as f64).label("namespace", &key.namespace).label("job_id", &key.id)
+    let series = |number: fn(&JobAvailability) -> i64| {
+        jobs.iter().map(move |(key, job)| {
+            Series::new(number(job) as f64).label("namespace", &key.namespace).label("job_id", &key.id)
         })
     };
     let help = "The allocations that a service or system job asks for.";
-    families.gauges("job_wanted_allocations", help, series(|capacity| capacity.wanted));
-    let help = "Those of them that run, with all their tasks started.";
-    families.gauges("job_working_allocations", help, series(|capacity| capacity.working));
+    families.gauges("job_wanted_allocations", help, series(|job| job.capacity.wanted));
+    let help = "Those of them that run, with all their tasks started, and that the log does not show to have failed their checks.";
+    families.gauges("job_working_allocations", help, series(|job| job.capacity.working));
+    let help = "Those of them that may or may not work, because they are out of contact or have failed their checks.";
+    families.gauges("job_unknown_allocations", help, series(|job| job.capacity.unknown));
+    let help = "1 if a group of the job has no allocation that works or that may work.";
+    families.gauges("job_down", help, series(|job| i64::from(job.state == ServiceState::Down)));
 }

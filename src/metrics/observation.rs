@@ -4,8 +4,9 @@ use std::borrow::Cow;
 
 use jiff::Timestamp;
 
-use crate::doctor::{Capacity, Doctor, DoctorReport};
+use crate::doctor::{Doctor, DoctorReport};
 use crate::filter::{EntryType, Facts, Filter, JobFact};
+use crate::health::timeline::JobAvailability;
 use crate::ledger::{LedgerError, LedgerFile, LedgerSummary};
 use crate::replay::Replay;
 use crate::replay::base::Hole;
@@ -29,7 +30,7 @@ pub(super) struct ReplayObservation {
     pub term: Term,
     pub elections: usize,
     pub unreadable_entries: usize,
-    pub jobs: Vec<(JobKey, Capacity)>,
+    pub jobs: Vec<(JobKey, JobAvailability)>,
 }
 
 impl Observation {
@@ -43,7 +44,7 @@ impl Observation {
             facts.add_job(JobFact { namespace, job, parent: Some("".into()), status });
             filter.matches(&facts, reached.index)
         };
-        let jobs = doctor.capacities(state).filter(|(key, _)| filter.is_empty() || is_wanted(key));
+        let jobs = doctor.availabilities(state).filter(|(key, _)| filter.is_empty() || is_wanted(key));
         let replayed = ReplayObservation {
             term: reached.term,
             elections: doctor.elections_in_last_hour(report.at),

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, numbers};
-use crate::doctor::{JobStop, LowestCapacity, Mark, Problem, ProblemObject, ProblemSeverity, check_words};
+use crate::doctor::{JobStop, Mark, Problem, ProblemObject, ProblemSeverity, check_words};
+use crate::health::timeline::{Capacity, OutageMeasure, ServiceState};
 use crate::words::counted;
 
 const ROWS: usize = 80;
@@ -76,15 +77,20 @@ impl<'p> JobImpact<'p> {
     /// The sentence for the summary, after a space. It is empty if no job was affected.
     pub fn totals(&self) -> String {
         let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
+        let is_of_groups = self.jobs.iter().any(|(_, job)| job.hidden_group().is_some());
+        let place = if is_of_groups { " in some group" } else { "" };
         let is_bound = self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
             (_, 0) => format!("{affected}."),
+            (1, _) if is_of_groups => {
+                format!("{affected}, and at its worst it had a group with no working allocation.")
+            }
             (1, _) => format!("{affected}, and at its worst it had no working allocation."),
             (_, down) if is_bound => {
-                format!("{affected}, and at least {down} of them had no working allocation at some time.")
+                format!("{affected}, and at least {down} of them had no working allocation{place} at some time.")
             }
-            (_, down) => format!("{affected}, and at their worst {down} of them had no working allocation."),
+            (_, down) => format!("{affected}, and at their worst {down} of them had no working allocation{place}."),
         }
     }
 
@@ -102,7 +108,7 @@ impl<'p> JobImpact<'p> {
         }
         rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
-        let mut notes = "An allocation works while it runs and its main tasks and sidecars have started.".to_owned();
+        let mut notes = "An allocation works while its main tasks and sidecars run, unless the log shows that it fails its health checks.".to_owned();
         if self.jobs.iter().any(|(_, job)| job.lowest().is_none()) {
             notes += " Where a job has no count, the table names its problem.";
         }
@@ -148,18 +154,33 @@ impl<'p> JobImpact<'p> {
 }
 
 impl AffectedJob<'_> {
-    fn lowest(&self) -> Option<LowestCapacity> {
-        self.problems.iter().filter_map(|problem| problem.links.lowest).min_by_key(|lowest| lowest.capacity.working)
+    fn lowest(&self) -> Option<OutageMeasure> {
+        self.problems.iter().filter_map(|problem| problem.links.lowest).min_by_key(|lowest| lowest.capacity.level())
+    }
+
+    fn worst_state(&self) -> ServiceState {
+        let measures = self.problems.iter().filter_map(|problem| problem.links.lowest);
+        measures.map(OutageMeasure::worst_state).max().unwrap_or_default()
     }
 
     fn was_down(&self) -> bool {
-        self.lowest().is_some_and(|lowest| lowest.capacity.working == 0)
+        self.worst_state() == ServiceState::Down
+    }
+
+    /// Names the group that was down, if the sum of the groups would hide that. An open problem has only its present count.
+    fn hidden_group(&self) -> Option<String> {
+        if !self.was_down() || self.lowest()?.capacity.state() == ServiceState::Down {
+            return None;
+        }
+        let mut counts = self.problems.iter().filter_map(|problem| problem.links.facts.as_ref()?.supply.as_ref());
+        let down = counts.find(|supply| supply.capacity().state() == ServiceState::Down);
+        Some(down.and_then(|supply| supply.group.as_ref()).map_or("one group".into(), |name| format!("group {name}")))
     }
 
     /// Returns true if fewer allocations may have worked at a time that the evidence does not show.
     fn may_have_been_lower(&self) -> bool {
         let mut counts = self.problems.iter().filter_map(|problem| problem.links.lowest);
-        !self.was_down() && counts.any(|lowest| lowest.is_partial)
+        !self.was_down() && counts.any(|lowest| lowest.is_partial || lowest.worst_state() == ServiceState::Unknown)
     }
 
     /// `None` while a problem is open.
@@ -193,7 +214,7 @@ impl AffectedJob<'_> {
     /// `was down for 3 min 11 s`. It returns `None` if the job has no counts, if a gap hides the end of an outage, or
     /// if another incident of the job may matter more.
     fn past_outages(&self, now: Mark) -> Option<String> {
-        let lowest = self.lowest().filter(|lowest| lowest.capacity.is_short())?;
+        self.lowest().filter(|lowest| lowest.capacity.is_short())?;
         if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
             return None;
         }
@@ -205,38 +226,55 @@ impl AffectedJob<'_> {
             return None;
         }
         let outages = AffectedJob { problems: outages, ..AffectedJob::default() };
-        let (whole, down) = (outages.length(now), outages.length_at(lowest, now));
+        let (whole, down) = (outages.length(now), outages.sum_of(now, |_| true, OutageMeasure::downtime_by));
         let count = outages.periods(now, |_| true).len();
         let is_all_down = whole.nanos - down.nanos < SECOND;
+        let place = self.hidden_group().map(|group| format!(" in {group}")).unwrap_or_default();
+        let is_all_down = is_all_down && place.is_empty();
         let words = match count {
+            1 if self.worst_state() == ServiceState::Unknown => format!("was of unknown health{}", whole.after("for")),
+            _ if self.worst_state() == ServiceState::Unknown => {
+                format!("was of unknown health {count} times{}", whole.after("for a total of"))
+            }
             1 if !self.was_down() => format!("was degraded{}", whole.after("for")),
             1 if is_all_down => format!("was down{}", down.after("for")),
-            1 => format!("had an outage{}, with nothing working{}", whole.after("of"), down.after("for")),
+            1 => format!("had an outage{}, with nothing working{place}{}", whole.after("of"), down.after("for")),
             _ if !self.was_down() => format!("was degraded {count} times{}", whole.after("for a total of")),
             _ if is_all_down => format!("was down {count} times{}", down.after("for a total of")),
             _ => {
-                format!("had {count} outages{}, with nothing working{}", whole.after("that lasted"), down.after("for"))
+                format!(
+                    "had {count} outages{}, with nothing working{place}{}",
+                    whole.after("that lasted"),
+                    down.after("for")
+                )
             }
         };
         let ending = outages.problems.last()?.ending.as_ref();
         Some(if ending.is_some_and(|ending| ending.is_given_up()) { words + ", and did not recover" } else { words })
     }
 
-    /// Sums the times at the lowest count. Outages that overlap have seen the same allocations, so the longest counts.
-    fn length_at(&self, lowest: LowestCapacity, now: Mark) -> ReportLength {
-        let is_as_low =
-            |problem: &Problem| problem.links.lowest.is_some_and(|own| own.capacity.working == lowest.capacity.working);
+    fn length_at(&self, lowest: OutageMeasure, now: Mark) -> ReportLength {
+        self.sum_of(now, |own| own.capacity.level() == lowest.capacity.level(), OutageMeasure::nanos_by)
+    }
+
+    /// Sums a time of the counted outages. Outages that overlap have seen the same allocations, so the longest counts.
+    fn sum_of(
+        &self,
+        now: Mark,
+        is_counted: impl Fn(OutageMeasure) -> bool,
+        nanos_by: fn(OutageMeasure, Mark) -> i64,
+    ) -> ReportLength {
         let of_problem = |problem: &&Problem| {
             let own = problem.links.lowest?;
             let is_partial = own.is_partial || problem.since.time.is_none();
             // As in `shortfall`, the time before the problem began does not count.
             let end = problem.until.unwrap_or(now);
-            let nanos = own.nanos_by(end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
+            let nanos = nanos_by(own, end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
             Some(ReportLength { nanos, is_partial })
         };
         let longest =
             |(problems, _): &(Vec<&Problem>, Mark)| problems.iter().filter_map(of_problem).max_by_key(|one| one.nanos);
-        let periods = self.periods(now, is_as_low);
+        let periods = self.periods(now, |problem| problem.links.lowest.is_some_and(&is_counted));
         periods.iter().filter_map(longest).fold(ReportLength::default(), ReportLength::plus)
     }
 
@@ -244,8 +282,15 @@ impl AffectedJob<'_> {
         let now = clock.today;
         let [fewest, length] = match self.lowest() {
             Some(lowest) => {
-                let bound = if self.may_have_been_lower() { "at most " } else { "" };
-                let count = format!("{bound}{} of {}", lowest.capacity.working, lowest.capacity.wanted);
+                let Capacity { working, wanted, unknown } = lowest.capacity;
+                let bound = if self.may_have_been_lower() && unknown == 0 { "at most " } else { "" };
+                let mut count = format!("{bound}{working} of {wanted}");
+                if unknown > 0 {
+                    count += &format!(", and {unknown} unknown");
+                }
+                if let Some(group) = self.hidden_group() {
+                    count += &format!(", none in {group}");
+                }
                 [count, self.length_at(lowest, now).words()]
             }
             None => {

@@ -72,8 +72,10 @@ fn shortfall(shortfall: &ShortfallSummary) -> Event {
     let ShortfallSummary {
         group,
         least: RunningCount { running, wanted },
+        unknown,
         counts_working,
         has_varied,
+        is_partial,
         times,
         course,
         cause,
@@ -81,10 +83,19 @@ fn shortfall(shortfall: &ShortfallSummary) -> Event {
     let down_to = if *has_varied || *times > 1 { "down to " } else { "" };
     let often = if *times > 1 { format!(" in all, {times} times") } else { String::new() };
     let named = |before: &str| group.iter().map(|group| format!("{before}{group}")).collect::<String>();
-    let state = if *counts_working { "with all tasks running" } else { "running" };
+    let state = match cause {
+        _ if *unknown > 0 => "known to work",
+        Some(ShortfallCause::FailedChecks(_)) => "working",
+        _ if *counts_working => "with all tasks running",
+        _ => "running",
+    };
     let running = format!("{down_to}{running} of {wanted}{} {state}", named(" "));
-    let lasted = |nanos: &Option<i64>| nanos.map_or("an unknown time".to_owned(), time_span);
+    let at_least = if *is_partial { "at least " } else { "" };
+    let lasted = |nanos: &Option<i64>| {
+        nanos.map_or("an unknown time".to_owned(), |nanos| at_least.to_owned() + &time_span(nanos))
+    };
     let what = match course {
+        ShortfallCourse::Began if *unknown > 0 => format!("too few allocations{} known to work", named(" of ")),
         ShortfallCourse::Began => format!("too few allocations{} running", named(" of ")),
         ShortfallCourse::Lasted { nanos } => format!("{running} for {}{often}", lasted(nanos)),
         ShortfallCourse::Open(horizon) if !down_to.is_empty() => {
@@ -119,6 +130,7 @@ fn shortfall_cause(cause: &ShortfallCause, times: usize) -> String {
         ShortfallCause::Request(id) => format!("after the stop of {}", alloc(id)),
         ShortfallCause::Failure(id) => format!("after {} failed", alloc(id)),
         ShortfallCause::Restart(id) => format!("while {} restarted", alloc(id)),
+        ShortfallCause::FailedChecks(id) => format!("because {} did not pass the health checks", alloc(id)),
         ShortfallCause::End(id) => format!("after {} ended", alloc(id)),
     }
 }

@@ -53,6 +53,7 @@ fn trouble(trouble: &Trouble) -> String {
         Trouble::Exit { code, signal: 0 } => format!("ended with exit code {code}"),
         Trouble::Exit { code, signal } => format!("was killed by signal {signal} (exit code {code})"),
         Trouble::OutOfMemory => "ran out of memory (OOM kill)".to_owned(),
+        Trouble::NotRestored => "was gone when its client started again, as after a reboot".to_owned(),
         Trouble::Killed { message } => format!("was stopped by its client{}", colon(message.as_deref())),
         Trouble::NotStarted { step, message } => format!("did not start: {step}{}", colon(message.as_deref())),
         Trouble::WaitsForTemplate { message } => format!("waits for a template{}", colon(message.as_deref())),

@@ -30,13 +30,29 @@ impl Problem {
 }
 
 pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceInputs) -> Option<LiveDetail> {
-    let Some((alloc, task)) = crashed_task(problem, job) else { return version_changes(problem, job) };
+    let Some((alloc, task)) = crashed_task(problem, job) else {
+        return check_results(problem, job).or_else(|| version_changes(problem, job));
+    };
     if alloc.row.job_key != job.row.key {
         // The allocation of a run can be collected without any change to the parent.
         inputs.dependency.get_or_insert_with(|| CheckTarget::Job(alloc.row.job_key.clone()));
     }
     let scope = CommandScope { region: &job.cluster.region(), job: &job.row.key };
     Some(LiveDetail::TaskLogs(scope.in_namespace("alloc logs -stderr").with(short(&alloc.row.id)).with(&task.name)))
+}
+
+/// Nomad has the results of its own checks only.
+fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
+    let mut checks = problem.stage_facts().filter(|stage| stage.until.is_none()).map(|stage| stage.symptom.check());
+    if !checks.any(|check| matches!(check, CheckId::ChecksFailed | CheckId::DeploymentFailed)) {
+        return None;
+    }
+    let needs = job.needs();
+    let alloc = job
+        .unhealthy()
+        .find(|alloc| needs.group(&alloc.row.task_group).is_some_and(|group| group.checks.are_in_nomad))?;
+    let scope = CommandScope { region: &job.cluster.region(), job: &job.row.key };
+    Some(LiveDetail::CheckResults(scope.in_namespace("alloc checks").with(short(&alloc.row.id))))
 }
 
 fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {

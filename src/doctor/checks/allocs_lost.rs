@@ -1,6 +1,7 @@
 //! Allocations went with their node, and no replacement runs yet.
 
 use super::*;
+use crate::health::statuses::ClientStatus;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AllocsLost {
@@ -8,6 +9,13 @@ pub struct AllocsLost {
     nodes: NameList,
     /// The nodes are disconnected, so the allocations may still run.
     is_disconnected: bool,
+}
+
+impl AllocsLost {
+    /// Notes that the allocations have turned out to run on without contact.
+    pub fn set_ran_on(&mut self) {
+        self.is_disconnected = true;
+    }
 }
 
 impl Check for AllocsLost {
@@ -29,9 +37,12 @@ impl Check for AllocsLost {
         found(move || {
             let nodes = NameList::of(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
             let symptom = AllocsLost { count: lost.len(), nodes, is_disconnected: first.row.client_status != "lost" };
+            // A job can forbid the replacement of a disconnected allocation, and then nothing waits for a node.
+            let given_up =
+                Vec::from_iter(lost.iter().copied().filter(|alloc| ClientStatus::of(alloc.row) == ClientStatus::Lost));
             Diagnosis::new(first.tracked.changed, symptom)
                 .extent(lost.len())
-                .effect_if(job.lacks_replacements(&lost), SymptomEffect::Unplaced { since: first.tracked.changed })
+                .effect_if(job.lacks_replacements(&given_up), SymptomEffect::Unplaced { since: first.tracked.changed })
                 .set_by(move || nodes::loss(job.cluster, first.row, first.tracked.changed.index))
                 .for_reason(first.row.node_id.to_string())
                 .needing(ProblemObject::Node, Some(job.cluster.host_of(first.row)))

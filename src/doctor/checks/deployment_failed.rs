@@ -5,6 +5,7 @@ use std::fmt;
 use super::*;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::fsm::row::Deployment;
+use crate::health::timeline::ServiceState;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentFailed {
@@ -42,7 +43,7 @@ impl Check for DeploymentFailed {
         if last.status != "failed" {
             return None;
         }
-        let works_anyway = job.is_whole() && job.tracked.allocs.outdated.is_empty();
+        let works_anyway = (job.is_whole() || has_only_some_unhealthy(job)) && job.tracked.allocs.outdated.is_empty();
         found(move || {
             let deployment = FailedDeployment::of(job, last);
             diagnose(job, last, DeploymentFailed { deployment, works_anyway })
@@ -62,6 +63,14 @@ impl Check for DeploymentFailed {
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.deployment.reason(wording)? + self.remark(wording.tense).unwrap_or_default())
     }
+}
+
+/// Returns true if each group has something that works, and the rest runs but has not passed its checks.
+fn has_only_some_unhealthy(job: &CheckedJob<'_>) -> bool {
+    let timeline = &job.tracked.timeline;
+    timeline.state() == ServiceState::Degraded
+        && job.failing_tasks().is_empty()
+        && timeline.groups().iter().all(|group| group.running >= group.wanted && group.capacity().missing() == 0)
 }
 
 /// Garbage collection removes a failed deployment before its unhealthy allocations, and an older version runs on.

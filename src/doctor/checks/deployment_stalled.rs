@@ -120,7 +120,7 @@ impl<'e> Stall<'e> {
             .map(|group| (SignedDuration::from_nanos(group.min_healthy_time), group.has_manual_health))
             .unwrap_or_default();
         // A long outage does not count as a stall. An open stall keeps its start.
-        let recovery = job.tracked.allocs.outage.as_ref().and_then(|outage| {
+        let recovery = job.tracked.timeline.outage().and_then(|outage| {
             Some(outage.recovery?.at).filter(|at| at.elapsed(outage.since) > Some(TIME_TO_PASS_CHECKS))
         });
         let floor = job.open.stalled_since.or(recovery);

@@ -20,6 +20,7 @@ impl Check for FrequentRestarts {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "keep restarting", past: "kept restarting" }),
         rank: CheckRank::Result,
+        is_series: true,
         ..CheckInfo::new(
             "frequent_restarts",
             "a task that was restarted three times without a request, each within 30 minutes of the last, with the \

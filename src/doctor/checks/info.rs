@@ -20,6 +20,8 @@ pub struct CheckInfo {
     pub quotes_jobs_on_node: bool,
     /// True if its symptom is mostly the first or last moment of one that says more.
     pub is_vague: bool,
+    /// True if its symptom is a series of failures, which can pause although nothing has been repaired.
+    pub is_series: bool,
     /// True if its problems are listed under the node's ID, because the node has no steady name.
     pub is_listed_by_id: bool,
 }
@@ -74,6 +76,7 @@ impl CheckInfo {
             quotes_nodes: false,
             quotes_jobs_on_node: false,
             is_vague: false,
+            is_series: false,
             is_listed_by_id: false,
         }
     }

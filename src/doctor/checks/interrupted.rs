@@ -5,8 +5,8 @@
 
 use super::support::waits::AllocWait;
 use super::*;
-use crate::health::availability::GroupOutage;
-use crate::health::outages::{Loss, LossKind};
+use crate::health::losses::{Loss, LossKind};
+use crate::health::timeline::GroupOutage;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Interrupted {
@@ -31,7 +31,11 @@ impl Check for Interrupted {
         if job.is_explained.get() || job.open.has_outage {
             return None;
         }
-        let outage = outages_to_list(job).min_by_key(|outage| outage.since.index)?;
+        let is_by_design = |outage: &GroupOutage| {
+            job.allocs().any(|alloc| alloc.row.task_group == outage.group && alloc.has_exited_as_usual(outage.since))
+        };
+        let outage =
+            outages_to_list(job).filter(|outage| !is_by_design(outage)).min_by_key(|outage| outage.since.index)?;
         found(move || {
             let lost = job.allocs().filter(|alloc| alloc.tracked.interrupted == Some(outage.since));
             let lost = lost.min_by_key(|alloc| &alloc.row.id);
@@ -46,7 +50,7 @@ impl Check for Interrupted {
             let lost = lost.or_else(|| job.allocs().filter(is_back).min_by_key(|alloc| &alloc.row.id));
             let starting = job.starting().find(|alloc| alloc.row.task_group == outage.group);
             let symptom = Interrupted {
-                loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked.is_drained).kind),
+                loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked).kind),
                 wait: starting.map(|alloc| AllocWait::of(job, alloc)),
             };
             let inquiry = lost.map(|alloc| match job.cluster.alloc(&alloc.row.next) {
@@ -81,7 +85,7 @@ impl Check for Interrupted {
 
 /// Returns the outages of groups that have lasted long enough to be listed, and from which the job has not recovered.
 pub fn outages_to_list<'e>(job: &'e CheckedJob<'e>) -> impl Iterator<Item = &'e GroupOutage> {
-    job.tracked.availability.outages().filter(|outage| {
+    job.tracked.timeline.group_outages().filter(|outage| {
         let Some(until) = outage.until else { return job.cluster.has_passed(SHORTEST_OUTAGE, outage.since) };
         let is_still_short = job.short_since().is_some_and(|since| since.index < until.index);
         outage.was_long() && (is_still_short || (job.open.is_looking_back && until == job.cluster.now))

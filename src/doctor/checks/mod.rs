@@ -3,6 +3,7 @@
 mod allocs_lost;
 mod awaiting_promotion;
 mod cannot_start;
+mod checks_failed;
 mod claim_stuck;
 mod crash_loop;
 mod deployment_failed;
@@ -257,6 +258,7 @@ checks! {
     awaiting_promotion::AwaitingPromotion,
     claim_stuck::ClaimStuck,
     deployment_failed::DeploymentFailed,
+    checks_failed::ChecksFailed,
     deployment_paused::DeploymentPaused,
     deployment_reverted::DeploymentReverted,
     deployment_stalled::DeploymentStalled,

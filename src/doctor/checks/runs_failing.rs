@@ -15,10 +15,13 @@ pub struct RunsFailing {
 }
 
 impl Check for RunsFailing {
-    const INFO: CheckInfo = CheckInfo::new(
-        "runs_failing",
-        "a parent whose newest children all failed, were killed or timed out, or most of whose children do. Dispatched runs that fail at their usual rate are listed only the first time",
-    );
+    const INFO: CheckInfo = CheckInfo {
+        is_series: true,
+        ..CheckInfo::new(
+            "runs_failing",
+            "a parent whose newest children all failed, were killed or timed out, or most of whose children do. Dispatched runs that fail at their usual rate are listed only the first time",
+        )
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let runs = job.tracked.runs().failing.as_ref()?;

@@ -19,8 +19,11 @@ impl Check for StaleService {
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let id = &row.service()?.alloc_id;
-        let ended = cluster.health.alloc(id).changed;
         let alloc = cluster.state.alloc(id);
+        // A client that returns registers the services of its lost allocations again, until it learns of their end.
+        let returned =
+            alloc.and_then(|alloc| cluster.contact_regained(alloc)).filter(|at| at.index < row.indexes.create);
+        let ended = returned.into_iter().fold(cluster.health.alloc(id).changed, Mark::max_by_entry);
         if alloc.is_some_and(|alloc| !alloc.is_client_terminal() || !cluster.has_passed(TIME_TO_DEREGISTER, ended)) {
             return None;
         }

@@ -68,15 +68,19 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             next.client_status == "pending" && !next.is_terminal() && next.node_id == alloc.row.node_id
         })
     };
+    // A client without contact does not hear that it should stop a task.
+    let told = |alloc: &CheckedAlloc<'_>| {
+        Some(cluster.contact_regained(alloc.row).into_iter().fold(alloc.tracked.stopped?, Mark::max_by_entry))
+    };
     let is_overdue = |alloc: &CheckedAlloc<'_>| {
-        alloc.tracked.stopped.is_some_and(|stopped| cluster.has_passed(TIME_TO_STOP, stopped))
+        told(alloc).is_some_and(|stopped| cluster.has_passed(TIME_TO_STOP, stopped))
             && cluster.node(&alloc.row.node_id).is_some_and(|node| !node.is_down())
             && !is_awaited(alloc)
     };
     let allocs =
         Vec::from_iter(cluster.health.stopping(&job.row.key).filter_map(|id| cluster.alloc(id)).filter(is_overdue));
     let first = *allocs.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
-    let since = first.tracked.stopped?;
+    let since = told(&first)?;
     found(move || {
         let symptom = StillRunning::ToldToStop {
             allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))),

@@ -86,6 +86,11 @@ impl Check for TooFewRunning {
             return None;
         }
         let starting = Vec::from_iter(job.starting().filter(|alloc| is_needed(job, *alloc)));
+        let is_routine =
+            |alloc: &CheckedAlloc<'_>| alloc.is_between_runs() && alloc.has_exited_as_usual(alloc.tracked.idle_since());
+        if !starting.is_empty() && starting.iter().all(is_routine) && job.unplaced_group().is_none() {
+            return None;
+        }
         let oldest =
             starting.iter().copied().min_by_key(|alloc| (alloc.is_between_runs(), alloc.tracked.idle_since().time));
         if let Some(stuck) = oldest.filter(|alloc| is_stuck(job, *alloc)) {
@@ -100,8 +105,7 @@ impl Check for TooFewRunning {
             // A run that has waited for room gets the usual time to start.
             None => !job.is_child() && has_passed(WARN_AFTER),
         };
-        let since =
-            job.tracked.allocs.outage.as_ref().filter(|_| since.or_earlier).map_or(since, |outage| outage.since);
+        let since = job.tracked.timeline.outage().filter(|_| since.or_earlier).map_or(since, |outage| outage.since);
         match (unplaced, oldest) {
             _ if !is_due => None,
             (None, Some(alloc)) => found(move || not_started(job, alloc, &starting, since)),

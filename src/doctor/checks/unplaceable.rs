@@ -106,7 +106,7 @@ fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
     let Some(needs) = needs.group(group) else { return false };
     let is_kind_absent = cluster.known_nodes().all(|node| needs.exclusion(node.tracked).is_some_and(is_kind_of_node));
     let has_run_elsewhere =
-        !job.tracked.allocs.outdated.is_empty() || job.tracked.availability.current_outages().next().is_some();
+        !job.tracked.allocs.outdated.is_empty() || job.tracked.timeline.current_group_outages().next().is_some();
     if is_kind_absent && !has_run_elsewhere {
         return false;
     }

@@ -14,8 +14,8 @@ use crate::health::allocs::TrackedAlloc;
 use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
 use crate::health::jobs::TrackedJob;
 use crate::health::needs::JobNeeds;
-use crate::health::outages::Recovery;
 use crate::health::recount::belongs_to;
+use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
 
 use crate::rows::Row;
 use crate::types::Index;
@@ -50,6 +50,14 @@ impl CheckedAlloc<'_> {
     /// Returns `None` until the client has judged the allocation for a deployment.
     pub fn is_healthy(&self) -> Option<bool> {
         self.row.health?.healthy
+    }
+
+    /// Whether a task of it has exited with 0 by design since a moment, and not for the first time.
+    pub fn has_exited_as_usual(&self, since: Mark) -> bool {
+        self.tracked.tasks.iter().any(|task| {
+            task.run.is_none()
+                && task.clean_exits.as_ref().is_some_and(|exits| exits.count > 1 && exits.last.index >= since.index)
+        })
     }
 
     /// Whether it waits for the next run of a task that exits with 0 by design.
@@ -146,7 +154,7 @@ impl<'e> CheckedJob<'e> {
 
     /// Whether a service or a system job has everything that it wants working steadily.
     pub fn is_whole(&self) -> bool {
-        let recovery = self.tracked.allocs.outage.as_ref().map(|outage| outage.recovery);
+        let recovery = self.tracked.timeline.outage().map(|outage| outage.recovery);
         let is_over = |recovery: Recovery| {
             recovery.probation.is_zero() || self.cluster.has_passed(recovery.probation, recovery.at)
         };
@@ -183,19 +191,18 @@ impl<'e> CheckedJob<'e> {
         Some(&group.name)
     }
 
-    /// Whether a group of a service, or a whole system job, has nothing that works steadily.
+    /// Whether a group is down, if the allocations that only run between two failures do not count.
     pub fn is_down(&self) -> bool {
-        let is_up = |group: &TaskGroup| {
-            let is_own = |alloc: &CheckedAlloc<'_>| alloc.row.task_group == group.name;
-            let unsteady = self.unsteady().into_iter().filter(is_own).count() as i64;
-            self.counts(&group.name).working > unsteady
-        };
-        match self.row.kind.as_str() {
-            _ if self.row.stop || self.row.is_parent() => false,
-            "system" => !self.row.groups.iter().any(is_up),
-            "service" => self.row.groups.iter().any(|group| group.count > 0 && !is_up(group)),
-            _ => false,
-        }
+        let unsteady = self.unsteady();
+        self.tracked.timeline.groups().iter().any(|group| {
+            let own = unsteady.iter().filter(|alloc| alloc.row.task_group == group.name).count() as i64;
+            GroupAllocs { working: (group.working - own).max(0), ..group.clone() }.state() == ServiceState::Down
+        })
+    }
+
+    /// The allocations that run, but that had not passed their health checks by the deadline.
+    pub fn unhealthy(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
+        self.unsettled.iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Unhealthy))
     }
 
     pub fn slot(&self, alloc: CheckedAlloc<'e>) -> Option<&'e Slot> {
@@ -271,7 +278,7 @@ impl<'e> CheckedJob<'e> {
 
     /// Whether a deployment failed during an outage that is not over. The failure and its rollback are then its stages.
     pub fn has_failed_deployment_in_outage(&self) -> bool {
-        let outage = self.tracked.allocs.outage.as_deref().filter(|_| !self.open.has_deployment_problem);
+        let outage = self.tracked.timeline.outage().filter(|_| !self.open.has_deployment_problem);
         outage.zip(self.deployment_failure()).is_some_and(|(outage, failure)| {
             let is_unsteady = |Recovery { at, probation }| !self.cluster.has_passed(probation, at);
             (outage.since.index <= failure || outage.since.or_earlier) && outage.recovery.is_none_or(is_unsteady)

@@ -167,6 +167,11 @@ impl<'e> ClusterView<'e> {
         self.state.nodes().filter_map(|node| self.node(&node.id))
     }
 
+    /// When the client of an allocation was last back after its node had been down or disconnected.
+    pub fn contact_regained(&self, alloc: &Alloc) -> Option<Mark> {
+        self.health.nodes.get(&alloc.node_id)?.contact_regained
+    }
+
     /// The name of a node that may be gone; its short ID if no act has the name.
     pub fn former_name(&self, id: &Id) -> String {
         let purge = || self.health.acts.deletion(&ActTarget::Node(id.clone()))?.node_name();

@@ -39,6 +39,8 @@ pub struct EndingCandidate {
 pub struct EndingSituation {
     pub candidates: Vec<EndingCandidate>,
     pub has_recovered: bool,
+    /// The problem ended when a client returned, and its tasks still ran.
+    pub has_kept_running: bool,
     /// The job only lost allocations, and nothing kept Nomad from starting them again.
     pub was_only_interrupted: bool,
     pub are_all_acts_known: bool,
@@ -61,10 +63,12 @@ impl EndingCandidate {
 }
 
 pub fn decide(situation: EndingSituation) -> Option<ProblemEnding> {
-    let EndingSituation { candidates, has_recovered, was_only_interrupted, are_all_acts_known } = situation;
+    let EndingSituation { candidates, has_recovered, has_kept_running, was_only_interrupted, are_all_acts_known } =
+        situation;
     let judged = candidates.into_iter().filter_map(|one| Some((one.remaining_evidence()?, one.act)));
     let (kind, act) = match judged.max_by_key(|(evidence, act)| (*evidence, act.index)) {
         Some((EndingEvidence::WantsLess, act)) => (EndingKind::GivenUp, Some(act)),
+        _ if has_recovered && has_kept_running => (EndingKind::Reconnected, None),
         Some((evidence, act)) if evidence >= EndingEvidence::ChangedCause => {
             let is_untested =
                 !has_recovered && matches!(act.what.change, ActChange::Updated { .. } | ActChange::Scaled { .. });
@@ -108,6 +112,7 @@ mod tests {
         EndingSituation {
             candidates: candidates.collect(),
             has_recovered: true,
+            has_kept_running: false,
             was_only_interrupted: false,
             are_all_acts_known: true,
         }

@@ -9,7 +9,6 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, Intervention};
-use crate::health::capacity::Capacity;
 use crate::health::thresholds::{FAIL_AFTER, REPORT_DELAY, TIME_TO_PLACE};
 
 /// The search for new room looks at this many of the allocations that had to wait, beginning with the last.
@@ -45,7 +44,16 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
         && !ended.problem.since.or_earlier
         && !ended.has_stage(CheckId::Unplaceable)
         && job.row.job_modify_index <= ended.until.index;
-    EndingSituation { candidates, has_recovered, was_only_interrupted, are_all_acts_known }
+    let has_kept_running =
+        ended.has_stage(CheckId::AllocsLost) && job.allocs().any(|alloc| is_reconnected(ended, alloc));
+    EndingSituation { candidates, has_recovered, has_kept_running, was_only_interrupted, are_all_acts_known }
+}
+
+/// Returns true if the problem ended with the news that the allocation had run throughout.
+fn is_reconnected(ended: EndedProblem<'_>, CheckedAlloc { row, tracked }: CheckedAlloc<'_>) -> bool {
+    !row.is_terminal()
+        && tracked.changed.index == ended.until.index
+        && tracked.running_since().is_some_and(|since| since.index < ended.problem.since.index)
 }
 
 /// Notes how long the trouble outlasted each act. The need for another version counts as trouble.
@@ -71,7 +79,7 @@ fn has_recovered(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> bool {
     if ended.has_stage(CheckId::RunsFailing) {
         return job.tracked.runs().succeeded_at.is_some_and(|at| ended.until.is_within(REPORT_DELAY, at));
     }
-    let capacity = Capacity::of(job.row, &job.tracked.allocs.groups);
+    let capacity = job.tracked.timeline.capacity();
     let has_passed_checks = ended.has_stage(CheckId::DeploymentStalled)
         && job.allocs().any(|alloc| alloc.tracked.healthy.is_some_and(|at| at.index == ended.until.index));
     (ended.problem.is_outage() || has_passed_checks)

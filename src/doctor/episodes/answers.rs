@@ -96,6 +96,7 @@ impl Episodes {
             open: self.open.clone(),
             of_target: self.of_target.clone(),
             recent: self.recent.clone(),
+            correctable: self.correctable.clone(),
             collected_nodes: BTreeSet::new(),
             unjudged: Vec::new(),
             resolved: self.resolved.clone(),

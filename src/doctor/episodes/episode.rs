@@ -1,5 +1,6 @@
 //! One open problem: its start, its stages, and how bad it has been.
 
+mod outage;
 mod reconsider;
 mod recorded;
 
@@ -10,19 +11,18 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::description::Description;
-use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::facts::{OtherTargets, ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
+use crate::doctor::severity::{self, ProblemCourse};
 use crate::health::Mark;
-use crate::health::capacity::LowestCapacity;
-use crate::health::outages::{Outage, PastOutage};
-use crate::health::supply::Supply;
 use crate::health::thresholds::FIRST_ATTEMPT;
+use crate::health::timeline::{Outage, Supply};
 use crate::types::Index;
+use outage::OutageReading;
 use recorded::ProblemAlias;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -38,9 +38,9 @@ pub(crate) struct Episode {
     supply: Option<Supply>,
     fewest_running: Option<Supply>,
     /// `None` unless this is the problem of a job's outage.
-    outages: Option<CoveredOutages>,
+    outage: Option<OutageReading>,
     was_down: bool,
-    pub was_error: bool,
+    pub has_paged: bool,
     /// The children of a job share an episode, and so do the instances of a service. There can be thousands, so copies
     /// of an episode share the set.
     pub targets: Rc<BTreeSet<CheckTarget>>,
@@ -64,23 +64,6 @@ struct Stage {
     is_cause_outdated: bool,
     latest: Description,
     worst: Description,
-}
-
-/// The outages in the record that a problem covers. It covers several if a crash loop has long runs.
-#[derive(Clone, Default, Serialize, Deserialize)]
-struct CoveredOutages {
-    /// What an earlier replay saw of the same problem.
-    recorded: Option<LowestCapacity>,
-    earlier: Option<LowestCapacity>,
-    current: Option<LowestCapacity>,
-    current_start: Index,
-    /// The outages that began up to this entry have been counted.
-    #[serde(default)]
-    counted_until: Index,
-    /// When everything last began to work, unless a symptom has outlasted that outage.
-    recovered: Option<Mark>,
-    /// The start of the last outage that a symptom has outlasted.
-    outlasted: Option<Index>,
 }
 
 impl Stage {
@@ -161,7 +144,7 @@ impl Episode {
 
     /// The entry at which the problem began to have this check's symptom.
     pub fn start_of_stage(&self, check: CheckId) -> Option<Index> {
-        let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
+        let recovered = self.outage.as_ref().and_then(|outage| outage.recovered);
         self.stages
             .iter()
             .find(|stage| stage.check() == check && !stage.is_after(recovered))
@@ -180,7 +163,7 @@ impl Episode {
         }
         for description in found {
             self.was_down |= description.is_down;
-            self.was_error |= description.is_error();
+            self.has_paged |= description.is_error();
             let since = description.since;
             self.share_explanation(&description);
             let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
@@ -237,37 +220,9 @@ impl Episode {
         }
     }
 
-    /// Notes how much of the job runs, and how its outages stand.
-    pub fn count(
-        &mut self,
-        supply: Option<Supply>,
-        outage: Option<&Outage>,
-        past: &[PastOutage],
-        cluster: &ClusterView<'_>,
-    ) {
-        self.fewest_running = Supply::worse(self.fewest_running.take(), supply.clone());
-        self.supply = supply;
-        let has_symptom = self.checks().any(|check| check.info().role != CheckRole::Deployment);
-        let overlaps = |outage: &&Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > self.since.index);
-        let Some((covered, outage)) = self.outages.as_mut().zip(outage.filter(overlaps)) else { return };
-        if std::mem::replace(&mut covered.current_start, outage.since.index) != outage.since.index {
-            covered.earlier = covered.lowest().map(|lowest| lowest.ended(outage.since));
-        }
-        // A slow crash loop is recognised late, and other allocations can have failed since it began.
-        let counted_until = std::mem::replace(&mut covered.counted_until, cluster.now.index);
-        for missed in past.iter().filter(|past| past.since.index > counted_until && past.until.index > self.since.index)
-        {
-            covered.earlier = Some(covered.earlier.map_or(missed.lowest, |earlier| earlier.and_then(missed.lowest)));
-            self.fewest_running = Supply::worse(self.fewest_running.take(), missed.fewest_running.clone());
-        }
-        let is_outlasted =
-            outage.is_over(cluster.now) && (has_symptom || covered.outlasted == Some(outage.since.index));
-        covered.recovered = outage.recovery.map(|recovery| recovery.at).filter(|_| !is_outlasted);
-        covered.outlasted = is_outlasted.then_some(outage.since.index);
-        let mut lowest = outage.lowest;
-        lowest.is_partial |= self.since.index < cluster.health.replayed_from.index;
-        covered.current = Some(lowest);
-        self.fewest_running = Supply::worse(outage.fewest_running.clone(), self.fewest_running.take());
+    fn course(&self, lead: CheckId, has_ended: bool) -> ProblemCourse {
+        let can_relapse = self.outage.is_some() || lead.info().is_series;
+        ProblemCourse { has_paged: self.has_paged, has_ended, can_relapse }
     }
 
     pub fn open_problem(&self) -> Option<Problem> {
@@ -292,12 +247,7 @@ impl Episode {
                 problem.set_cause(known.explanation.cause().cloned());
             }
         }
-        // A page must not resolve before the job has recovered.
-        if self.was_error
-            && (self.outages.is_some() || matches!(lead.check(), CheckId::RunsFailing | CheckId::FrequentRestarts))
-        {
-            problem.severity = ProblemSeverity::Error;
-        }
+        problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), false));
         let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.since.index);
         let own_start =
             Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
@@ -315,7 +265,7 @@ impl Episode {
     pub fn counts_for(&self, description: &Problem) -> Option<RunningCounts> {
         let (facts, others) = (description.links.facts.as_ref()?, self.targets.len().saturating_sub(1));
         let is_still_shared = facts.others.is_some() && others > 0;
-        let counts_allocations = self.outages.is_some() || self.supply.is_some() || facts.supply.is_some();
+        let counts_allocations = self.outage.is_some() || self.supply.is_some() || facts.supply.is_some();
         let has_same_collection =
             facts.is_collected == self.collected.is_some() && facts.job_collected == self.job_collected;
         (is_still_shared && has_same_collection && !counts_allocations)
@@ -324,7 +274,7 @@ impl Episode {
 
     /// The problem with the words of its worst moments. The doctor learned `now` that it has ended.
     pub fn ended_problem(&self, now: Mark) -> Option<Problem> {
-        let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
+        let recovered = self.outage.as_ref().and_then(|outage| outage.recovered);
         let mut ended = self.clone();
         ended.stages.retain(|stage| !stage.is_after(recovered));
         let mut described = Vec::from_iter(ended.stages.iter().enumerate());
@@ -338,9 +288,7 @@ impl Episode {
         }
         let mut problem = ended.problem(&lead.worst, described, self.fewest_running.clone());
         (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
-        if self.was_error {
-            problem.severity = ProblemSeverity::Error;
-        }
+        problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), true));
         problem.links.is_in_past_tense = !matches!(lead.worst.symptom, Symptom::Older(_));
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.ended(until));
@@ -373,10 +321,10 @@ impl Episode {
             explanation: stage.shown().explanation.clone(),
             error_kind: stage.shown().error_kind,
         });
-        problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
+        problem.links.lowest = self.outage.as_ref().and_then(OutageReading::measure);
         problem.links.facts = Some(Arc::new(ProblemFacts {
             subject: lead.subject.clone(),
-            is_outage: self.outages.is_some(),
+            is_outage: self.outage.is_some(),
             stages: stages.collect(),
             described,
             supply: supply.filter(|supply| supply.is_short() || wants_counts),
@@ -386,12 +334,5 @@ impl Episode {
             job_collected: None,
         }));
         problem
-    }
-}
-
-impl CoveredOutages {
-    fn lowest(&self) -> Option<LowestCapacity> {
-        let own = self.earlier.into_iter().chain(self.current).reduce(LowestCapacity::and_then);
-        LowestCapacity::continued(self.recorded, own)
     }
 }

@@ -6,6 +6,7 @@
 mod adoption;
 mod answers;
 mod description;
+mod ended;
 mod episode;
 mod recall;
 mod results;
@@ -38,13 +39,14 @@ use crate::doctor::problems::problem::Problem;
 use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::outages::Outage;
-use crate::health::supply::Supply;
-use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
+use crate::health::runs::RunOutcome;
+use crate::health::thresholds::COLLECTED_JOB_MEMORY;
+use crate::health::timeline::Outage;
 use crate::types::Index;
 pub(crate) use adoption::RecordedProblems;
 pub(crate) use answers::DescriptionSource;
 use description::Description;
+use ended::EndedEpisode;
 use episode::Episode;
 use results::{CheckResult, run_checks};
 use revisions::Revisions;
@@ -60,6 +62,9 @@ pub(super) struct Episodes {
     /// The outages that ended a short time ago. Another crash can show that one of them had not ended after all.
     #[serde(with = "crate::acts::pairs")]
     recent: HashMap<RowKey, EndedEpisode>,
+    /// The outages before those, for as long as a client that returns can correct them.
+    #[serde(with = "crate::acts::pairs")]
+    correctable: HashMap<RowKey, Vec<EndedEpisode>>,
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<CheckTarget>,
     #[serde(skip)]
@@ -70,22 +75,10 @@ pub(super) struct Episodes {
     revisions: Option<Revisions>,
 }
 
-#[derive(Clone, Serialize, Deserialize)]
-struct EndedEpisode {
-    episode: Episode,
-    until: Mark,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct EpisodeKey {
     topic: ProblemTopic,
     object: RowKey,
-}
-
-impl EndedEpisode {
-    fn covers(&self, at: Mark) -> bool {
-        (self.episode.since.index..self.until.index).contains(&at.index)
-    }
 }
 
 impl EpisodeKey {
@@ -103,7 +96,7 @@ impl EpisodeKey {
 /// The last outage of the target, if the target is a service or a system job.
 fn outage_of<'e>(target: &CheckTarget, cluster: &ClusterView<'e>) -> Option<&'e Outage> {
     let CheckTarget::Job(key) = target else { return None };
-    cluster.health.job(key).allocs.outage.as_deref()
+    cluster.health.job(key).timeline.outage()
 }
 
 /// Whether the job has everything working, but has yet to show that its tasks run steadily.
@@ -145,6 +138,7 @@ impl Episodes {
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         self.look_back(target, cluster);
         self.note_symptoms(target, cluster, false);
+        self.correct_ended(target, cluster);
     }
 
     /// Time passes only with entries, so the entry that ends an outage or a run can be the first to show how long it was.
@@ -154,7 +148,7 @@ impl Episodes {
         {
             self.note_symptoms(target, cluster, true);
         }
-        let mut ended = cluster.health.job(job).availability.ended_at(cluster.now).peekable();
+        let mut ended = cluster.health.job(job).timeline.group_outages_ended_at(cluster.now).peekable();
         if ended.peek().is_none() || cluster.occasion != Occasion::Entry {
             return;
         }
@@ -164,9 +158,9 @@ impl Episodes {
         if !is_listed {
             self.note_symptoms(target, cluster, true);
         }
-        if let Some(episode) = self.open.get_mut(&key) {
-            episode.was_error |=
-                severity(SymptomEffect::Nothing, &MeasuredHarm::of_outages(ended), cluster) == ProblemSeverity::Error;
+        if let Some((episode, row)) = self.open.get_mut(&key).zip(cluster.state.job(job)) {
+            let harm = MeasuredHarm::of_outages(&CheckedJob::new(cluster, row), ended);
+            episode.has_paged |= severity(SymptomEffect::Nothing, &harm, cluster) == ProblemSeverity::Error;
         }
     }
 
@@ -205,7 +199,7 @@ impl Episodes {
                     now.push(key.clone());
                     continue;
                 }
-                episode.count(None, outage_of(target, cluster), &[], cluster);
+                episode.count(&key.object, cluster);
             }
             self.close(key, target, cluster.by_now(), cluster);
         }
@@ -277,9 +271,9 @@ impl Episodes {
     pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
         for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.has_counts()) {
-            let (Some(episode), Some(row)) = (self.open.get_mut(key), cluster.state.job(job)) else { continue };
-            let supply = Supply::of(row, &cluster.health.job(job).allocs);
-            episode.count(supply, outage_of(target, cluster), &cluster.health.job(job).allocs.past_outages, cluster);
+            if let Some(episode) = self.open.get_mut(key).filter(|_| cluster.state.job(job).is_some()) {
+                episode.count(job, cluster);
+            }
         }
     }
 
@@ -287,7 +281,7 @@ impl Episodes {
     fn note(&mut self, key: EpisodeKey, target: &CheckTarget, mut found: Vec<Description>, cluster: &ClusterView<'_>) {
         let is_outage = key.topic == ProblemTopic::Outage;
         if is_outage && !self.open.contains_key(&key) && cluster.occasion != Occasion::Restore {
-            self.resume(&key, &found);
+            self.resume(&key, &found, cluster);
         }
         if let Some(episode) = self.open.get_mut(&key) {
             Rc::make_mut(&mut episode.targets).insert(target.clone());
@@ -314,15 +308,6 @@ impl Episodes {
             episode.since.or_earlier |= is_bound;
             self.withdraw_ending(&episode);
             self.open.insert(key, episode);
-        }
-    }
-
-    /// Opens the job's last outage again if one of the new symptoms began during it.
-    fn resume(&mut self, key: &EpisodeKey, found: &[Description]) {
-        let Some(ended) = self.recent.remove(&key.object) else { return };
-        if found.iter().any(|one| ended.covers(one.since)) {
-            self.withdraw_ending(&ended.episode);
-            self.open.insert(key.clone(), ended.episode);
         }
     }
 
@@ -360,7 +345,9 @@ impl Episodes {
                 let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
                 row.is_some_and(|row| {
                     let job = CheckedJob::new(cluster, row);
-                    let is_down = !job.is_service() && job.rows().all(|alloc| alloc.is_terminal());
+                    let has_succeeded =
+                        job.tracked.ended.as_ref().is_some_and(|end| end.outcome == RunOutcome::Succeeded);
+                    let is_down = !job.is_service() && !has_succeeded && job.rows().all(|alloc| alloc.is_terminal());
                     job.tracked.allocs.last_placed < collected
                         && row.job_modify_index < collected
                         && (job.short_since().is_some() || is_down || key.has_role(CheckRole::Deployment))
@@ -425,15 +412,11 @@ impl Episodes {
         if let Some(revisions) = &mut self.revisions {
             revisions.close(key, now.index, problem.clone());
         }
+        let ending = problem.ending.clone();
         self.resolved.extend(episode.with_aliases(problem));
         if key.topic == ProblemTopic::Outage {
-            self.recent.insert(key.object.clone(), EndedEpisode { episode, until });
+            self.recent.insert(key.object.clone(), EndedEpisode { episode, until, ending });
         }
-    }
-
-    /// Forgets the outages that no later failure can continue.
-    pub fn forget_old(&mut self, now: Mark) {
-        self.recent.retain(|_, ended| now.is_within(UNRELATED_FAILURES.saturating_mul(2), ended.until));
     }
 
     pub fn forget_resolved(&mut self) {

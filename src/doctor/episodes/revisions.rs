@@ -167,6 +167,10 @@ impl Revisions {
             keys.remove(key);
             !keys.is_empty()
         });
+        self.note_ended(at, problem);
+    }
+
+    pub fn note_ended(&mut self, at: Index, problem: Problem) {
         self.list.push(ProblemRevision::new(at, problem));
     }
 

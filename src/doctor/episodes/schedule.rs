@@ -89,7 +89,7 @@ impl Schedule {
         let is_due = steps <= FEW
             || waiting.changes * STEPS_PER_CHANGE >= steps
             || job.submitted.index == now.index
-            || job.availability.ended_at(now).next().is_some()
+            || job.timeline.group_outages_ended_at(now).next().is_some()
             || now.elapsed(waiting.since) >= Some(LONGEST_WAIT);
         if !is_due {
             self.recheck_soon(&CheckTarget::Job(key.clone()), waiting.since);

@@ -70,7 +70,7 @@ impl<'m> JobHarm<'m> {
     pub fn missing_allocations(&self) -> Option<String> {
         let missing = self.jobs.iter().map(|job| {
             let supply = job.problem.links.facts.as_ref()?.supply.as_ref()?;
-            (job.problem.open && supply.group.is_none()).then(|| supply.wanted.saturating_sub(supply.running).max(0))
+            (job.problem.open && supply.group.is_none()).then(|| supply.capacity().missing())
         });
         let missing = missing.collect::<Option<Vec<_>>>()?.into_iter().fold(0, i64::saturating_add);
         let lack = if self.jobs.len() == 1 { "it lacks" } else { "they lack" };
@@ -97,7 +97,7 @@ impl<'m> JobHarm<'m> {
 
 fn runs_between_crashes(job: &IncidentMember<'_>) -> bool {
     let supply = job.problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
-    job.first_failure().is_some() && supply.is_none_or(|supply| supply.running > 0)
+    supply.map_or(job.first_failure().is_some(), |supply| supply.running > 0)
 }
 
 pub(super) fn fails(member: &IncidentMember<'_>) -> bool {

@@ -26,6 +26,8 @@ pub(crate) enum EndingKind {
     GivenUp,
     /// The job only had to wait until Nomad had started its tasks again.
     ByItself,
+    /// Nomad regained contact with tasks that had kept running.
+    Reconnected,
     /// The fault went away, and the log has no act that bears on it.
     NoAct,
 }

@@ -14,7 +14,7 @@ use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ErrorKind;
 use crate::health::Mark;
-use crate::health::supply::Supply;
+use crate::health::timeline::Supply;
 use crate::types::Index;
 use crate::words::{Tense, counted};
 

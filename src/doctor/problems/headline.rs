@@ -11,7 +11,7 @@ use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::wording::Audience;
-use crate::health::supply::Supply;
+use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
 
 /// In characters, without the sign of its severity.
@@ -93,7 +93,8 @@ impl Problem {
         let is_recovering = facts.is_recovering(self.open);
         if let Some(supply) = shortfall.filter(|_| !is_recovering) {
             let state = Some(self.state_of_job(facts, supply));
-            let headline = ViewHeadline { state, count, lasted: self.time_at(supply), harm: remarks, ..headline };
+            let harm = remarks + &self.unknown_time().unwrap_or_default();
+            let headline = ViewHeadline { state, count, lasted: self.time_at(supply), harm, ..headline };
             return Account { headline, reason: Some(sentence) };
         }
         let worst = self.worst_count().filter(|_| count.is_none() && !is_recovering).unwrap_or_default();
@@ -120,7 +121,10 @@ impl Problem {
     fn worst_count(&self) -> Option<String> {
         let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
         let bound = if lowest.partial && lowest.working > 0 { "at times only" } else { "at worst" };
-        Some(format!("; {bound} {} of {} working", lowest.working, lowest.wanted))
+        let state = if lowest.unknown > 0 { "known to work" } else { "working" };
+        let was_down = self.links.lowest.is_some_and(|measure| measure.worst_state() == ServiceState::Down);
+        let group = if was_down && lowest.working > 0 { ", and none in one group" } else { "" };
+        Some(format!("; {bound} {} of {} {state}{group}", lowest.working, lowest.wanted))
     }
 
     /// A job is down only if none of its groups has anything running.
@@ -130,11 +134,22 @@ impl Problem {
             Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => Some(symptom.state(tense)),
             _ => None,
         });
-        match (self.outage && supply.running == 0, &supply.group) {
-            (true, None) => format!("{} down", tense.is()),
-            (true, Some(_)) => format!("{} a group down", tense.has()),
-            (false, _) => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
+        let may_be = tense.pick("may be", "may have been");
+        match (supply.capacity().state(), &supply.group) {
+            (ServiceState::Down, None) if self.outage => format!("{} down", tense.is()),
+            (ServiceState::Down, Some(_)) if self.outage => format!("{} a group down", tense.has()),
+            (ServiceState::Unknown, None) => format!("{may_be} down"),
+            (ServiceState::Unknown, Some(_)) => format!("{} a group down", tense.pick("may have", "may have had")),
+            _ if supply.capacity().missing() == 0 => format!("{may_be} degraded"),
+            _ => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
         }
+    }
+
+    /// A problem that has ended is known by its worst moment, which must not stand for the time that is unknown.
+    fn unknown_time(&self) -> Option<String> {
+        let times = self.availability.filter(|times| !self.open && self.outage && times.unknown_seconds > 0)?;
+        let [down, unknown] = [times.down_seconds, times.unknown_seconds].map(super::problem::seconds_in_words);
+        Some(format!("; down for {down}, and unknown for {unknown}"))
     }
 
     /// How long an open problem has had this count. An outage can have begun earlier, with more running.
@@ -144,7 +159,7 @@ impl Problem {
         // A lower bound of a few seconds would make a long outage look short.
         let seconds = lowest.seconds.filter(|seconds| *seconds >= if lowest.partial { 60 } else { 1 })?;
         let at_least = if lowest.partial { "at least " } else { "" };
-        ((lowest.working, lowest.wanted) == (supply.running, supply.wanted))
+        ((lowest.working, lowest.wanted, lowest.unknown) == (supply.running, supply.wanted, supply.unknown))
             .then(|| format!("{at_least}{}", super::problem::seconds_in_words(seconds)))
     }
 

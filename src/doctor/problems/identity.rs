@@ -11,8 +11,8 @@ use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ActChange;
 use crate::health::Mark;
-use crate::health::capacity::LowestCapacity;
 use crate::health::thresholds::COLLECTED_JOB_MEMORY;
+use crate::health::timeline::OutageMeasure;
 use crate::types::{Index, JobKey};
 
 /// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.
@@ -127,7 +127,7 @@ impl Problem {
         let cause = self.lasting_cause(later);
         let outside_log = later.outside_log.filter(|_| cause.is_none());
         let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
-        problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
+        problem.links.lowest = OutageMeasure::continued(self.links.lowest, later.links.lowest);
         problem
     }
 }

@@ -13,7 +13,7 @@ use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::SharedError;
 use crate::doctor::checks::support::terms::NeededObject;
 use crate::doctor::cluster::errors::ExternalSystem;
-use crate::health::capacity::LowestCapacity;
+use crate::health::timeline::OutageMeasure;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub(crate) struct ProblemLinks {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) repair_basis: Option<RepairBasis>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) lowest: Option<LowestCapacity>,
+    pub(crate) lowest: Option<OutageMeasure>,
     /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the
     /// facts, because a long log has many thousands of problems.
     #[serde(skip_serializing_if = "Option::is_none")]

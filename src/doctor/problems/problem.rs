@@ -13,6 +13,7 @@ use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, Prob
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
+use crate::health::timeline::is_zero;
 use crate::words::time_span;
 
 /// In nanoseconds.
@@ -49,7 +50,7 @@ pub struct Problem {
     pub(crate) ending: Option<Box<ProblemEnding>>,
     /// How long it lasted, or has lasted by the end of the log.
     pub seconds: Option<i64>,
-    /// A group of a service, or a whole system job, has no allocation that runs steadily.
+    /// A group of a service or a system job has no allocation that runs steadily, and none whose health is unknown.
     pub outage: bool,
     /// One sentence that names the object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -86,6 +87,9 @@ pub struct Problem {
     /// Set for an outage of a service or a system job.
     #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub shortfall: Option<ProblemShortfall>,
+    /// Set for an outage of a service or a system job, unless the log has no times or an older release recorded it.
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub(crate) availability: Option<ProblemAvailability>,
     /// It stays the same when the wording, the severity or the check changes. A [`DoctorReport`](crate::doctor::DoctorReport)
     /// sets it for a problem that has none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -120,11 +124,22 @@ pub struct ProblemStage {
 pub struct ProblemShortfall {
     pub working: i64,
     pub wanted: i64,
+    /// How many more may have worked.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) unknown: i64,
     /// How long so few worked in all; `None` if the log has no times.
     pub seconds: Option<i64>,
     /// The evidence does not show the whole outage, so it may have been worse or longer.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+}
+
+/// How long the worst group of a job was in each state during an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct ProblemAvailability {
+    pub down_seconds: i64,
+    pub unknown_seconds: i64,
+    pub degraded_seconds: i64,
 }
 
 impl Problem {
@@ -160,6 +175,7 @@ impl Problem {
             evidence: ProblemEvidence::default(),
             stages: Vec::new(),
             shortfall: None,
+            availability: None,
             id: String::new(),
             incident: String::new(),
             links: ProblemLinks::default(),
@@ -207,9 +223,16 @@ impl Problem {
         self.shortfall = self.links.lowest.map(|lowest| ProblemShortfall {
             working: lowest.capacity.working,
             wanted: lowest.capacity.wanted,
+            unknown: lowest.capacity.unknown,
             // A start that fails at once becomes a problem a moment after the job began to lack the allocation.
             seconds: self.seconds.map(|whole| whole.min(lowest.nanos_by(end) / SECOND)),
             partial: lowest.is_partial,
+        });
+        let times = self.links.lowest.and_then(|lowest| lowest.times_by(end));
+        self.availability = times.zip(self.seconds).map(|(times, whole)| ProblemAvailability {
+            down_seconds: whole.min(times.down / SECOND),
+            unknown_seconds: whole.min(times.unknown / SECOND),
+            degraded_seconds: whole.min(times.degraded / SECOND),
         });
     }
 }

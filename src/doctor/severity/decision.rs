@@ -5,12 +5,13 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::harm::{MeasuredHarm, RunProgress};
+use super::harm::{MeasuredHarm, ProblemCourse, RunProgress, Yielding};
 use crate::doctor::checks::support::effect::SymptomEffect;
+use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::health::Mark;
 use crate::health::thresholds::{
-    FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, WARN_AFTER,
+    FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, TOLERATED_PREEMPTION, WARN_AFTER,
 };
 
 /// Something that goes wrong more often than this keeps going wrong.
@@ -41,7 +42,31 @@ impl Urgency {
 pub fn urgency(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     let of_outage = harm.all_down_since.map(|since| Urgency::after(TOLERATED_OUTAGE, since));
     let of_shortfall = harm.short_since.map(|since| Urgency::after(FAIL_AFTER, since));
-    of_outage.into_iter().chain(of_shortfall).fold(of_effect(effect, harm), Urgency::min)
+    // A service that is out of contact can be well, but a dead one looks the same.
+    let of_unknown = harm.unknown_since.map(|since| Urgency::after(FAIL_AFTER, since));
+    let usual = [of_outage, of_shortfall, of_unknown].into_iter().flatten().fold(of_effect(effect, harm), Urgency::min);
+    match (harm.yielding, effect) {
+        (Some(yielding), SymptomEffect::Nothing | SymptomEffect::Unplaced { .. } | SymptomEffect::Delay { .. }) => {
+            usual.max(while_yielding(yielding, harm))
+        }
+        _ => usual,
+    }
+}
+
+/// A service of low priority is meant to make room for batch jobs, and gets the usual time to return after them.
+fn while_yielding(yielding: Yielding, harm: &MeasuredHarm) -> Urgency {
+    let too_long = harm.down_since.map(|since| Urgency::after(TOLERATED_PREEMPTION, since));
+    let not_back = match yielding {
+        Yielding::Now => Urgency::Never,
+        Yielding::Until(end) => Urgency::after(FAIL_AFTER, end),
+    };
+    too_long.into_iter().fold(not_back, Urgency::min)
+}
+
+/// Returns the severity of a whole problem whose leading symptom has this one. A page must not resolve before its
+/// problem has ended, and a problem that has ended is known by its worst moment.
+pub fn of_problem(symptom: ProblemSeverity, course: ProblemCourse) -> ProblemSeverity {
+    if course.has_paged && (course.has_ended || course.can_relapse) { ProblemSeverity::Error } else { symptom }
 }
 
 /// The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.
@@ -78,13 +103,14 @@ fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
         // A log without times cannot show that a wait is short.
         SymptomEffect::Unplaced { since } if harm.has_unplanned_loss || since.time.is_none() => Urgency::Now,
         // A replacement that has no node is not under way, so a group that is down gets less time.
-        SymptomEffect::Unplaced { since } if harm.is_down => Urgency::after(WARN_AFTER, since),
+        SymptomEffect::Unplaced { since } if harm.down_since.is_some() => Urgency::after(WARN_AFTER, since),
         SymptomEffect::Unplaced { since } => Urgency::after(FAIL_AFTER, since),
         SymptomEffect::Delay { since, expected } => {
             Urgency::after(FAIL_AFTER.max(expected.saturating_add(WARN_AFTER)), since)
         }
         SymptomEffect::Failures { count, longest_run, .. } => {
-            Urgency::now_if(count > TOLERATED_REPEATS || (count > 1 && longest_run < QUICK_CRASH))
+            let is_quick = count > 1 && longest_run < QUICK_CRASH;
+            Urgency::now_if(count > TOLERATED_REPEATS || is_quick || harm.fails_in_most_allocs)
         }
         SymptomEffect::SkippedLaunches(count) => Urgency::now_if(count > TOLERATED_REPEATS),
         SymptomEffect::FailedLaunches { count: 2.., .. } => Urgency::Now,

@@ -1,10 +1,15 @@
 //! What the record of health shows of the harm to a job, whatever its symptoms are.
 
+use foldhash::HashSet;
 use jiff::SignedDuration;
 
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::Mark;
-use crate::health::availability::GroupOutage;
+use crate::health::statuses::JobType;
+use crate::health::thresholds::FAIL_AFTER;
+use crate::health::timeline::GroupOutage;
+
+const DEFAULT_PRIORITY: i64 = 50;
 
 /// How much of its work a job has lost, and since when. Other objects use the default, which is empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -14,12 +19,34 @@ pub struct MeasuredHarm {
     pub has_unplanned_loss: bool,
     /// Since when the job has lacked allocations. Each step of a rolling replacement starts this time anew.
     pub short_since: Option<Mark>,
-    /// A group that had been working has nothing working.
-    pub is_down: bool,
+    /// Since when nothing has been known to work in a group that had been working, and that may still work.
+    pub unknown_since: Option<Mark>,
+    /// Most allocations of a group of several have each failed twice or more.
+    pub fails_in_most_allocs: bool,
+    /// Set if a service of low priority lacks only what batch jobs have taken from it.
+    pub yielding: Option<Yielding>,
+    /// Since when a group that had been working has been down.
+    pub down_since: Option<Mark>,
     /// Since when a group that had been working, and that wants several allocations, has had nothing working.
     pub all_down_since: Option<Mark>,
     /// Set for a run of a periodic or parameterized job, if another run has succeeded.
     pub other_runs: Option<RunProgress>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Yielding {
+    /// A batch job still holds the room.
+    Now,
+    Until(Mark),
+}
+
+/// How a problem has fared, apart from its present symptom.
+#[derive(Clone, Copy, Debug)]
+pub struct ProblemCourse {
+    pub has_paged: bool,
+    pub has_ended: bool,
+    /// The problem is an outage or a series of failures, so its symptom can ease although nothing has been repaired.
+    pub can_relapse: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -37,26 +64,67 @@ impl MeasuredHarm {
             let other_runs = runs.succeeded_at.map(|last_success| RunProgress { last_success, longest_run });
             return MeasuredHarm { has_never_worked, other_runs, ..MeasuredHarm::default() };
         }
-        let outages = MeasuredHarm::of_outages(job.tracked.availability.current_outages());
+        let outages = MeasuredHarm::of_outages(job, job.tracked.timeline.current_group_outages());
         let is_long_running = job.tracked.needs.is_some();
         let has_unplanned_loss = is_long_running && job.unsettled.iter().any(|alloc| is_unplanned_loss(job, *alloc));
+        let is_known_to_lack = job.tracked.timeline.capacity().is_none_or(|capacity| capacity.missing() > 0);
+        let lacking_since = short_without_progress(job).filter(|_| is_known_to_lack);
         MeasuredHarm {
             has_never_worked,
             has_unplanned_loss,
-            short_since: outages.short_since.into_iter().chain(short_without_progress(job)).min_by_key(|at| at.time),
+            short_since: outages.short_since.into_iter().chain(lacking_since).min_by_key(|at| at.time),
+            fails_in_most_allocs: fails_in_most_allocs(job),
             ..outages
         }
     }
 
-    /// Measures the harm that these outages have done by now.
-    pub fn of_outages<'o>(outages: impl Iterator<Item = &'o GroupOutage>) -> Self {
-        let mut outages = Vec::from_iter(outages);
-        outages.sort_by_key(|outage| outage.since.time);
+    /// Measures the harm that these outages of the job's groups have done by now.
+    pub fn of_outages<'o>(job: &CheckedJob<'_>, outages: impl Iterator<Item = &'o GroupOutage>) -> Self {
+        let outages = Vec::from_iter(outages);
+        let earliest = |since: fn(&GroupOutage) -> Option<Mark>| {
+            outages.iter().filter_map(|outage| since(outage)).min_by_key(|since| since.time)
+        };
+        let down_since = earliest(|outage| outage.down_since);
         MeasuredHarm {
-            short_since: outages.first().map(|outage| outage.since),
-            is_down: !outages.is_empty(),
-            all_down_since: outages.iter().find(|outage| outage.wanted > 1).map(|outage| outage.since),
+            short_since: down_since,
+            unknown_since: earliest(|outage| outage.down_since.is_none().then_some(outage.since)),
+            down_since,
+            all_down_since: earliest(|outage| outage.down_since.filter(|_| outage.wanted > 1)),
+            yielding: yielding(job),
             ..MeasuredHarm::default()
+        }
+    }
+}
+
+fn fails_in_most_allocs(job: &CheckedJob<'_>) -> bool {
+    let repeated = || job.failing_tasks().iter().filter(|failing| failing.run.count > 1);
+    job.tracked.timeline.groups().iter().filter(|group| group.wanted > 1).any(|group| {
+        let own = repeated().filter(|failing| failing.alloc.row.task_group == group.name);
+        HashSet::from_iter(own.map(|failing| &failing.alloc.row.id)).len() as i64 > group.wanted / 2
+    })
+}
+
+fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
+    let preemptors = &job.tracked.allocs.preemptors;
+    if preemptors.is_empty() || !job.is_service() || job.spec()["Priority"].as_int()? >= DEFAULT_PRIORITY {
+        return None;
+    }
+    if job.unsettled.iter().any(|alloc| alloc.row.preempted_by.is_empty() && is_unplanned_loss(job, *alloc)) {
+        return None;
+    }
+    let (cluster, mut ends) = (job.cluster, Vec::new());
+    // A job that Nomad has collected had ended.
+    for preemptor in preemptors.iter().filter_map(|key| cluster.state.job(key)) {
+        let batch = Some(preemptor).filter(|row| JobType::of(row) == JobType::Batch)?;
+        let last_change = cluster.state.allocs_of(&batch.key).map(|row| cluster.health.alloc(&row.id).changed);
+        ends.push(last_change.reduce(Mark::max_by_entry).filter(|_| batch.status == "dead"));
+    }
+    match ends.into_iter().collect::<Option<Vec<_>>>() {
+        Some(ends) => ends.into_iter().reduce(Mark::max_by_entry).map(Yielding::Until),
+        None => {
+            // The end of the batch job need not touch this one, so it is examined again from time to time.
+            cluster.has_passed(FAIL_AFTER, cluster.now);
+            Some(Yielding::Now)
         }
     }
 }

@@ -10,8 +10,9 @@ use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
+pub use decision::of_problem;
 use decision::{Urgency, urgency};
-pub use harm::MeasuredHarm;
+pub use harm::{MeasuredHarm, ProblemCourse};
 
 /// Returns the severity at this moment. If time alone will make an error of it, the target is examined again then.
 pub fn severity(effect: SymptomEffect, harm: &MeasuredHarm, cluster: &ClusterView<'_>) -> ProblemSeverity {

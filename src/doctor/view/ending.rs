@@ -66,11 +66,16 @@ impl<'p> EndingView<'p> {
             EndingKind::AfterAct => format!("{verb} {act}; the log does not show whether that helped"),
             EndingKind::GivenUp => format!("ended without a recovery {act}"),
             EndingKind::ByItself => "recovered by itself, once Nomad had started its tasks again".to_owned(),
+            EndingKind::Reconnected => {
+                "was back in contact, and its tasks had kept running; whether users could reach them is unknown"
+                    .to_owned()
+            }
             EndingKind::NoAct => {
                 "recovered by itself or through a change outside Nomad, as far as the log shows".to_owned()
             }
         };
         match (self.names_object, recovered) {
+            (false, _) if *kind == EndingKind::Reconnected => format!("It {predicate}"),
             (false, _) => capitalized(&predicate),
             (true, true) => format!("{} {predicate}", self.problem.object_name()),
             (true, false) => format!("The problem of {} {predicate}", self.problem.object_name()),

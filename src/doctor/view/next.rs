@@ -16,8 +16,8 @@ use crate::types::{Index, JobKey};
 impl NextCommand {
     /// Returns the command for a problem, or `None` if an older release stored only its text. `log` is `None` for a ledger.
     fn choose(problem: &Problem, log: Option<&Evidence>) -> Option<Self> {
-        if let Some(logs) = problem.task_logs() {
-            return Some(logs);
+        if let Some(question) = problem.question_for_client() {
+            return Some(question);
         }
         if let Some(changes) = NextCommand::showing_update(problem, log) {
             return Some(changes);
@@ -154,8 +154,11 @@ impl Problem {
         if self.open { self.links.live_detail.as_deref() } else { None }
     }
 
-    fn task_logs(&self) -> Option<NextCommand> {
-        let LiveDetail::TaskLogs(command) = self.live_detail()? else { return None };
+    /// Returns the command for what only the client of an allocation knows.
+    fn question_for_client(&self) -> Option<NextCommand> {
+        let (LiveDetail::TaskLogs(command) | LiveDetail::CheckResults(command)) = self.live_detail()? else {
+            return None;
+        };
         Some(NextCommand::Nomad(command.clone()))
     }
 
@@ -190,7 +193,7 @@ impl<'p> Incident<'p> {
         };
         let open = self.problems.iter().filter(|problem| problem.open);
         let lead = open.min_by_key(|problem| (!has_cause(problem), problem.severity))?;
-        if lead.task_logs().is_some() {
+        if lead.question_for_client().is_some() {
             return Some(&lead.next);
         }
         Some(self.operation_history.unwrap_or(&lead.next))

@@ -34,9 +34,12 @@ pub(super) const WITH_HEALTH: i64 = 11;
 /// The first schema in which a revision of a problem can consist of counts alone.
 const WITH_RUNNING_COUNTS: i64 = 12;
 
+/// The first schema whose health of a job has its state, its unknown allocations, and corrections of the past.
+const WITH_STATES: i64 = 13;
+
 /// The schemas that can be read and migrated.
-pub(super) const READABLE: [i64; 7] =
-    [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES, WITH_FACTS, WITH_HEALTH, WITH_RUNNING_COUNTS];
+pub(super) const READABLE: [i64; 8] =
+    [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES, WITH_FACTS, WITH_HEALTH, WITH_RUNNING_COUNTS, WITH_STATES];
 
 /// The tables that only schema 4 has: caches of the replay, and what views now derive.
 const SCHEMA_4_TABLES: [&str; 5] = ["image", "answer", "job_end", "term_span", "count_change"];

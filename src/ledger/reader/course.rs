@@ -5,14 +5,16 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use rusqlite::types::ValueRef;
 use rusqlite::{Result as Sqlite, Row};
 
 use super::LedgerFile;
-use super::health::standing_at;
+use super::health::json_at;
 use super::period::RecordedPeriod;
 use crate::acts::Act;
-use crate::doctor::{Capacity, HealthStanding, IdleReason, Mark, StateGap};
+use crate::doctor::{HealthStanding, IdleReason, Mark, StateGap};
 use crate::health::runs::RunOutcome;
+use crate::health::timeline::{Capacity, ServiceState, StateSince, Supply};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::{LedgerError, act_row};
 use crate::types::{Index, JobKey};
@@ -23,11 +25,8 @@ const PAGE: u64 = 65_536;
 /// What a row of the table `health` says about a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JobPhase {
-    /// Everything that a service or a system job wants works.
-    Whole,
-    Degraded,
-    /// Nothing works in the job, or in one of its groups.
-    Down,
+    /// A service or a system job wants allocations.
+    Wanted(ServiceState),
     /// No ready and eligible node fits a system job.
     WithoutNodes,
     /// Somebody stopped the job, purged it or set its counts to 0.
@@ -47,6 +46,8 @@ pub(crate) enum JobPhase {
 pub(crate) enum CourseStep {
     /// The job has been in this phase since `at`. The rows of a snapshot have no time of their own.
     Change { job: JobKey, at: Mark, phase: JobPhase },
+    /// A late report has shown that the job had these states, from the first of them up to the change that follows.
+    Correction { job: JobKey, states: Vec<StateSince> },
     /// A change follows the gap for every job that still exists.
     Gap(StateGap),
 }
@@ -54,7 +55,7 @@ pub(crate) enum CourseStep {
 impl LedgerFile {
     /// Hands out every change up to the end of the period, in order. Those before the period show how it began.
     pub(crate) fn course(&self, period: &RecordedPeriod, take: &mut dyn FnMut(CourseStep)) -> Result<(), LedgerError> {
-        let columns = "idx, time, namespace, object, condition, working, wanted, facts";
+        let columns = "idx, time, namespace, object, condition, working, wanted, facts, state, correction";
         let mut previous_end = None;
         for stretch in &period.stretches {
             // Retention keeps the rows that hold at the start under their old indexes.
@@ -69,6 +70,9 @@ impl LedgerFile {
                 let is_snapshot = index <= stretch.first.index;
                 let at =
                     Mark { index, time: if is_snapshot { None } else { time_at(row, 1)? }, or_earlier: is_snapshot };
+                if row.get_ref(9)? != ValueRef::Null {
+                    take(CourseStep::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
+                }
                 take(CourseStep::Change { job: job_at(row, 2)?, at, phase: phase(row, at)? });
                 Ok(())
             })?;
@@ -145,16 +149,19 @@ fn job_at(row: &Row<'_>, column: usize) -> Sqlite<JobKey> {
 /// The facts are slow to parse, so they are read only if the other columns do not decide.
 fn phase(row: &Row<'_>, at: Mark) -> Sqlite<JobPhase> {
     let counts = Option::zip(row.get(5)?, row.get(6)?);
-    let capacity = counts.map(|(working, wanted)| Capacity { working, wanted });
-    Ok(match (row.get_ref(4)?.as_str()?, capacity) {
-        ("parent", _) => JobPhase::Parent,
-        ("idle" | "succeeded" | "failed" | "ended", _) => phase_at_rest(standing_at(row, 7)?, at),
-        (_, None) => JobPhase::UnderWay,
-        (_, Some(Capacity { wanted: 0, .. })) => JobPhase::WithoutNodes,
-        (_, Some(Capacity { working: 0, .. })) => JobPhase::Down,
-        (_, Some(capacity)) if !capacity.is_short() => JobPhase::Whole,
-        _ if has_group_down(&standing_at(row, 7)?) => JobPhase::Down,
-        _ => JobPhase::Degraded,
+    let capacity = counts.map(|(working, wanted)| Capacity { working, wanted, unknown: 0 });
+    let state = row.get_ref(8)?.as_str_or_null()?.and_then(ServiceState::named);
+    Ok(match (row.get_ref(4)?.as_str()?, capacity, state) {
+        ("parent", ..) => JobPhase::Parent,
+        ("idle" | "succeeded" | "failed" | "ended", ..) => phase_at_rest(json_at(row, 7)?, at),
+        (_, None, _) => JobPhase::UnderWay,
+        (_, Some(Capacity { wanted: 0, .. }), _) => JobPhase::WithoutNodes,
+        (.., Some(state)) => JobPhase::Wanted(state),
+        // A row of schema 12 or older reads as one group, which is the worst one if its facts have that.
+        (_, Some(sum), None) if sum.is_short() => {
+            JobPhase::Wanted(supply_of(json_at(row, 7)?).map_or(sum, |worst| worst.capacity()).state().max(sum.state()))
+        }
+        (_, Some(sum), None) => JobPhase::Wanted(sum.state()),
     })
 }
 
@@ -172,12 +179,12 @@ fn phase_at_rest(standing: HealthStanding, at: Mark) -> JobPhase {
     }
 }
 
-fn has_group_down(standing: &HealthStanding) -> bool {
+fn supply_of(standing: HealthStanding) -> Option<Supply> {
     match standing {
         HealthStanding::Deploying { supply, .. }
         | HealthStanding::Degraded { supply, .. }
         | HealthStanding::Starting(supply)
-        | HealthStanding::BetweenRuns(supply) => supply.as_ref().is_some_and(|supply| supply.running == 0),
-        _ => false,
+        | HealthStanding::BetweenRuns(supply) => supply,
+        _ => None,
     }
 }

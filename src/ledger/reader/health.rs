@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use rusqlite::types::Type;
 use rusqlite::{Connection, Result as Sqlite, Row, params};
+use serde::de::DeserializeOwned;
 
 use super::LedgerFile;
 use crate::acts::Subject;
@@ -97,10 +98,10 @@ pub(super) fn next_change(
 }
 
 fn health_row(row: &Row<'_>) -> Sqlite<HealthRow> {
-    Ok(HealthRow { idx: row.get(0)?, standing: standing_at(row, 1)? })
+    Ok(HealthRow { idx: row.get(0)?, standing: json_at(row, 1)? })
 }
 
-pub(super) fn standing_at(row: &Row<'_>, column: usize) -> Sqlite<HealthStanding> {
-    let standing = serde_json::from_str(&row.get::<_, String>(column)?);
-    standing.map_err(|error| rusqlite::Error::FromSqlConversionFailure(column, Type::Text, error.into()))
+pub(super) fn json_at<T: DeserializeOwned>(row: &Row<'_>, column: usize) -> Sqlite<T> {
+    let value = serde_json::from_str(row.get_ref(column)?.as_str()?);
+    value.map_err(|error| rusqlite::Error::FromSqlConversionFailure(column, Type::Text, error.into()))
 }

@@ -1,6 +1,7 @@
 //! Saves the standing of each job and node whenever it changes, for the entries that this run knows best.
 
 use rusqlite::{Result as Sqlite, params};
+use serde::Serialize;
 
 use super::LedgerWriter;
 use crate::doctor::StandingChange;
@@ -54,29 +55,32 @@ impl LedgerWriter<'_> {
         self.health = PendingHealth::default();
     }
 
-    fn insert_health(&self, StandingChange { at, object, standing, capacity }: &StandingChange) -> Sqlite<()> {
+    fn insert_health(&self, change: &StandingChange) -> Sqlite<()> {
+        let StandingChange { at, object, standing, availability, correction } = change;
         let Some(HealthObject { kind, namespace, id }) = HealthObject::of(object) else { return Ok(()) };
-        let facts =
-            serde_json::to_string(standing).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
-        let (working, wanted) = capacity.map(|capacity| (capacity.working, capacity.wanted)).unzip();
-        let sql = "INSERT INTO health (idx, time, object_kind, namespace, object, condition, working, wanted, facts)
-                   VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)";
-        self.ledger
-            .conn
-            .run(
-                sql,
-                params![
-                    int(at.index.0),
-                    at.time.map(time_text),
-                    kind,
-                    namespace,
-                    id,
-                    standing.name(),
-                    working,
-                    wanted,
-                    facts
-                ],
-            )
-            .map(drop)
+        let correction = (!correction.is_empty()).then(|| json(correction)).transpose()?;
+        let capacity = availability.map(|job| job.capacity);
+        let sql = "INSERT INTO health (idx, time, object_kind, namespace, object, condition, working, wanted, facts,
+                                       unknown, state, correction)
+                   VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
+        let values = params![
+            int(at.index.0),
+            at.time.map(time_text),
+            kind,
+            namespace,
+            id,
+            standing.name(),
+            capacity.map(|capacity| capacity.working),
+            capacity.map(|capacity| capacity.wanted),
+            json(standing)?,
+            capacity.map(|capacity| capacity.unknown),
+            availability.map(|job| job.state.name()),
+            correction,
+        ];
+        self.ledger.conn.run(sql, values).map(drop)
     }
+}
+
+fn json(value: &impl Serialize) -> Sqlite<String> {
+    serde_json::to_string(value).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))
 }

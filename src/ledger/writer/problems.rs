@@ -149,7 +149,9 @@ impl LedgerWriter<'_> {
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
-        problems.iter_mut().for_each(|problem| (problem.seconds, problem.shortfall) = (None, None));
+        problems
+            .iter_mut()
+            .for_each(|problem| (problem.seconds, problem.shortfall, problem.availability) = (None, None, None));
         // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.
         let changed = saved.filter(|_| from > self.last).map(|saved| changed_objects(&saved.problems, &problems));
         if changed.as_ref().is_none_or(|objects| !objects.is_empty()) {

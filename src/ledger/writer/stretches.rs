@@ -46,10 +46,12 @@ struct StretchRow {
 }
 
 impl StretchRow {
+    /// A stretch that begins with the entry that ends another does not overlap it.
     fn overlaps(&self, act: &Act, last: i64) -> bool {
         let is_of_job =
             || Some(act.target()).is_some_and(|target| self.job == target.job && self.namespace == target.namespace);
-        self.first <= last && int(act.at.index.0) <= self.last && is_of_job()
+        let first = int(act.at.index.0);
+        (self.first == first || (self.first < last && first < self.last)) && is_of_job()
     }
 }
 
@@ -96,7 +98,10 @@ impl LedgerWriter<'_> {
                 found.lasts && int(found.stretch.last.0) == row.last && Event::from(&found.stretch.act).kind == row.kind
             };
             let is_outdated = || row.lasts && overlapping().next().is_some() && !overlapping().any(is_unchanged);
-            row.first > self.base && row.last <= self.end && (self.sources.has_won(row.first) || is_outdated())
+            let is_corrected = || overlapping().any(|found| found.known.is_some_and(|known| int(known.0) > self.last));
+            row.first > self.base
+                && row.last <= self.end
+                && (self.sources.has_won(row.first) || is_outdated() || is_corrected())
         };
         for row in earlier.extract_if(.., is_revised) {
             self.delete_stretch(row.id, row.first)?;

@@ -54,7 +54,7 @@ impl CoveredClock {
         Some(self.parts.first()?.times.start..self.parts.last()?.times.end)
     }
 
-    fn covered_by(&self, time: Timestamp) -> SignedDuration {
+    pub fn covered_by(&self, time: Timestamp) -> SignedDuration {
         let begun = self.parts.partition_point(|part| part.times.start <= time);
         let Some(part) = begun.checked_sub(1).and_then(|last| self.parts.get(last)) else {
             return SignedDuration::ZERO;

@@ -23,7 +23,7 @@ use crate::types::{Index, JobKey, Term};
 use coverage::CoveredClock;
 use deploys::DeployStep;
 use runs::{ParentReview, RunCounter};
-use services::ServiceReview;
+use services::{PhaseLog, ServiceReview};
 
 #[derive(Debug)]
 pub struct PeriodReview {
@@ -53,20 +53,29 @@ impl PeriodReview {
 
     fn read_course(&mut self, ledger: &LedgerFile) -> Result<(), LedgerError> {
         let mut runs = RunCounter::new(self.period.first.index);
+        let mut logs = BTreeMap::from_iter(self.services.keys().map(|job| (job.clone(), PhaseLog::default())));
         ledger.course(&self.period, &mut |step| match step {
             CourseStep::Gap(gap) => {
                 let now = self.clock.advance(gap.last_known);
-                self.services.values_mut().for_each(|service| service.times.interrupt(now));
+                logs.values_mut().for_each(|log| log.enter(None, now));
                 runs.interrupt(gap.snapshot.index);
             }
+            CourseStep::Correction { job, states } => {
+                let Some(log) = logs.get_mut(&job) else { return };
+                for (state, time) in states.iter().filter_map(|change| Some((change.state, change.at.time?))) {
+                    log.correct(state, self.clock.covered_by(time));
+                }
+            }
             CourseStep::Change { job, at, phase } => {
-                if let Some(service) = self.services.get_mut(&job) {
-                    service.times.enter(phase, self.clock.advance(at));
+                if let Some(log) = logs.get_mut(&job) {
+                    log.enter(Some(phase), self.clock.advance(at));
                 }
                 runs.note(job, at.index, phase);
             }
         })?;
-        self.services.values_mut().for_each(|service| service.times.interrupt(self.clock.total()));
+        for (service, log) in self.services.values_mut().zip(logs.values()) {
+            service.times = log.times(self.clock.total());
+        }
         self.parents = runs.finish();
         for parent in ledger.unrecorded_parents(&self.period)? {
             self.parents.entry(parent).or_default();

@@ -76,7 +76,7 @@ impl RunCounter {
                 }
             }
             JobPhase::Ended | JobPhase::Stopped | JobPhase::Gone => self.remove(&job, ChildPhase { phase, since: at }),
-            JobPhase::Whole | JobPhase::Degraded | JobPhase::Down | JobPhase::WithoutNodes => {}
+            JobPhase::Wanted(_) | JobPhase::WithoutNodes => {}
         }
     }
 

@@ -5,11 +5,12 @@ use std::cmp::Reverse;
 use jiff::SignedDuration;
 
 use super::deploys::DeployCounts;
+use crate::health::timeline::{ServiceState, StateTimes};
 use crate::ledger::JobPhase;
 
 #[derive(Debug, Default)]
 pub(super) struct ServiceReview {
-    pub times: PhaseTimes,
+    pub times: ReviewTimes,
     pub outages: usize,
     pub open_outages: usize,
     /// The job had an error in the period, or has an open problem at its end.
@@ -17,16 +18,25 @@ pub(super) struct ServiceReview {
     pub deploys: DeployCounts,
 }
 
+/// The phases of a job on the clock of the covered time.
+#[derive(Debug, Default)]
+pub(super) struct PhaseLog(Vec<PhaseStart>);
+
+#[derive(Clone, Copy, Debug)]
+struct PhaseStart {
+    at: SignedDuration,
+    /// No time is counted while it is `None`.
+    phase: Option<JobPhase>,
+}
+
 /// How much of the covered time a job spent in each phase.
 #[derive(Debug, Default)]
-pub(super) struct PhaseTimes {
-    pub whole: SignedDuration,
-    pub degraded: SignedDuration,
-    pub down: SignedDuration,
+pub(super) struct ReviewTimes {
+    /// The time in which the job wanted allocations.
+    wanted: SignedDuration,
+    states: StateTimes,
     pub stopped: SignedDuration,
     pub without_nodes: SignedDuration,
-    phase: Option<JobPhase>,
-    since: SignedDuration,
 }
 
 impl ServiceReview {
@@ -36,42 +46,72 @@ impl ServiceReview {
 
     /// Sorts the worst job first.
     pub fn rank(&self) -> impl Ord + use<> {
-        Reverse((self.had_trouble(), self.times.down, self.times.degraded))
+        Reverse((self.had_trouble(), self.times.down(), self.times.unknown(), self.times.degraded()))
     }
 }
 
-impl PhaseTimes {
-    /// `now` is the covered time so far.
-    pub fn enter(&mut self, phase: JobPhase, now: SignedDuration) {
+impl PhaseLog {
+    /// `at` is the covered time so far. `None` ends the current phase.
+    pub fn enter(&mut self, phase: Option<JobPhase>, at: SignedDuration) {
+        let current = self.0.last().and_then(|start| start.phase);
         // A stopped job stays stopped when Nomad collects it.
-        if phase == JobPhase::Gone && self.phase == Some(JobPhase::Stopped) {
-            return;
-        }
-        self.interrupt(now);
-        self.phase = Some(phase);
-    }
-
-    /// Ends the current phase. No time is counted until the job enters another.
-    pub fn interrupt(&mut self, now: SignedDuration) {
-        let length = now - self.since;
-        self.since = now;
-        match self.phase.take() {
-            Some(JobPhase::Whole) => self.whole += length,
-            Some(JobPhase::Degraded) => self.degraded += length,
-            Some(JobPhase::Down) => self.down += length,
-            Some(JobPhase::Stopped) => self.stopped += length,
-            Some(JobPhase::WithoutNodes) => self.without_nodes += length,
-            _ => {}
+        if phase != current && (current, phase) != (Some(JobPhase::Stopped), Some(JobPhase::Gone)) {
+            self.0.push(PhaseStart { at, phase });
         }
     }
 
-    /// Returns the time in which the job wanted allocations.
-    pub fn wanted(&self) -> SignedDuration {
-        self.whole + self.degraded + self.down
+    /// Gives the job this state from a moment on, wherever it wanted allocations.
+    pub fn correct(&mut self, state: ServiceState, at: SignedDuration) {
+        let next = self.0.partition_point(|start| start.at <= at);
+        if let Some(&PhaseStart { phase, .. }) = next.checked_sub(1).and_then(|before| self.0.get(before)) {
+            self.0.insert(next, PhaseStart { at, phase });
+        }
+        for start in self.0.iter_mut().skip(next) {
+            if let Some(JobPhase::Wanted(own)) = &mut start.phase {
+                *own = state;
+            }
+        }
     }
 
-    /// Returns the share of the wanted time in which the job was not down, in hundredths of a percent and rounded down.
+    pub fn times(&self, end: SignedDuration) -> ReviewTimes {
+        let mut times = ReviewTimes::default();
+        let ends = self.0.iter().skip(1).map(|next| next.at).chain([end]);
+        for (start, end) in self.0.iter().zip(ends) {
+            let length = end - start.at;
+            match start.phase {
+                Some(JobPhase::Wanted(state)) => {
+                    times.wanted += length;
+                    times.states.add(state, i64::try_from(length.as_nanos()).unwrap_or(i64::MAX));
+                }
+                Some(JobPhase::Stopped) => times.stopped += length,
+                Some(JobPhase::WithoutNodes) => times.without_nodes += length,
+                _ => {}
+            }
+        }
+        times
+    }
+}
+
+impl ReviewTimes {
+    pub fn down(&self) -> SignedDuration {
+        SignedDuration::from_nanos(self.states.down)
+    }
+
+    pub fn unknown(&self) -> SignedDuration {
+        SignedDuration::from_nanos(self.states.unknown)
+    }
+
+    pub fn degraded(&self) -> SignedDuration {
+        SignedDuration::from_nanos(self.states.degraded)
+    }
+
+    /// Returns the time in which the job wanted allocations, and in which it is known whether any worked.
+    pub fn known(&self) -> SignedDuration {
+        self.wanted - self.unknown()
+    }
+
+    /// Returns the share of the known time in which the job was not down, in hundredths of a percent and rounded down.
     pub fn share(&self) -> Option<i128> {
-        ((self.whole + self.degraded).as_nanos() * 10_000).checked_div(self.wanted().as_nanos())
+        ((self.known() - self.down()).as_nanos() * 10_000).checked_div(self.known().as_nanos())
     }
 }

@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 
 use super::PeriodReview;
 use super::runs::ParentReview;
-use super::services::{PhaseTimes, ServiceReview};
+use super::services::{ReviewTimes, ServiceReview};
 use crate::acts::job_name;
 use crate::report::fit::Allowance;
 use crate::types::JobKey;
@@ -20,8 +20,9 @@ const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
 const SERVICE_NOTES: &str = "\"Worked\" is the share of the covered time in which the job was not down. It leaves out \
     the time before the job existed, and while it was stopped, purged, scaled to 0 or without an eligible node. A job \
-    is down while it has no working allocation, or while one group has none and another is whole. It is degraded while \
-    it has too few. An allocation works while its main tasks and sidecars run, even if a health check fails. The \
+    is down while one of its groups has no working allocation, and degraded while one has too few. An allocation works \
+    while its main tasks and sidecars run, unless the log shows that it fails its health checks. If a group has only \
+    allocations that are out of contact or that have failed their checks, that time is unknown and left out too. The \
     outages are those of `raftscope doctor --all`, whether the job was down or degraded. The times also include first \
     starts and brief replacements. Scalings are not deploys.";
 const PARENT_NOTES: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
@@ -164,7 +165,9 @@ impl ReviewedJob<7> for ServiceReview {
     const NOTES: &'static str = SERVICE_NOTES;
 
     fn is_notable(&self) -> bool {
-        self.had_trouble() || self.times.share().is_none() || self.times.without_nodes >= SECOND
+        self.had_trouble()
+            || self.times.share().is_none()
+            || self.times.without_nodes.max(self.times.unknown()) >= SECOND
     }
 
     fn row(&self, name: String) -> [String; 7] {
@@ -176,7 +179,7 @@ impl ReviewedJob<7> for ServiceReview {
     }
 
     fn shared_row(name: String, jobs: &[&Self]) -> [String; 7] {
-        let longest = |time: fn(&PhaseTimes) -> SignedDuration| {
+        let longest = |time: fn(&ReviewTimes) -> SignedDuration| {
             let longest = jobs.iter().map(|job| time(&job.times)).max().unwrap_or_default();
             if longest < SECOND { length(longest) } else { format!("up to {}", length(longest)) }
         };
@@ -185,15 +188,19 @@ impl ReviewedJob<7> for ServiceReview {
             whole => percent(whole),
         };
         let deploys: usize = jobs.iter().map(|job| job.deploys.all).sum();
-        let down = longest(|times| times.down);
-        let degraded = longest(|times| times.degraded);
+        let down = longest(ReviewTimes::down);
+        let degraded = longest(ReviewTimes::degraded);
         [name, worked, down, degraded, longest(|times| times.stopped), "0".to_owned(), deploys.to_string()]
     }
 }
 
-fn time_cells(times: &PhaseTimes) -> [String; 4] {
+fn time_cells(times: &ReviewTimes) -> [String; 4] {
     let worked = match times.share() {
-        Some(share) => format!("{} of {}", percent(share), length(times.wanted())),
+        Some(share) if times.unknown() >= SECOND => {
+            format!("{} of {}; unknown for {}", percent(share), length(times.known()), length(times.unknown()))
+        }
+        Some(share) => format!("{} of {}", percent(share), length(times.known())),
+        None if times.unknown().is_positive() => format!("unknown for {}", length(times.unknown())),
         None if times.without_nodes.is_positive() => "had no node".to_owned(),
         None if times.stopped.is_positive() => "was stopped".to_owned(),
         None => return [UNKNOWN; 4].map(str::to_owned),
@@ -202,7 +209,7 @@ fn time_cells(times: &PhaseTimes) -> [String; 4] {
     if times.without_nodes >= SECOND {
         stopped += &format!("; no eligible node for {}", length(times.without_nodes));
     }
-    [worked, length(times.down), length(times.degraded), stopped]
+    [worked, length(times.down()), length(times.degraded()), stopped]
 }
 
 impl ReviewedJob<4> for ParentReview {

@@ -1,10 +1,12 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::deploys::DeployCounts;
-use super::services::PhaseTimes;
+use super::services::ReviewTimes;
 use super::tables::{length, percent};
 use super::*;
 use crate::doctor::Mark;
+use crate::health::timeline::ServiceState::{Degraded, Down, Unknown, Whole};
+use crate::ledger::JobPhase::{Gone, Stopped, Wanted};
 use crate::ledger::{JobPhase, RecordedStretch};
 use crate::report::fit::Allowance;
 
@@ -22,13 +24,25 @@ fn period(first: u32, last: u32, stretches: &[[u32; 2]]) -> RecordedPeriod {
     RecordedPeriod { first: at(first), last: at(last), stretches: stretches.collect(), unrecorded_through: None }
 }
 
-fn times(phases: &[(i64, JobPhase)], end: i64) -> PhaseTimes {
-    let mut times = PhaseTimes::default();
+fn log(phases: &[(i64, JobPhase)]) -> PhaseLog {
+    let mut log = PhaseLog::default();
     for (second, phase) in phases {
-        times.enter(*phase, seconds(*second));
+        log.enter(Some(*phase), seconds(*second));
     }
-    times.interrupt(seconds(end));
-    times
+    log
+}
+
+fn times(phases: &[(i64, JobPhase)], end: i64) -> ReviewTimes {
+    log(phases).times(seconds(end))
+}
+
+#[test]
+fn a_correction_turns_downtime_into_unknown_time_which_no_share_counts() {
+    let mut log = log(&[(0, Wanted(Whole)), (20, Wanted(Down)), (80, Stopped)]);
+    log.correct(Unknown, seconds(20));
+    log.correct(Down, seconds(60));
+    let times = log.times(seconds(100));
+    assert_eq!((times.unknown(), times.share(), times.stopped), (seconds(40), Some(5000), seconds(20)));
 }
 
 #[test]
@@ -40,14 +54,14 @@ fn the_clock_stands_still_outside_the_covered_time_and_never_steps_back() {
 
 #[test]
 fn a_share_leaves_out_stops_and_the_time_before_the_job_existed() {
-    use JobPhase::{Degraded, Down, Gone, Stopped, Whole};
-    let times = times(&[(10, Down), (20, Degraded), (30, Whole), (50, Stopped), (70, Gone)], 100);
+    let times =
+        times(&[(10, Wanted(Down)), (20, Wanted(Degraded)), (30, Wanted(Whole)), (50, Stopped), (70, Gone)], 100);
     assert_eq!((times.share(), times.stopped), (Some(7500), seconds(50)));
 }
 
 #[test]
 fn one_second_in_a_year_is_not_rounded_away() {
-    let times = times(&[(0, JobPhase::Down), (1, JobPhase::Whole)], 365 * 86_400);
+    let times = times(&[(0, Wanted(Down)), (1, Wanted(Whole))], 365 * 86_400);
     assert_eq!(percent(times.share().unwrap()), "99.99%");
     assert_eq!([0, 191, 3600, 90_000].map(|time| length(seconds(time))), ["none", "3 min 11 s", "1 h", "1 day 1 h"]);
 }
@@ -88,7 +102,7 @@ fn a_run_counts_once_through_retries_and_gaps() {
 #[test]
 fn a_large_cluster_lists_its_worst_jobs_and_folds_those_without_trouble() {
     let service = |down: i64| {
-        let times = times(&[(0, JobPhase::Down), (down, JobPhase::Whole)], 100);
+        let times = times(&[(0, Wanted(Down)), (down, Wanted(Whole))], 100);
         let service = ServiceReview { times, outages: usize::from(down > 36), ..ServiceReview::default() };
         (JobKey::new("default", format!("web-{down}")), service)
     };

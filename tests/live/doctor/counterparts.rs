@@ -80,7 +80,8 @@ fn works_in_its_version(history: History<'_>, key: &JobKey) -> bool {
         let now = moment.now();
         now.job(key).is_some_and(|job| {
             let mut live = now.allocations_of(job).filter(|row| row.is_live());
-            shortfall(now, job).is_none() && live.all(|row| row.is_working() && row.job_version == job.version)
+            shortfall(now, job).is_none()
+                && live.all(|row| row.is_working() && !row.has_failed_check() && row.job_version == job.version)
         })
     };
     history.has_held(GRACE, &works) && !failed_recently(history, |allocation| belongs_to(allocation, key))

@@ -256,6 +256,14 @@ impl Allocation {
         self.is_running() && self.task_states.values().all(|task| task.state != "pending")
     }
 
+    /// Whether its client has acted on a failed check. The API does not show for how long its running task did not work.
+    pub fn has_failed_check(&self) -> bool {
+        let mut events = self.task_states.values().flat_map(|task| &task.events);
+        let has_missed_deadline = self.deployment_status.healthy == Some(false)
+            && self.task_states.values().all(|task| task.failures().is_empty());
+        has_missed_deadline || events.any(|event| event.display_message.starts_with("healthcheck"))
+    }
+
     pub fn failed_at(&self, time: i64) -> bool {
         self.task_states.values().any(|task| task.failures().contains(&time))
     }

@@ -171,7 +171,13 @@ fn tracks<'r>(history: History<'r>, key: &JobKey, standard: Standard) -> BTreeMa
         for (id, row) in rows_before.iter().chain(&rows).collect::<BTreeMap<_, _>>() {
             let slot = Slot { group: &row.task_group, node: is_system.then_some(&row.node) };
             let change = change(rows_before.get(id).copied(), rows.get(id).copied(), gap, standard);
-            slots.entry(slot).or_default().allocations.entry(id).or_default().0.extend(change);
+            let Track(changes) = slots.entry(slot).or_default().allocations.entry(id).or_default();
+            changes.extend(change);
+            let was_working = rows_before.get(id).is_some_and(|before| before.is_working());
+            if standard == Standard::Working && row.has_failed_check() && (was_working || row.is_working()) {
+                let after = usize::from(rows.contains_key(id) && row.is_working());
+                changes.push(Change { window: Window { from: row.create_time, ..gap }, meanwhile: 0..=1, after });
+            }
         }
         earlier = Some(sample);
     }

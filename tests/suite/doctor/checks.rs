@@ -1,8 +1,8 @@
 //! Each check fires, ends, and leaves a healthy look-alike alone.
 
 use super::{
-    DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, SILENT_OUTAGES, VAULT_NIGHT,
-    VERDICTS, names, problem, problems, says,
+    CHECKS_A, DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, SILENT_OUTAGES,
+    VAULT_NIGHT, VERDICTS, names, problem, problems, says,
 };
 use crate::support::commands::{fixture, run_to};
 
@@ -67,6 +67,8 @@ checks! {
     reschedules_exhausted in NIGHT_2: "webhooks" at 355 until 1238, not "webhooks" at 330,
     #[ignore = "slow"]
     task_failed in NIGHT_2: "export-orders" at 284 until 1214, not "seed-data" at 284,
+    #[ignore = "slow"]
+    checks_failed in CHECKS_A: "checkout" at 420 until 1100, not "sessions" at 420,
     too_few_running in STALLED: "slow" at 51 until 52, not "prompt" at 36,
     #[ignore = "slow"]
     deployment_failed in NIGHT_2: "search" at 435 until 1241, not "reviews" at 291,

@@ -28,6 +28,7 @@ mod stops;
 mod subjects;
 mod verdicts;
 mod wording;
+mod working;
 
 use serde_json::Value;
 
@@ -39,6 +40,7 @@ const NIGHT_2: &str = "incidents/night-2/server.tar.gz";
 const LONG_NIGHT: &str = "incidents/long-night/server.tar.gz";
 const DEPENDENCIES: &str = "incidents/dependencies/server.tar.xz";
 const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
+const CHECKS_A: &str = "incidents/health-checks/a-after.tar.xz";
 const VERDICTS: &str = "incidents/verdicts/server.tar.xz";
 const ORDINARY_DAY: &str = "incidents/ordinary-day/raft.tar.xz";
 const SILENT_OUTAGES: &str = "incidents/silent-outages/raft.tar.xz";

@@ -87,8 +87,14 @@ fn no_logs_are_suggested_for_a_collected_allocation_or_a_task_that_never_started
 
 #[test]
 fn an_update_leads_to_the_fields_that_it_changed() {
-    let changes = output_of(&next(FIRST_WEEK, &["cart"]));
+    // The deployment has stalled by entry 330, and its allocation has yet to miss its deadline.
+    let changes = output_of(&next(FIRST_WEEK, &["cart", "--until", "330"]));
     assert!(changes.lines().any(|line| line.contains("Checks.0.Path") && line.ends_with("/healthz")), "{changes}");
+}
+
+#[test]
+fn an_allocation_that_has_not_passed_its_checks_leads_to_their_results() {
+    assert_eq!(next(FIRST_WEEK, &["cart"]), "nomad alloc checks 553f282d");
 }
 
 #[test]

@@ -54,10 +54,11 @@ fn the_restarts_of_a_crash_loop_are_no_second_problem() {
 }
 
 #[test]
-fn a_failed_deployment_whose_version_works_is_a_warning() {
+fn a_deployment_that_failed_on_checks_is_an_error_while_nothing_is_known_to_work() {
     let failed = problem("reports/unhealthy-but-running/raft.tar.gz", "deployment_failed invoices");
-    assert_eq!(failed["severity"], "warning");
+    assert_eq!(failed["severity"], "error");
     says(&failed, "by healthy_deadline of 20s");
+    says(&failed, "may have recovered");
 }
 
 #[test]

@@ -15,25 +15,29 @@ mod released_recorder;
 const FLEET: &str = "incidents/fleet-100/raft.tar.zst";
 
 #[derive(Clone, Debug, PartialEq)]
-struct Sample {
-    labels: BTreeMap<String, String>,
-    value: f64,
+pub struct Sample {
+    pub labels: BTreeMap<String, String>,
+    pub value: f64,
 }
 
 /// By name, without `raftscope_`.
 #[derive(Debug)]
-struct Metrics(BTreeMap<String, Vec<Sample>>);
+pub struct Metrics(BTreeMap<String, Vec<Sample>>);
+
+/// A label escapes only backslashes, quotes and line breaks.
+fn unescaped(label: &str) -> String {
+    let parts = label.split(r"\\").map(|part| part.replace(r#"\""#, "\"").replace(r"\n", "\n"));
+    Vec::from_iter(parts).join(r"\")
+}
 
 impl Metrics {
-    fn parse(text: &str) -> Self {
-        let label = regex_lite::Regex::new(r#"(\w+)=("(?:[^"\\]|\\.)*")"#).unwrap();
+    pub fn parse(text: &str) -> Self {
+        let label = regex_lite::Regex::new(r#"(\w+)="((?:[^"\\]|\\.)*)""#).unwrap();
         let mut metrics = BTreeMap::<String, Vec<Sample>>::new();
         for line in text.lines().filter(|line| !line.starts_with('#')) {
             let (series, value) = line.rsplit_once(' ').unwrap();
             let (name, labels) = series.split_once('{').unwrap_or((series, ""));
-            let labels = label
-                .captures_iter(labels)
-                .map(|found| (found[1].to_owned(), serde_json::from_str(&found[2]).unwrap()));
+            let labels = label.captures_iter(labels).map(|found| (found[1].to_owned(), unescaped(&found[2])));
             let (samples, labels) =
                 (metrics.entry(name.strip_prefix("raftscope_").unwrap().to_owned()).or_default(), labels.collect());
             assert!(samples.iter().all(|sample| sample.labels != labels), "twice: {line}");
@@ -46,7 +50,7 @@ impl Metrics {
         Metrics::parse(&run_to(0, &[&["doctor", "--format", "prometheus"], args].concat()).stdout)
     }
 
-    fn samples(&self, name: &str) -> &[Sample] {
+    pub fn samples(&self, name: &str) -> &[Sample] {
         self.0.get(name).map(Vec::as_slice).unwrap_or_default()
     }
 
@@ -55,7 +59,7 @@ impl Metrics {
     }
 
     /// The values by one label.
-    fn by(&self, name: &str, label: &str) -> BTreeMap<String, f64> {
+    pub fn by(&self, name: &str, label: &str) -> BTreeMap<String, f64> {
         self.samples(name).iter().map(|sample| (sample.labels[label].clone(), sample.value)).collect()
     }
 }

@@ -72,7 +72,8 @@ fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
 fn a_deployment_that_stalled_and_then_failed_lasts_until_its_repair() {
     let report = markdown(&["checkout", &fixture("incidents/docker-deploys/later.tar.xz")]);
     assert!(
-        title(&report).ends_with("lasted 12 min") && section(&report, "Summary").contains("(11:05:06 to 11:17:22)"),
+        title(&report).ends_with("was degraded for 12 min 6 s")
+            && section(&report, "Summary").contains("(11:05:06 to 11:17:13)"),
         "{report}"
     );
     assert_eq!(report.matches("problem began | shop/checkout: stalled deployment").count(), 1, "{report}");

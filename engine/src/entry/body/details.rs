@@ -137,6 +137,23 @@ wire_struct! {
     #[doc(hidden)]
     DeclaredService {
         name: WireText<'a> = "Name",
+        /// `nomad`, or else `consul` or empty.
+        provider: WireText<'a> = "Provider",
+        checks: Vec<DeclaredCheck<'a>> = "Checks",
+    }
+    /// Its times are in nanoseconds.
+    #[doc(hidden)]
+    DeclaredCheck {
+        interval: i64 = "Interval",
+        timeout: i64 = "Timeout",
+        restart: CheckRestartDetails<'a> = "CheckRestart",
+    }
+    #[doc(hidden)]
+    CheckRestartDetails {
+        /// The failures after which the task is restarted, or 0 if it is not.
+        limit: i64 = "Limit",
+        /// Nanoseconds.
+        grace: i64 = "Grace",
     }
     #[doc(hidden)]
     RequestedVolume {

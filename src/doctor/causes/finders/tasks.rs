@@ -52,7 +52,7 @@ impl TroubleKind {
         match trouble {
             Trouble::NotStarted { .. } | Trouble::WaitsForTemplate { .. } => TroubleKind::Start,
             Trouble::Killed { .. } => TroubleKind::Killed,
-            Trouble::Exit { .. } => TroubleKind::Crash,
+            Trouble::Exit { .. } | Trouble::NotRestored => TroubleKind::Crash,
             Trouble::OutOfMemory => TroubleKind::OutOfMemory,
         }
     }

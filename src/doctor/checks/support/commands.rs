@@ -34,6 +34,8 @@ pub(crate) enum NextCommand {
 pub(crate) enum LiveDetail {
     /// The command prints the error output of a task that crashed.
     TaskLogs(NomadCommand),
+    /// The command prints the results of the health checks of an allocation that has not passed them.
+    CheckResults(NomadCommand),
     /// The command prints how the version that this entry made differs from the one before it.
     VersionChanges { entry: Index, command: NomadCommand },
 }

@@ -12,7 +12,6 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::health::Mark;
-use crate::health::capacity::Capacity;
 use crate::health::thresholds::BULK_STOP_MEMORY;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
@@ -70,9 +69,10 @@ impl Tracker {
 
     /// A job that is only up between two crashes does not work.
     fn was_working(&self, job: &Job, now: Mark) -> bool {
-        let allocs = &self.health.job(&job.key).allocs;
-        Capacity::of(job, &allocs.groups).is_some_and(|capacity| capacity.working > 0)
-            && allocs.outage.as_ref().is_none_or(|outage| outage.is_over(now) || outage.lowest.capacity.working > 0)
+        let timeline = &self.health.job(&job.key).timeline;
+        let lowest = timeline.outage().filter(|outage| !outage.is_over(now)).and_then(|outage| outage.depth.measure);
+        timeline.capacity().is_some_and(|capacity| capacity.working > 0)
+            && lowest.is_none_or(|lowest| lowest.capacity.working > 0)
     }
 
     /// Takes an act of the current entry, after the finder of operations has.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{CoveredOutages, Episode, Stage};
+use super::{Episode, OutageReading, Stage};
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::terms::ProblemSeverity;
@@ -17,7 +17,7 @@ use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
-use crate::health::supply::Supply;
+use crate::health::timeline::Supply;
 use crate::types::Index;
 
 /// An older release can have recorded several problems for one outage. Each keeps its ID and start until the end.
@@ -103,9 +103,9 @@ impl Episode {
             stages: Vec::new(),
             supply: None,
             fewest_running: None,
-            outages: is_outage.then(CoveredOutages::default),
+            outage: is_outage.then(OutageReading::default),
             was_down: false,
-            was_error: false,
+            has_paged: false,
             targets: Rc::new(BTreeSet::from([target.clone()])),
             example: Some(target),
             first_subject: subject.to_owned(),
@@ -170,12 +170,12 @@ impl Episode {
         }
         self.stages.sort_by_key(|stage| stage.since.index);
         self.was_down |= recorded.outage;
-        self.was_error |= recorded.severity == ProblemSeverity::Error;
+        self.has_paged |= recorded.severity == ProblemSeverity::Error;
         self.fewest_running = Supply::worse(facts.supply.clone(), self.fewest_running.take());
-        if let Some(covered) = &mut self.outages {
-            covered.recorded = covered.recorded.or(recorded.links.lowest);
-            // The record of health now dates the current outage from the recorded start.
-            covered.current_start = covered.current_start.min(recorded.since.index);
+        if let Some(outage) = &mut self.outage {
+            outage.recorded.measure = outage.recorded.measure.or(recorded.links.lowest);
+            outage.recorded.fewest = Supply::worse(facts.supply.clone(), outage.recorded.fewest.take());
+            outage.forget_position();
         }
     }
 }

@@ -17,7 +17,7 @@ fn crashes(count: usize, seconds_between: i64) -> SymptomEffect {
 fn only_a_planned_shortfall_may_wait_for_nodes() {
     let unplaced = SymptomEffect::Unplaced { since: at(0) };
     assert_eq!(urgency(unplaced, &MeasuredHarm::default()), due(300));
-    assert_eq!(urgency(unplaced, &MeasuredHarm { is_down: true, ..MeasuredHarm::default() }), due(90));
+    assert_eq!(urgency(unplaced, &MeasuredHarm { down_since: Some(at(0)), ..MeasuredHarm::default() }), due(90));
     assert_eq!(urgency(unplaced, &MeasuredHarm { has_unplanned_loss: true, ..MeasuredHarm::default() }), Urgency::Now);
     assert_eq!(urgency(unplaced, &MeasuredHarm { has_never_worked: true, ..MeasuredHarm::default() }), Urgency::Now);
 }
@@ -78,4 +78,43 @@ fn failed_dispatches_must_be_unlikely_and_outnumber_the_running_ones() {
     assert_eq!(urgency(failed(0, 0.0001), &MeasuredHarm::default()), due(300));
     assert_eq!(urgency(failed(0, 0.000_001), &MeasuredHarm::default()), Urgency::Now);
     assert_eq!(urgency(failed(40, 0.000_001), &MeasuredHarm::default()), Urgency::Never);
+}
+
+#[test]
+fn a_group_of_unknown_health_is_an_error_after_five_minutes() {
+    let unknown = MeasuredHarm { unknown_since: Some(at(0)), ..MeasuredHarm::default() };
+    assert_eq!(urgency(SymptomEffect::Nothing, &unknown), due(300));
+    let without_replacement = MeasuredHarm { has_unplanned_loss: true, ..unknown };
+    assert_eq!(urgency(SymptomEffect::Unplaced { since: at(0) }, &without_replacement), Urgency::Now);
+}
+
+#[test]
+fn a_service_may_yield_to_a_batch_job_for_an_hour() {
+    let short = MeasuredHarm { has_unplanned_loss: true, short_since: Some(at(0)), ..MeasuredHarm::default() };
+    let down = MeasuredHarm { down_since: Some(at(0)), all_down_since: Some(at(0)), ..short };
+    for (harm, yielding, expected) in [
+        (short, Yielding::Now, Urgency::Never),
+        (down, Yielding::Now, due(3600)),
+        (down, Yielding::Until(at(1000)), due(1300)),
+    ] {
+        let harm = MeasuredHarm { yielding: Some(yielding), ..harm };
+        assert_eq!(urgency(SymptomEffect::Unplaced { since: at(0) }, &harm), expected, "{yielding:?}");
+        assert_eq!(urgency(SymptomEffect::Stuck, &harm), Urgency::Now);
+    }
+}
+
+#[test]
+fn two_slow_crashes_are_an_error_in_most_allocations() {
+    let everywhere = MeasuredHarm { fails_in_most_allocs: true, ..MeasuredHarm::default() };
+    assert_eq!(urgency(crashes(2, 200), &everywhere), Urgency::Now);
+}
+
+#[test]
+fn a_page_lasts_until_a_problem_that_can_relapse_has_ended() {
+    use ProblemSeverity::{Error, Warning};
+    let paged = ProblemCourse { has_paged: true, has_ended: false, can_relapse: true };
+    assert_eq!(of_problem(Warning, paged), Error);
+    assert_eq!(of_problem(Warning, ProblemCourse { can_relapse: false, ..paged }), Warning);
+    assert_eq!(of_problem(Warning, ProblemCourse { can_relapse: false, has_ended: true, ..paged }), Error);
+    assert_eq!(of_problem(Warning, ProblemCourse { has_paged: false, ..paged }), Warning);
 }

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::report::DoctorReport;
 use crate::acts::Subject;
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
+use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::checks::support::terms::ProblemObject;
@@ -25,11 +26,10 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::fsm::state::State;
-use crate::health::capacity::Capacity;
 use crate::health::restart_history::RestartTrigger;
 use crate::health::runs::{RunEnd, RunOutcome};
-use crate::health::supply::Supply;
 use crate::health::thresholds::UNRELATED_FAILURES;
+use crate::health::timeline::{JobAvailability, StateSince, Supply};
 use crate::health::{HealthRecord, Mark};
 use crate::types::Index;
 pub use condition::JobCondition;
@@ -86,6 +86,24 @@ pub(crate) struct Working {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_resubmitted: bool,
     restart: Option<LastRestart>,
+    #[serde(default)]
+    checks: UnseenChecks,
+}
+
+/// The health checks of a job whose tasks all run. The log does not hold their results.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum UnseenChecks {
+    None,
+    /// The command prints the results for one allocation.
+    InNomad {
+        command: NomadCommand,
+        in_consul: bool,
+    },
+    InConsul,
+    /// A ledger of schema 12 or older does not say whether the job has any.
+    #[default]
+    Unrecorded,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -176,7 +194,9 @@ pub(crate) struct StandingChange {
     pub at: Mark,
     pub object: Subject,
     pub standing: HealthStanding,
-    pub capacity: Option<Capacity>,
+    pub availability: Option<JobAvailability>,
+    /// If the entry has corrected the past, these are the job's states from the first corrected moment on.
+    pub correction: Vec<StateSince>,
 }
 
 /// Notes the standing of jobs and nodes whenever it changes.
@@ -185,7 +205,7 @@ pub(crate) struct StandingLog {
     /// The one object to follow; `None` for all.
     only: Option<CheckTarget>,
     #[serde(with = "crate::acts::pairs")]
-    latest: HashMap<CheckTarget, (HealthStanding, Option<Capacity>)>,
+    latest: HashMap<CheckTarget, (HealthStanding, Option<JobAvailability>)>,
     #[serde(skip)]
     pub changes: Vec<StandingChange>,
     /// The entries before the last snapshot were not seen.
@@ -306,16 +326,16 @@ impl StandingLog {
     /// At a snapshot, this also repeats a standing that has not changed, because a ledger may lack the time before it.
     pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let is_snapshot = matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
-        let (object, standing, capacity) = match target {
+        let (object, standing, timeline) = match target {
             _ if self.only.as_ref().is_some_and(|only| only != target) => return,
             CheckTarget::Job(key) => {
-                let row = cluster.state.job(key);
-                let capacity = row.and_then(|job| Capacity::of(job, &cluster.health.job(key).allocs.groups));
-                (Subject::Job(key.clone()), standing::of_job(key, cluster), capacity)
+                (Subject::Job(key.clone()), standing::of_job(key, cluster), Some(&cluster.health.job(key).timeline))
             }
             CheckTarget::Node(id) => (Subject::Node(id.clone(), String::new()), standing::of_node(id, cluster), None),
             _ => return,
         };
+        let availability = timeline.and_then(JobAvailability::of);
+        let corrected = timeline.and_then(|own| Some(own.states_from(own.corrected_by(cluster.now.index)?)));
         let exists = exists(target, cluster.state);
         let earlier = self.latest.remove(target);
         // The evaluations of a job can outlive it.
@@ -324,13 +344,15 @@ impl StandingLog {
         }
         let standing =
             earlier.iter().fold(standing, |own, (earlier, _)| own.after(earlier, !(is_snapshot && self.is_after_gap)));
-        if is_snapshot || earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&standing, capacity)) {
+        let has_changed = earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&standing, availability));
+        if is_snapshot || has_changed || corrected.is_some() {
             if self.only.is_some() {
                 self.changes.clear();
             }
-            self.changes.push(StandingChange { at: cluster.now, object, standing: standing.clone(), capacity });
+            let (at, standing, correction) = (cluster.now, standing.clone(), corrected.unwrap_or_default());
+            self.changes.push(StandingChange { at, object, standing, availability, correction });
         }
-        self.latest.extend(exists.then(|| (target.clone(), (standing, capacity))));
+        self.latest.extend(exists.then(|| (target.clone(), (standing, availability))));
     }
 
     /// The jobs and nodes that the record or this log knows, and that the state of a snapshot lacks.

@@ -1,24 +1,26 @@
 //! Derives the standing of a job, a node or a volume from the record of health.
 
 use super::{
-    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working,
+    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, UnseenChecks, VersionTrial,
+    Working,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
 use crate::acts::versions::KeptVersion;
 use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
 use crate::doctor::checks::launches_missed::due_launches;
+use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::fsm::id::Id;
-use crate::fsm::row::Job;
+use crate::fsm::row::{Alloc, Job};
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::capacity::Capacity;
-use crate::health::supply::Supply;
+use crate::health::statuses::ClientStatus;
+use crate::health::timeline::Capacity;
 use crate::types::{Index, JobKey};
 
 pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
@@ -30,7 +32,7 @@ pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding 
     if row.is_parent() {
         return of_parent(row, cluster);
     }
-    match Capacity::of(row, &tracked.allocs.groups) {
+    match tracked.timeline.capacity() {
         Some(capacity) => of_long_running_job(row, capacity, cluster),
         None => of_batch_job(row, cluster),
     }
@@ -114,7 +116,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
 
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
     let tracked = cluster.health.job(&row.key);
-    let supply = Supply::of(row, &tracked.allocs);
+    let supply = tracked.timeline.supply();
     // A new version has no deployment until the scheduler has seen it. Without deployments, an evaluation waits for each
     // step of a rolling update.
     let is_unanswered = || {
@@ -124,7 +126,7 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active()) || is_unanswered() {
         return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply };
     }
-    let (job, outage) = (CheckedJob::new(cluster, row), tracked.allocs.outage.as_deref());
+    let (job, outage) = (CheckedJob::new(cluster, row), tracked.timeline.outage());
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();
         let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
@@ -151,7 +153,27 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         is_resubmitted: rollback.is_some() && tracked.rollout.resubmitted > row.job_modify_index,
         rollback,
         restart: last_restart(&job),
+        checks: unseen_checks(&job),
     }))
+}
+
+fn unseen_checks(job: &CheckedJob<'_>) -> UnseenChecks {
+    let (needs, allocs) = (job.needs(), &job.tracked.allocs);
+    let wanted = job.tracked.timeline.groups().iter().filter(|group| group.running > 0 || job.is_on_every_node());
+    let groups = Vec::from_iter(wanted.filter_map(|group| needs.group(&group.name)));
+    let in_consul = groups.iter().any(|group| group.checks.are_in_consul);
+    let Some(group) = groups.iter().find(|group| group.checks.are_in_nomad) else {
+        return if in_consul { UnseenChecks::InConsul } else { UnseenChecks::None };
+    };
+    let first = allocs.last_named(&format!("{}.{}[0]", job.row.key.id, group.name));
+    let is_example = |row: &&Alloc| {
+        *row.task_group == *group.name && ClientStatus::of(row) == ClientStatus::Running && !row.is_terminal()
+    };
+    let first = first.and_then(|id| job.cluster.state.alloc(id)).map(|row| &**row).filter(is_example);
+    let example = first.or_else(|| job.rows().filter(is_example).min_by_key(|row| (row.indexes.create, &row.id)));
+    let command =
+        NomadCommand::new("alloc checks").in_region(&job.cluster.region()).in_namespace(&job.row.key.namespace);
+    UnseenChecks::InNomad { command: command.with(example.map_or("ALLOC".to_owned(), |row| short(&row.id))), in_consul }
 }
 
 fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {

@@ -10,7 +10,6 @@ use crate::acts::parent_by_name;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
-use crate::health::capacity::Capacity;
 use crate::types::JobKey;
 
 #[derive(Clone, Debug)]
@@ -37,8 +36,8 @@ impl StopLog {
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(key) = target else { return };
         match cluster.state.job(key).filter(|job| !job.stop && !standing::has_only_zeros(job)) {
-            Some(job) => {
-                let capacity = Capacity::of(job, &cluster.health.job(key).allocs.groups);
+            Some(_) => {
+                let capacity = cluster.health.job(key).timeline.capacity();
                 self.note_active(key, cluster.by_now(), capacity.map(|capacity| capacity.wanted));
             }
             None => self.note_idle(key, standing::of_job(key, cluster)),

@@ -1,12 +1,15 @@
 //! The sentence of a verdict.
 
-use super::{HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict, VerdictFinding, Working};
+use super::{
+    HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, UnseenChecks, Verdict, VerdictFinding,
+    Working,
+};
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::health::Mark;
 use crate::health::runs::{RunEnd, RunOutcome};
-use crate::health::supply::Supply;
+use crate::health::timeline::Supply;
 use crate::words::{Tense, counted, first_few, time_span, times};
 
 impl Verdict {
@@ -65,7 +68,7 @@ impl HealthStanding {
     fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>, now: Mark) -> String {
         let healthy = healthy_since.map(|since| format!("has been healthy since {}", moment(since)));
         match self {
-            HealthStanding::Working(working) => working.words(healthy),
+            HealthStanding::Working(working) => working.words(healthy_since),
             HealthStanding::Deploying { supply, .. } => with_supply("is being deployed", supply.as_ref()),
             HealthStanding::Starting(supply) => with_supply("is starting", supply.as_ref()),
             HealthStanding::BetweenRuns(supply) => {
@@ -109,9 +112,16 @@ impl HealthStanding {
 }
 
 impl Working {
-    fn words(&self, healthy: Option<String>) -> String {
-        let unsteady = || format!("has worked again since {}, but not yet steadily", moment(self.since));
-        let mut text = with_supply(&healthy.unwrap_or_else(unsteady), self.supply.as_ref());
+    fn words(&self, steady_since: Option<Mark>) -> String {
+        let state = match (steady_since, &self.checks) {
+            (Some(since), UnseenChecks::None) => format!("has been healthy since {}", moment(since)),
+            (Some(since), _) => format!("has been running since {}", moment(since)),
+            (None, UnseenChecks::None) => {
+                format!("has worked again since {}, but not yet steadily", moment(self.since))
+            }
+            (None, _) => format!("has run again since {}, but not yet steadily", moment(self.since)),
+        };
+        let mut text = with_supply(&state, self.supply.as_ref());
         if let Some(rollback) = &self.rollback {
             let wording = Wording { tense: Tense::Past, audience: Audience::Program };
             text += &format!("; it {}", Symptom::from(rollback.clone()).phrase(wording).words());
@@ -121,7 +131,20 @@ impl Working {
             let (at, reason) = (moment(trigger.at), trigger.words());
             text += &format!("; task {task} of allocation {alloc} was restarted{often} at {at}, because {reason}");
         }
-        text
+        text + &self.checks.remark()
+    }
+}
+
+impl UnseenChecks {
+    /// Returns the clause that ends a verdict, with its separator.
+    fn remark(&self) -> String {
+        let place = match self {
+            UnseenChecks::None | UnseenChecks::Unrecorded => return String::new(),
+            UnseenChecks::InNomad { command, in_consul: false } => format!("`{}`", command.line()),
+            UnseenChecks::InNomad { command, in_consul: true } => format!("`{}` and Consul", command.line()),
+            UnseenChecks::InConsul => "Consul".to_owned(),
+        };
+        format!("; the log does not show whether it passes its health checks, so see {place}")
     }
 }
 

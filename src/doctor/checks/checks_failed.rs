@@ -1,0 +1,52 @@
+//! Allocations run, but had not passed their health checks by the deadline of their deployment.
+
+use super::*;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ChecksFailed {
+    allocs: NameList,
+}
+
+impl Check for ChecksFailed {
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase {
+            present: "have not passed their health checks",
+            past: "failed their health checks",
+        }),
+        ..CheckInfo::new(
+            "checks_failed",
+            "an allocation that its group needs, and that runs but had not passed its health checks by the deadline",
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let is_needed = |alloc: &CheckedAlloc<'_>| {
+            let mut groups = job.tracked.timeline.groups().iter();
+            groups.any(|group| group.name == alloc.row.task_group && group.capacity().is_short())
+        };
+        let allocs = Vec::from_iter(job.unhealthy().filter(is_needed));
+        let first = *allocs.first()?;
+        found(move || {
+            let symptom = ChecksFailed { allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))) };
+            let since = first.tracked.running_since().or(first.tracked.failed_checks.as_deref().copied());
+            Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
+                .extent(allocs.len())
+                .about(job, JobInquiry::Delay(first))
+                .in_allocs(allocs.iter().map(|alloc| alloc.row))
+                .next_why(&first.row.id)
+        })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        tense.pick("has not been seen to pass its health checks", "failed its health checks").to_owned()
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let noun = if self.allocs.len() == 1 { "allocation" } else { "allocations" };
+        let outlook = wording
+            .tense
+            .pick("; it may have recovered since, which the log would not show, and a healthy deployment or a stop clears this", "");
+        Some(format!("{noun} {} had not passed them by the deadline{outlook}", self.allocs))
+    }
+}

@@ -1,0 +1,37 @@
+//! The health checks of a group. Their results are not in the log, which has only what a client did because of them.
+
+use jiff::SignedDuration;
+
+use crate::entry::body::details::{DeclaredCheck, DeclaredService};
+use crate::health::thresholds::{LONGEST_CHECK_WINDOW, TIME_TO_ACT_ON_CHECK};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct GroupChecks {
+    pub are_in_nomad: bool,
+    pub are_in_consul: bool,
+    /// A task that fails its checks from its start is stopped within this time; `None` without `check_restart`.
+    pub restart_window: Option<SignedDuration>,
+}
+
+impl GroupChecks {
+    pub(super) fn of<'s, 'a: 's>(services: impl Iterator<Item = &'s DeclaredService<'a>>) -> Self {
+        let mut all = GroupChecks::default();
+        for service in services.filter(|service| !service.checks.is_empty()) {
+            all.are_in_nomad |= service.provider == "nomad";
+            all.are_in_consul |= service.provider != "nomad";
+            all.restart_window = service.checks.iter().map(restart_window).fold(all.restart_window, Option::max);
+        }
+        all
+    }
+
+    pub fn exist(self) -> bool {
+        self.are_in_nomad || self.are_in_consul
+    }
+}
+
+fn restart_window(check: &DeclaredCheck<'_>) -> Option<SignedDuration> {
+    let parts = [check.restart.grace, check.interval.saturating_mul(check.restart.limit), check.timeout];
+    let window =
+        parts.map(SignedDuration::from_nanos).into_iter().fold(TIME_TO_ACT_ON_CHECK, SignedDuration::saturating_add);
+    (check.restart.limit > 0).then(|| window.clamp(SignedDuration::ZERO, LONGEST_CHECK_WINDOW))
+}

@@ -1,0 +1,128 @@
+//! What a job wants and has at one moment, and what that says of it. This is the only definition of "down".
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+/// Whether one allocation does its work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AllocStanding {
+    Working,
+    NotWorking,
+    Unknown,
+}
+
+/// The allocations of one task group. For a system job, the numbers count nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupAllocs {
+    pub name: Arc<str>,
+    pub wanted: i64,
+    pub working: i64,
+    pub unknown: i64,
+    /// Those that Nomad calls running, whether they work or not.
+    pub running: i64,
+}
+
+/// How much of its work a job or a group does. The worst state sorts last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ServiceState {
+    #[default]
+    Whole,
+    /// Some allocations are known to work, but fewer than are wanted.
+    Degraded,
+    /// No allocation is known to work, but one may.
+    Unknown,
+    Down,
+}
+
+/// The sum of a job's groups. Each counts up to what it wants, so that its canaries do not hide what another lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Capacity {
+    pub working: i64,
+    pub wanted: i64,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub unknown: i64,
+}
+
+pub(crate) fn is_zero(number: &i64) -> bool {
+    *number == 0
+}
+
+impl GroupAllocs {
+    pub fn capacity(&self) -> Capacity {
+        let working = self.working.min(self.wanted);
+        Capacity { working, wanted: self.wanted, unknown: self.unknown.min(self.wanted.saturating_sub(working)) }
+    }
+
+    pub fn state(&self) -> ServiceState {
+        self.capacity().state()
+    }
+
+    /// Counts one allocation as `is` that was counted as `was`.
+    pub(super) fn recount(&mut self, was: AllocStanding, is: AllocStanding) {
+        for (standing, step) in [(was, -1), (is, 1)] {
+            match standing {
+                AllocStanding::Working => self.working = (self.working + step).max(0),
+                AllocStanding::Unknown => self.unknown = (self.unknown + step).max(0),
+                AllocStanding::NotWorking => {}
+            }
+        }
+    }
+}
+
+impl ServiceState {
+    /// A job is in the state of its worst group.
+    pub fn of(groups: &[GroupAllocs]) -> Self {
+        groups.iter().map(GroupAllocs::state).max().unwrap_or_default()
+    }
+
+    /// The word in a ledger.
+    pub fn name(self) -> &'static str {
+        match self {
+            ServiceState::Whole => "whole",
+            ServiceState::Degraded => "degraded",
+            ServiceState::Unknown => "unknown",
+            ServiceState::Down => "down",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Whole, Self::Degraded, Self::Unknown, Self::Down].into_iter().find(|state| state.name() == name)
+    }
+}
+
+impl Capacity {
+    pub fn of(groups: &[GroupAllocs]) -> Self {
+        groups.iter().map(GroupAllocs::capacity).fold(Capacity::default(), |sum, group| Capacity {
+            working: sum.working.saturating_add(group.working),
+            wanted: sum.wanted.saturating_add(group.wanted),
+            unknown: sum.unknown.saturating_add(group.unknown),
+        })
+    }
+
+    /// The state of a single group with these numbers.
+    pub fn state(self) -> ServiceState {
+        match (self.working, self.unknown) {
+            _ if !self.is_short() => ServiceState::Whole,
+            (1.., _) => ServiceState::Degraded,
+            (_, 1..) => ServiceState::Unknown,
+            _ => ServiceState::Down,
+        }
+    }
+
+    /// Returns true if fewer allocations are known to work than are wanted.
+    pub fn is_short(self) -> bool {
+        self.working < self.wanted
+    }
+
+    /// The number of allocations that would be missing even if all unknown ones worked.
+    pub fn missing(self) -> i64 {
+        self.wanted.saturating_sub(self.working).saturating_sub(self.unknown).max(0)
+    }
+
+    /// Sorts the lowest count first. A count that is known to be low is lower than one that may be.
+    pub fn level(self) -> impl Ord + use<> {
+        (self.working.saturating_add(self.unknown), self.working)
+    }
+}

@@ -1,0 +1,408 @@
+//! How many allocations each group of a service or a system job wanted, had working, and had in an unknown state.
+//!
+//! This module is pure: it knows steps, and neither the log nor the cluster. Every output takes "down", "degraded", the
+//! lowest count and all durations from it.
+//!
+//! - `counts.rs` has the numbers of one moment, and the state that follows from them. `supply.rs` words them.
+//! - `course.rs` finds the outages and shortfalls in a sequence of steps, and `measure.rs` says how bad they were.
+//!
+//! A later report can correct the recent steps, which are then read again. Older steps are settled: only what they
+//! have shown is kept, so that memory stays bounded.
+
+mod counts;
+mod course;
+mod measure;
+mod supply;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
+
+use super::Mark;
+use super::losses::{Loss, LossKind};
+use crate::types::Index;
+pub(crate) use counts::is_zero;
+pub use counts::{AllocStanding, Capacity, GroupAllocs, ServiceState};
+use course::{Course, GroupCourse};
+pub use course::{GroupOutage, Outage, Recovery, Shortfall};
+pub use measure::{OutageMeasure, StateSince, StateTimes};
+pub use supply::Supply;
+
+/// A timeline with more steps than this settles the older half, whether a report could still correct them or not.
+const MOST_STEPS: usize = 256;
+
+/// The counts of all groups of a job, from one moment until the next step.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Step {
+    pub at: Mark,
+    /// It is empty while the job is stopped.
+    pub groups: Box<[GroupAllocs]>,
+    /// The counts are of nodes, as for a system job.
+    pub is_by_node: bool,
+    /// What took a working allocation away at this moment.
+    pub loss: Option<Loss>,
+    /// The loss repeats the one that began the last outage, so that outage had not ended after all.
+    pub is_repeat: bool,
+    /// If the job lacks nothing, this is how long after its recovery it must go on working to end an outage.
+    pub probation: SignedDuration,
+}
+
+/// A report has shown that one allocation was counted wrongly for a time.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Correction {
+    pub group: Arc<str>,
+    pub from: Mark,
+    /// `None` if the allocation was counted wrongly until now.
+    pub until: Option<Mark>,
+    pub was: AllocStanding,
+    pub is: AllocStanding,
+    /// Set if the job lost the allocation at `from`.
+    pub loss: Option<Loss>,
+}
+
+/// How a job stands at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobAvailability {
+    pub capacity: Capacity,
+    pub state: ServiceState,
+}
+
+/// The worst of some steps.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct OutageDepth {
+    /// `None` unless the job was short.
+    pub measure: Option<OutageMeasure>,
+    /// The worst count, which can be that of a single group.
+    pub fewest: Option<Supply>,
+}
+
+/// What a new step has changed for somebody who lists shortfalls.
+#[derive(Debug, Default)]
+pub struct ShortfallNews {
+    /// If this is set, the shortfalls replace all that went on after this entry.
+    pub corrected_from: Option<Index>,
+    /// Each shortfall appears whenever it begins, deepens or ends.
+    pub shortfalls: Vec<Shortfall>,
+}
+
+/// How much of a timeline a reader has seen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimelinePosition {
+    /// The entry of the first step. A timeline begins anew after a gap, and for a new job of the same name.
+    origin: Index,
+    /// The last entry that changed the past.
+    revised: Index,
+    steps: usize,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Timeline {
+    /// Oldest first. No correction changes the first.
+    steps: Vec<Step>,
+    /// What the steps up to and including the first show.
+    settled: Course,
+    /// The entry that ended the last outage that `settled` no longer has.
+    forgotten_until: Option<Index>,
+    /// What all steps show.
+    course: Course,
+    position: TimelinePosition,
+    /// The start of the earliest correction that the entry `position.revised` has made.
+    corrected_from: Option<Mark>,
+}
+
+impl Step {
+    pub fn is_short(&self) -> bool {
+        self.state() != ServiceState::Whole
+    }
+
+    pub fn state(&self) -> ServiceState {
+        ServiceState::of(&self.groups)
+    }
+
+    pub fn supply(&self) -> Option<Supply> {
+        Supply::of(&self.groups, self.is_by_node)
+    }
+
+    fn change(&self) -> StateSince {
+        StateSince { at: self.at, state: self.state() }
+    }
+}
+
+impl JobAvailability {
+    /// `None` for a job that has no number to keep up.
+    pub fn of(timeline: &Timeline) -> Option<Self> {
+        Some(JobAvailability { capacity: timeline.capacity()?, state: timeline.state() })
+    }
+}
+
+impl OutageDepth {
+    /// Adds a later stretch to one that has ended.
+    pub fn and_then(self, later: &Self) -> Self {
+        let measure = self.measure.into_iter().chain(later.measure).reduce(OutageMeasure::and_then);
+        OutageDepth { measure, fewest: Supply::worse(self.fewest, later.fewest.clone()) }
+    }
+
+    fn follow(&mut self, step: &Step) {
+        self.measure = OutageMeasure::follow(self.measure, Capacity::of(&step.groups), step.change());
+        if step.is_short() {
+            self.fewest = Supply::worse(self.fewest.take(), step.supply());
+        }
+        if let Some((fewest, loss)) = self.fewest.as_mut().zip(step.loss.as_ref()) {
+            fewest.counts_working |= loss.kind == LossKind::FailedChecks;
+        }
+    }
+}
+
+impl TimelinePosition {
+    pub fn is_of_same_timeline(self, other: Self) -> bool {
+        self.origin == other.origin
+    }
+}
+
+impl Timeline {
+    /// The counts of the groups now. They are empty for a job that has no number to keep up.
+    pub fn groups(&self) -> &[GroupAllocs] {
+        self.steps.last().map_or(&[], |step| &step.groups)
+    }
+
+    pub fn state(&self) -> ServiceState {
+        ServiceState::of(self.groups())
+    }
+
+    /// `None` for a job that has no number to keep up.
+    pub fn capacity(&self) -> Option<Capacity> {
+        (!self.groups().is_empty()).then(|| Capacity::of(self.groups()))
+    }
+
+    /// `None` if the job wants nothing.
+    pub fn supply(&self) -> Option<Supply> {
+        self.steps.last()?.supply()
+    }
+
+    /// Returns the current or last outage.
+    pub fn outage(&self) -> Option<&Outage> {
+        self.course.outage.as_deref()
+    }
+
+    /// Returns the current or last outage of each group that has had one.
+    pub fn group_outages(&self) -> impl Iterator<Item = &GroupOutage> {
+        self.course.groups.iter().filter_map(|group| group.outage.as_deref())
+    }
+
+    pub fn current_group_outages(&self) -> impl Iterator<Item = &GroupOutage> {
+        self.group_outages().filter(|outage| outage.until.is_none())
+    }
+
+    /// Returns the outages of groups that ended at this moment, and that were long enough to be listed.
+    pub fn group_outages_ended_at(&self, now: Mark) -> impl Iterator<Item = &GroupOutage> {
+        self.group_outages().filter(move |outage| outage.until == Some(now) && outage.was_long())
+    }
+
+    pub fn position(&self) -> TimelinePosition {
+        self.position
+    }
+
+    /// Returns the moment from which this entry has corrected the past, if it has.
+    pub fn corrected_by(&self, entry: Index) -> Option<Mark> {
+        self.corrected_from.filter(|_| self.position.revised == entry)
+    }
+
+    /// Returns true if some allocations of a node that the job lost from this entry on may have gone on working.
+    pub fn has_allocs_that_ran_on(&self, since: Index) -> bool {
+        self.steps.iter().filter(|step| step.at.index >= since).any(|step| {
+            step.loss.as_ref().is_some_and(|loss| loss.kind == LossKind::LostNode)
+                && step.groups.iter().any(|group| group.unknown > 0)
+        })
+    }
+
+    /// Returns the states from a moment on.
+    pub fn states_from(&self, from: Mark) -> Vec<StateSince> {
+        let first = self.steps.iter().position(|step| step.at == from).unwrap_or(self.steps.len());
+        let mut changes = Vec::from_iter(self.steps.iter().skip(first).map(Step::change));
+        changes.dedup_by_key(|change| change.state);
+        changes
+    }
+
+    /// Measures the shortfalls that went on after `from`, up to the entry `until`.
+    pub fn depth(&self, from: Index, until: Index) -> OutageDepth {
+        let mut first = self.steps.iter().rposition(|step| step.at.index <= from).unwrap_or(0);
+        while first > 0 && self.steps[first - 1..=first].iter().all(Step::is_short) {
+            first -= 1;
+        }
+        let goes_on = |outage: &&Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > from);
+        let settled = self.settled.outage.as_deref().filter(goes_on).filter(|_| first == 0);
+        let mut depth = settled.map(|outage| outage.depth.clone()).unwrap_or_default();
+        self.steps
+            .iter()
+            .skip(first.max(1))
+            .take_while(|step| step.at.index <= until)
+            .for_each(|step| depth.follow(step));
+        // Of the settled outages, only the last is kept.
+        let lacks_earlier = self.forgotten_until.is_some_and(|until| until > from);
+        depth.measure.iter_mut().for_each(|measure| measure.is_partial |= lacks_earlier);
+        depth
+    }
+
+    /// Adds the steps after `seen` to a measure. Returns false, and adds nothing, if the earlier steps have changed.
+    pub fn deepen(&self, depth: &mut OutageDepth, seen: TimelinePosition) -> bool {
+        let is_unchanged = seen == TimelinePosition { steps: seen.steps, ..self.position };
+        if is_unchanged {
+            let first = self.steps.len().saturating_sub(self.position.steps.saturating_sub(seen.steps));
+            self.steps.iter().skip(first).for_each(|step| depth.follow(step));
+        }
+        is_unchanged
+    }
+
+    /// Corrects the past, and then adds the step if it says anything new.
+    pub fn advance(&mut self, step: Step, corrections: &[Correction]) -> ShortfallNews {
+        let mut news = ShortfallNews::default();
+        let starts = Vec::from_iter(corrections.iter().filter_map(|correction| self.correct(correction)));
+        if let Some(from) = starts.into_iter().min_by_key(|from| (from.index, from.time)) {
+            (self.position.revised, self.corrected_from) = (step.at.index, Some(from));
+            self.course = self.settled.clone();
+            news.shortfalls.extend(self.course.outage.as_ref().and_then(|outage| outage.shortfall.clone()));
+            self.steps.iter().skip(1).for_each(|step| self.course.follow(step, &mut news.shortfalls));
+            news.corrected_from = Some(from.index);
+        }
+        let is_new = self.groups() != &*step.groups
+            || (step.loss.is_some() && step.is_short())
+            || (step.probation != self.probation() && self.outage().is_some_and(|outage| !outage.is_over(step.at)));
+        if is_new {
+            self.course.follow(&step, &mut news.shortfalls);
+            if self.steps.is_empty() {
+                (self.position.origin, self.settled) = (step.at.index, self.course.clone());
+            }
+            self.steps.push(step);
+            self.position.steps += 1;
+        }
+        if self.steps.len() > MOST_STEPS {
+            self.settle(MOST_STEPS / 2);
+        }
+        news
+    }
+
+    /// Measures the shortfalls that went on after `from`, as if these corrections had been made.
+    pub fn depth_supposing(&self, from: Index, corrections: &[Correction]) -> OutageDepth {
+        let mut copy = self.clone();
+        for correction in corrections {
+            copy.correct(correction);
+        }
+        copy.depth(from, Index(u64::MAX))
+    }
+
+    fn probation(&self) -> SignedDuration {
+        self.steps.last().map(|step| step.probation).unwrap_or_default()
+    }
+
+    /// Returns the moment of the first step that it has changed.
+    fn correct(&mut self, correction: &Correction) -> Option<Mark> {
+        let first = self.step_at(correction.from)?;
+        let end = correction.until.and_then(|until| self.step_at(until)).unwrap_or(self.steps.len());
+        let steps = self.steps.get_mut(first..end)?;
+        let groups = steps.iter_mut().flat_map(|step| &mut step.groups).filter(|own| own.name == correction.group);
+        let has_exited = correction.loss.as_ref().is_some_and(|loss| loss.kind != LossKind::FailedChecks);
+        for group in groups {
+            group.recount(correction.was, correction.is);
+            group.running -= i64::from(has_exited);
+        }
+        let first = steps.first_mut()?;
+        first.loss = correction.loss.clone().or(first.loss.take());
+        Some(first.at)
+    }
+
+    /// Returns the position of the step that begins at a moment, and splits a step if none does. A moment that is older
+    /// than the first step counts as the moment of that step.
+    fn step_at(&mut self, at: Mark) -> Option<usize> {
+        let is_later = |step: &Step| match step.at.elapsed(at) {
+            Some(later) if !later.is_zero() => later.is_positive(),
+            _ => step.at.index > at.index,
+        };
+        let next = self.steps.iter().skip(1).position(is_later).map_or(self.steps.len(), |position| position + 1);
+        let before = self.steps.get(next.checked_sub(1)?)?;
+        let at = if is_later(before) { before.at } else { at };
+        if next > 1 && before.at == at {
+            return Some(next - 1);
+        }
+        // A client dates an event by its clock, and the entry that reports it can be later than the next step.
+        let index = self.steps.get(next).map_or(at.index, |next| at.index.min(next.at.index)).max(before.at.index);
+        self.steps.insert(next, Step { at: Mark { index, ..at }, loss: None, is_repeat: false, ..before.clone() });
+        Some(next)
+    }
+
+    /// Settles the steps that no correction from `horizon` on can change.
+    pub fn settle_before(&mut self, horizon: Mark) {
+        let older = self.steps.iter().take_while(|step| horizon.elapsed(step.at).is_none_or(|age| age.is_positive()));
+        self.settle(older.count().saturating_sub(1));
+    }
+
+    fn settle(&mut self, count: usize) {
+        if count > 0 {
+            for step in self.steps.iter().skip(1).take(count) {
+                let recovery = self.settled.outage.as_ref().and_then(|outage| outage.recovery);
+                self.settled.follow(step, &mut Vec::new());
+                if self.settled.outage.as_ref().is_some_and(|outage| outage.since == step.at) {
+                    self.forgotten_until = recovery.map(|recovery| recovery.at.index).or(self.forgotten_until);
+                }
+            }
+            self.steps.drain(..count);
+            self.steps.shrink_to_fit();
+        }
+    }
+
+    /// Changes what the steps show, for knowledge that no step holds. That settles all of them.
+    fn amend(&mut self, now: Mark, change: impl FnOnce(&mut Course, &Step)) {
+        self.settle(self.steps.len().saturating_sub(1));
+        let Some(last) = self.steps.last() else { return };
+        change(&mut self.course, last);
+        self.settled = self.course.clone();
+        (self.position.revised, self.corrected_from) = (now.index, None);
+    }
+
+    /// Dates an outage that a snapshot shows by the earliest time that the evidence supports. The job has had its
+    /// present counts since `counts_since`.
+    pub fn backdate_outage(&mut self, since: Mark, counts_since: Mark, now: Mark) {
+        self.amend(now, |course, last| {
+            let Some(outage) = &mut course.outage else { return };
+            (outage.since, outage.began_with_loss, outage.depth) = (since, false, OutageDepth::default());
+            outage.depth.follow(&Step { at: counts_since, ..last.clone() });
+            outage.depth.measure.iter_mut().for_each(|measure| measure.is_partial = true);
+        });
+    }
+
+    /// Notes that a group which is down in a snapshot had been working, and lost its last allocation by `since`.
+    pub fn backdate_group(&mut self, name: &str, since: Mark, now: Mark) {
+        self.amend(now, |course, last| {
+            let group = last.groups.iter().find(|group| *group.name == *name);
+            course.groups.extend(group.map(|group| GroupCourse::in_outage(group, since, None)));
+        });
+    }
+
+    /// Returns true if the job wants allocations of this group, and no step has shown that one of them worked.
+    pub fn has_never_seen_working(&self, name: &str) -> bool {
+        self.groups().iter().any(|group| *group.name == *name && group.wanted > 0)
+            && self.course.groups.iter().all(|known| *known.name != *name)
+    }
+
+    /// Continues an outage that an earlier replay saw begin at `since`. If the steps show no outage, it goes on only if
+    /// `doubted` is set, which is a recovery that has yet to prove itself.
+    pub fn recall_outage(&mut self, since: Mark, doubted: Option<Recovery>, now: Mark) {
+        let is_open = self.outage().is_some_and(|outage| !outage.is_over(now));
+        if is_open && self.outage().is_some_and(|outage| outage.since.index <= since.index) {
+            return;
+        }
+        if !is_open && doubted.is_none_or(|recovery| !now.is_within(recovery.probation, recovery.at)) {
+            return;
+        }
+        self.amend(now, |course, _| {
+            let outage = match &mut course.outage {
+                Some(outage) if is_open => outage,
+                other => other.insert(Box::new(Outage { recovery: doubted, ..*Outage::begin(since, false) })),
+            };
+            outage.since = since;
+            outage.depth.measure.iter_mut().for_each(|measure| measure.is_partial = true);
+        });
+    }
+}

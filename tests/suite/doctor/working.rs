@@ -1,0 +1,214 @@
+//! A running task is not always a working one, and a task that Nomad cannot see is not always a dead one.
+
+use std::collections::BTreeSet;
+
+use tempfile::TempDir;
+
+use super::*;
+use crate::metrics::Metrics;
+use crate::report::markdown::markdown;
+use crate::support::commands::run_to;
+use crate::support::sampled_shares::review_cells;
+
+const CHECKS_B: &str = "incidents/health-checks/b-after.tar.xz";
+const SERVING: &str = "incidents/serving/raft.tar.xz";
+const STORE_DAY: &str = "incidents/store-day/raft.tar.xz";
+const GROUP_DOWN: &str = "reports/group-down/raft.tar.xz";
+
+fn outages(evidence: &str, job: &str, options: &[&str]) -> Vec<Value> {
+    let mut all = problems(evidence, &[&["--all", job], options].concat());
+    all.retain(|problem| problem["availability"].is_object());
+    all
+}
+
+#[track_caller]
+fn only_outage(evidence: &str, job: &str, options: &[&str]) -> Value {
+    let [outage] = &outages(evidence, job, options)[..] else { panic!("{job} must have one outage {options:?}") };
+    outage.clone()
+}
+
+/// Returns the seconds in which the job was down, and those in which its state was unknown.
+fn times(problem: &Value) -> [i64; 2] {
+    ["down_seconds", "unknown_seconds"].map(|key| problem["availability"][key].as_i64().unwrap())
+}
+
+fn summary(evidence: &str, job: &str, until: &str) -> String {
+    report(evidence, &["--until", until, job])["summary"].as_str().unwrap().to_owned()
+}
+
+/// Adds each source to one ledger, in order, and returns the ledger's path.
+fn ledger(dir: &TempDir, sources: &[&[&str]]) -> String {
+    let path = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    for source in sources {
+        run(&[&["audit", "--db", &path], *source].concat());
+    }
+    path
+}
+
+#[test]
+fn restarts_by_a_check_are_one_outage_even_through_failed_starts() {
+    // The service did not answer for 14 minutes and 56 seconds. Its check first stopped it after 10 seconds.
+    let outage = only_outage(CHECKS_B, "gateway", &[]);
+    assert_eq!([&outage["since"]["index"], &outage["until"]["index"]], [352, 1340]);
+    assert!((880..896).contains(&times(&outage)[0]), "{outage}");
+}
+
+#[test]
+fn a_run_is_unknown_until_it_outlasts_the_check_that_stopped_the_last_one() {
+    // A deploy replaces the fourth allocation of shop-10 four seconds after its start.
+    let replaced = only_outage(SERVING, "shop-10", &[]);
+    assert_eq!(times(&replaced), [35, 4]);
+    let open = only_outage(SERVING, "shop-12", &["--until", "457"]);
+    assert!(open["open"] == true && times(&open)[1] >= 15, "{open}");
+}
+
+#[test]
+fn a_job_with_checks_is_running_and_only_one_without_is_healthy() {
+    let unseen = summary(CHECKS_A, "sessions", "700");
+    assert!(unseen.contains("has been running since") && !unseen.contains("healthy"), "{unseen}");
+    assert!(unseen.contains("nomad alloc checks -namespace=prod 3e1a7c3d"), "{unseen}");
+    assert_eq!(report(CHECKS_A, &["--until", "700", "sessions"])["condition"], "healthy");
+    assert!(summary(GROUP_DOWN, "mart", "-1").contains("has been healthy since"));
+}
+
+#[test]
+fn an_allocation_that_misses_its_deadline_has_not_worked_since_its_start() {
+    let outage = only_outage(CHECKS_B, "cart", &[]);
+    assert_eq!([&outage["since"]["index"], &outage["until"]["index"]], [245, 330]);
+    // The verdict came after 50 seconds, and the rollback 10 seconds later.
+    let [down, unknown] = times(&outage);
+    assert!((49..=53).contains(&down) && (59..=61).contains(&(down + unknown)), "{outage}");
+    assert!(outages(CHECKS_B, "cart", &["--until", "260"]).is_empty(), "nothing had shown the failure yet");
+}
+
+#[test]
+fn a_lost_allocation_that_ran_on_turns_downtime_into_unknown_time_also_in_a_ledger() {
+    assert!(times(&only_outage(SERVING, "shop-13", &["--until", "520"]))[0] > 20);
+    assert_eq!(times(&only_outage(SERVING, "shop-13", &[])), [1, 32]);
+
+    let (dir, log) = (TempDir::new().unwrap(), fixture(SERVING));
+    let ledger = ledger(&dir, &[&["--until", "520", &log], &[&log]]);
+    let stored = run(&["doctor", "--all", "--json", "shop-13", &ledger]).json();
+    assert_eq!(Vec::from_iter(stored["problems"].as_array().unwrap().iter().map(times)), [[1, 32]]);
+    let text = run(&["doctor", "--all", "shop-13", &ledger]).stdout;
+    assert!(text.contains("down for 1 s, and unknown for 32 s"), "{text}");
+    let review = markdown(&[&ledger]);
+    assert!(review_cells(&review, "shop-13").unwrap()[0].ends_with("unknown for 32 s"), "{review}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
+    let shortfalls = |path: &str| {
+        let lines = run_to(0, &["history", "--all", "--format=ndjson", path]).ndjson();
+        let own = lines.iter().filter(|line| line["kind"] == "shortfall");
+        BTreeSet::from_iter(own.map(|line| format!("{} {} {}", line["index"], line["job"], line["text"])))
+    };
+    for (evidence, step) in [(SERVING, 70), (CHECKS_A, 250), (CHECKS_B, 350)] {
+        let (dir, log) = (TempDir::new().unwrap(), fixture(evidence));
+        let last = report(evidence, &[])["at"]["index"].as_u64().unwrap();
+        for until in (step..last).step_by(step as usize) {
+            ledger(&dir, &[&["--until", &until.to_string(), &log]]);
+        }
+        let (stored, whole) = (shortfalls(&ledger(&dir, &[&[&log]])), shortfalls(&log));
+        let different = Vec::from_iter(stored.symmetric_difference(&whole));
+        assert!(whole.len() > 10 && different.is_empty(), "{evidence}: {different:#?}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_late_report_corrects_an_earlier_outage_and_keeps_the_time_before_it() {
+    let evidence = "incidents/flapping-datacenter/raft.tar.zst";
+    // The client that was lost at entry 474 returns after the job's next outage has begun.
+    let scores = outages(evidence, "prod/scores", &[]);
+    assert!(scores.len() == 2 && scores.iter().all(|outage| outage["shortfall"]["unknown"] == 1), "{scores:?}");
+    // A deployment makes the job short at entry 889. Only the time from the loss of a node at entry 960 is corrected.
+    let history = run_to(0, &["history", "prod/images", &fixture(evidence)]).stdout;
+    assert!(
+        history.contains("running for 27 s in all, 4 times") && history.contains("known to work for 12 s"),
+        "{history}"
+    );
+}
+
+#[test]
+fn a_reboot_dates_the_outage_by_the_start_of_the_client() {
+    let outage = only_outage("reports/host-rebooted/raft.tar.xz", "web", &[]);
+    says(&outage, "as after a reboot");
+    assert_eq!((times(&outage), &outage["since"]["or_earlier"]), ([33, 0], &Value::Bool(true)));
+}
+
+#[test]
+fn a_returning_node_creates_no_problems_in_the_past() {
+    let checks = names(&problems(CHECKS_A, &["--all"]));
+    assert!(checks.contains(&"node_down worker-2".to_owned()), "{checks:?}");
+    assert!(!checks.iter().any(|name| name.starts_with("still_running") || name.starts_with("stale_service")));
+}
+
+#[test]
+fn a_success_during_a_gap_ends_a_crash_loop() {
+    let [log, backup] =
+        ["raft.tar.xz", "backup.snap"].map(|file| fixture(&format!("reports/gap-batch-success/{file}")));
+    let dir = TempDir::new().unwrap();
+    let open_checks = |source: &str| {
+        let ledger = ledger(&dir, &[&[source]]);
+        run(&["doctor", "-r", "--jq", ".problems[].check", "retry", &ledger]).stdout
+    };
+    assert_eq!(open_checks(&log), "crash_loop\n");
+    assert_eq!(open_checks(&backup), "");
+}
+
+#[test]
+fn a_group_that_is_down_counts_although_another_was_short_before() {
+    let dir = TempDir::new().unwrap();
+    let review = markdown(&[&ledger(&dir, &[&[&fixture(GROUP_DOWN)]])]);
+    for job in ["shop", "mart"] {
+        let outage = only_outage(GROUP_DOWN, job, &[]);
+        assert!(outage["outage"] == true && (77..=79).contains(&times(&outage)[0]), "{outage}");
+        assert!(review_cells(&review, job).unwrap()[0].starts_with("6"), "{review}");
+    }
+    let metrics = run_to(0, &["doctor", "--format=prometheus", "--until=58", &fixture(GROUP_DOWN)]).stdout;
+    let down = Metrics::parse(&metrics).by("job_down", "job_id");
+    assert_eq!([down["shop"], down["mart"], down["web"]], [1.0, 1.0, 0.0]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_disconnect_and_a_preemption_by_design_are_warnings() {
+    let kiosk = only_outage(STORE_DAY, "kiosk", &[]);
+    assert_eq!([&kiosk["severity"], &kiosk["ending"]["kind"]], ["warning", "reconnected"]);
+    assert_eq!((times(&kiosk), &kiosk["outage"]), ([0, 117], &Value::Bool(false)));
+    assert_eq!(only_outage(STORE_DAY, "thumbnail-filler", &[])["severity"], "warning");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_service_still_yields_after_its_preempted_allocations_are_collected() {
+    let after = problems("reports/preemption-collected/raft.tar.xz", &["consul-gateway", "--until", "2249"]);
+    assert_eq!(Vec::from_iter(after.iter().map(|problem| &problem["severity"])), ["warning"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn exits_with_0_are_one_warning_by_design_and_one_error_once_they_begin() {
+    assert_eq!(only_outage(STORE_DAY, "mailer", &[])["severity"], "warning");
+    let begun = only_outage(STORE_DAY, "receipts", &[]);
+    assert_eq!([&begun["check"], &begun["severity"]], ["crash_loop", "error"]);
+    assert_eq!(begun["cause"]["index"], 2305);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_repeating_failure_keeps_its_page_between_the_failures() {
+    // The node of rabbitmq goes down at entries 2265, 2472, 2605 and 2782, and is back in between.
+    let open = |job, until| problems(STORE_DAY, &[job, "--until", until]).swap_remove(0);
+    let first = open("rabbitmq", "2300");
+    for until in ["2480", "2600", "2780", "-1"] {
+        let later = open("rabbitmq", until);
+        assert_eq!([&later["id"], &later["severity"]], [&first["id"], &Value::from("error")], "at {until}");
+    }
+    let incident = run(&["doctor", "--until", "2780", &fixture(STORE_DAY)]).stdout;
+    assert!(incident.contains("prod/rabbitmq has nothing running steadily"), "{incident}");
+    // Each of the three allocations has run out of memory twice.
+    assert_eq!(open("search", "08:26:40")["severity"], "error");
+}
