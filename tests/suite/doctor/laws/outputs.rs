@@ -1,8 +1,13 @@
-//! Outputs agree. `history`, `doctor --all`, `report` and a ledger's tables have the same outages, counts and durations.
+//! Outputs agree. `history`, `doctor --all`, `report`, the review, the metrics and a ledger's tables have the same
+//! outages, counts and durations.
 //!
 //! `history` rounds its durations, so its lines are matched with the ledger's rows, whose exact numbers are then compared
-//! with the doctor's. A line that says "down to" only bounds the time at its count, and so does one that reaches beyond
-//! a problem. All other lines must add up to the second.
+//! with the others. A line that says "down to" only bounds the time at its count, and so does one that reaches beyond a
+//! problem. All other lines must add up to the second.
+
+mod metrics;
+mod review;
+mod times;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,17 +18,19 @@ use super::support::ledger_tables::{LedgerTables, ProblemRow, ShortfallRow};
 use super::support::recording::{Effort, Recording, all_recordings};
 use super::support::score::{Rule, Score};
 use crate::report::markdown::{rows, section};
+use times::{UNLISTED_START_SECONDS, time_in_lines};
 
 const STORED_LINE: Rule = Rule { text: "the history has each shortfall of the ledger", minimum: 300 };
 const STORED_PROBLEMS: Rule = Rule { text: "the ledger has the doctor's problems", minimum: 80 };
 const LISTED: Rule = Rule { text: "the doctor lists each outage of the history", minimum: 40 };
 const COUNT: Rule = Rule { text: "a problem has the lowest count of the history", minimum: 100 };
 const DURATION: Rule = Rule { text: "a problem has the history's time at that count", minimum: 100 };
+const STATES: Rule = Rule { text: "a problem has the history's time down and time unknown", minimum: 200 };
 const IMPACT: Rule = Rule { text: "the report has the count and the summed time of a job's problems", minimum: 100 };
 
 const SHORTEST_OUTAGE_SECONDS: f64 = 10.0;
-/// A history has no line for a job that lost nothing, and that waited for new allocations for at most this long.
-const UNLISTED_START_SECONDS: f64 = 60.0;
+/// A problem counts the wait for a first attempt that fails its checks, and a history has no line for that wait.
+const FIRST_ATTEMPT_SECONDS: f64 = 5.0;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 struct HistoryLine {
@@ -56,49 +63,89 @@ fn check_stored_problems(recording: &Recording, stored: Vec<ProblemRow>, score: 
     score.check(STORED_PROBLEMS, different.is_empty(), || violation(recording, &format!("{different:?}")));
 }
 
+/// Of the restarts of a task that exits with 0 by design, the doctor lists only the first.
+fn is_known_restart(recording: &Recording, row: &ShortfallRow) -> bool {
+    let restarted = row.facts.cause.as_ref().and_then(|cause| cause.get("restart")?.as_str());
+    restarted.is_some_and(|alloc| {
+        let exit_codes = format!(r#".Allocs[] | select(.ID == "{alloc}") | .TaskStates[].Events[] | select(.Type == "Terminated") | .ExitCode"#);
+        let codes = ask(&["state", &format!("--last-index={}", row.last), "--jq", &exit_codes], recording.path);
+        codes.lines().count() > 1 && codes.lines().all(|code| code == "0")
+    })
+}
+
 fn check_listing(recording: &Recording, row: &ShortfallRow, score: &mut Score) {
     let facts = &row.facts;
     let mean_seconds = row.seconds(recording.answer.at.time).unwrap_or(0.0) / f64::from(facts.times);
-    let was_down = facts.least.running == 0 && facts.cause.is_some() && row.has_one_count();
+    let was_down = row.is_down() && facts.cause.is_some() && row.has_one_count();
     if !was_down || mean_seconds < SHORTEST_OUTAGE_SECONDS {
         return;
     }
-    let problems = recording.answer.problems.iter().filter(|problem| row.overlaps(problem));
-    // A problem counts the allocations of all groups together.
-    let is_listed =
-        problems.filter_map(|problem| problem.shortfall).any(|own| own.working == 0 || facts.group.is_some());
+    let is_listed = recording
+        .answer
+        .problems
+        .iter()
+        .any(|problem| row.overlaps(problem) && problem.availability.is_some_and(|times| times.down_seconds > 0.0))
+        || is_known_restart(recording, row);
     score.check(LISTED, is_listed, || violation(recording, &format!("{}, entry {}: {}", row.job, row.first, row.text)));
 }
 
-fn check_problem(recording: &Recording, problem: &Problem, shortfalls: &[ShortfallRow], score: &mut Score) {
+fn check_problem(recording: &Recording, problem: &Problem, ledger: &LedgerTables, score: &mut Score) {
     let Some(own) = problem.shortfall.filter(|own| !own.partial) else { return };
-    let lines = Vec::from_iter(shortfalls.iter().filter(|row| row.overlaps(problem)));
+    let lines = Vec::from_iter(ledger.shortfalls.iter().filter(|row| row.overlaps(problem)));
     // A history has no lines for a system job, or for the first minute of a start.
-    if lines.is_empty() || lines.iter().any(|row| row.facts.group.is_some()) {
+    if lines.is_empty() {
         return;
     }
     let describe = || {
         let lines = String::from_iter(lines.iter().map(|row| format!("\n{} to {}: {}", row.first, row.last, row.text)));
-        violation(recording, &format!("{} since {} has {own:?}{lines}", problem.subject, problem.lead.since))
+        let (since, times) = (problem.lead.since, problem.availability);
+        violation(recording, &format!("{} since {since} has {own:?} and {times:?}{lines}", problem.subject))
     };
-    let as_low = Vec::from_iter(lines.iter().filter(|row| row.facts.least.running <= own.working));
-    let is_lowest = as_low.iter().all(|row| row.facts.least.running == own.working || !row.is_within(problem));
-    score.check(COUNT, !as_low.is_empty() && is_lowest, describe);
-
-    let Some(seconds) = own.seconds else { return };
     let end = recording.answer.at.time;
-    let certain = as_low.iter().filter(|row| row.is_within(problem) && row.has_one_count());
-    let least: f64 = certain.filter_map(|row| row.seconds(end)).sum();
-    let mut most: f64 = as_low.iter().map(|row| row.seconds(end).unwrap_or(f64::INFINITY)).sum();
-    if !lines.iter().any(|row| row.was_short_at(problem.lead.since.index)) {
-        most += UNLISTED_START_SECONDS;
+    let unlisted = match lines.iter().find(|row| row.was_short_at(problem.lead.since.index)) {
+        _ if ledger.meets_restart(problem) => f64::INFINITY,
+        Some(row) if row.facts.cause.as_ref().is_some_and(|cause| cause.get("failed_checks").is_some()) => {
+            FIRST_ATTEMPT_SECONDS
+        }
+        Some(_) => 0.0,
+        None => UNLISTED_START_SECONDS,
+    };
+    let is_within = |row: &ShortfallRow| row.is_within(problem);
+    if let Some(times) = problem.availability {
+        let down = time_in_lines(&lines, ShortfallRow::is_down, is_within, end);
+        score.check(STATES, down.with_more(unlisted).contains(times.down_seconds), describe);
+        // An open problem also counts a run as unknown that a check may yet stop.
+        let on_trial = if problem.lead.until.is_none() { f64::INFINITY } else { 0.0 };
+        let unknown = time_in_lines(&lines, ShortfallRow::is_unknown, is_within, end);
+        let hidden = time_in_lines(&lines, |row| row.is_down() && !row.has_one_count(), is_within, end);
+        score.check(STATES, unknown.with_more(hidden.most + on_trial).contains(times.unknown_seconds), describe);
     }
-    score.check(DURATION, (least.floor()..=most).contains(&f64::from(seconds)), describe);
+
+    // The count of a problem is the sum of all groups, and that of a line can be of the worst group alone.
+    if lines.iter().any(|row| row.facts.group.is_some()) {
+        let lacking = |row: &&ShortfallRow| row.facts.least.wanted - row.facts.least.running - row.facts.unknown;
+        let most_lacking = lines.iter().copied().filter(|row| is_within(row)).map(|row| lacking(&row)).max();
+        return score.check(COUNT, most_lacking <= Some(own.wanted - own.working - own.unknown), describe);
+    }
+    let level = |row: &ShortfallRow| (row.facts.least.running + row.facts.unknown, row.facts.least.running);
+    let is_as_low = |row: &ShortfallRow| level(row) <= level_of(own);
+    let as_low = Vec::from_iter(lines.iter().filter(|row| is_as_low(row)));
+    let is_lowest = as_low.iter().all(|row| level(row) == level_of(own) || !is_within(row));
+    score.check(COUNT, (!as_low.is_empty() || unlisted >= UNLISTED_START_SECONDS) && is_lowest, describe);
+    if let Some(seconds) = own.seconds {
+        let at_lowest = time_in_lines(&lines, is_as_low, is_within, end);
+        score.check(DURATION, at_lowest.with_more(unlisted).contains(seconds.into()), describe);
+    }
+}
+
+/// Sorts the lowest count first: by the allocations that may work, and then by those that are known to.
+fn level_of(count: Shortfall) -> (i64, i64) {
+    (count.working + count.unknown, count.working)
 }
 
 /// Returns the shortfalls at a job's lowest count, without those of problems that lie within another.
 fn lowest_shortfalls(problems: &[&Problem]) -> Vec<Shortfall> {
-    let working = |problem: &Problem| problem.shortfall.map(|own| own.working);
+    let working = |problem: &Problem| problem.shortfall.map(level_of);
     let fewest = problems.iter().filter_map(|problem| working(problem)).min();
     let lowest = Vec::from_iter(problems.iter().filter(|problem| working(problem) == fewest));
     let contains = |outer: &Problem, inner: &Problem| {
@@ -120,12 +167,23 @@ fn is_length(cell: &str, seconds: u32) -> bool {
 
 fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
     let lowest = lowest_shortfalls(problems);
-    let is_partial = problems.iter().filter_map(|problem| problem.shortfall).any(|own| own.partial);
-    let bound = if is_partial && lowest[0].working > 0 { "at most " } else { "" };
+    let is_bound = problems
+        .iter()
+        .filter_map(|problem| problem.shortfall)
+        .any(|own| own.partial || (own.working == 0 && own.unknown > 0));
+    let was_down = problems.iter().any(|problem| problem.availability.is_some_and(|times| times.down_seconds > 0.0));
+    let (count, group) = row[1].split_once(", none in ").map_or((&*row[1], None), |(sum, name)| (sum, Some(name)));
+    let is_count = |own: &Shortfall| match (own.working, own.unknown) {
+        (working, 0) if is_bound && working > 0 && group.is_none() => {
+            count == format!("at most {working} of {}", own.wanted)
+        }
+        (working, 0) => count == format!("{working} of {}", own.wanted),
+        (working, unknown) => count == format!("{working} of {}, and {unknown} unknown", own.wanted),
+    };
+    let shows_downtime = !was_down || lowest[0].working + lowest[0].unknown == 0 || group.is_some();
     // Each problem leaves out a fraction of a second.
     let mut sums = (lowest.iter().filter_map(|own| own.seconds).sum::<u32>()..).take(lowest.len());
-    lowest.iter().any(|own| row[1] == format!("{bound}{} of {}", own.working, own.wanted))
-        && sums.any(|seconds| is_length(&row[2], seconds))
+    lowest.iter().any(is_count) && shows_downtime && sums.any(|seconds| is_length(&row[2], seconds))
 }
 
 fn name_in_report(job: &Subject) -> String {
@@ -134,7 +192,7 @@ fn name_in_report(job: &Subject) -> String {
         Some(namespace) => format!("{namespace}/"),
     };
     for letter in job.object.chars() {
-        if letter.is_control() {
+        if letter.is_control() || ('\u{202a}'..='\u{202e}').contains(&letter) {
             name.extend(letter.escape_default());
         } else {
             name.push(letter);
@@ -169,17 +227,20 @@ fn check_report(recording: &Recording, score: &mut Score) {
 #[test]
 #[ignore = "slow"]
 fn outputs_agree() {
-    let mut score = Score::new(&[STORED_LINE, STORED_PROBLEMS, LISTED, COUNT, DURATION, IMPACT]);
+    let rules = [STORED_LINE, STORED_PROBLEMS, LISTED, COUNT, DURATION, STATES, IMPACT];
+    let mut score = Score::new(&[&rules[..], &review::RULES, &metrics::RULES].concat());
     for recording in all_recordings(Effort::of_run()) {
-        let LedgerTables { shortfalls, problems } = LedgerTables::record(recording.path);
-        check_history(&recording, &shortfalls, &mut score);
-        check_stored_problems(&recording, problems, &mut score);
-        for row in &shortfalls {
+        let ledger = LedgerTables::record(recording.path);
+        check_history(&recording, &ledger.shortfalls, &mut score);
+        for row in &ledger.shortfalls {
             check_listing(&recording, row, &mut score);
         }
         for problem in &recording.answer.problems {
-            check_problem(&recording, problem, &shortfalls, &mut score);
+            check_problem(&recording, problem, &ledger, &mut score);
         }
+        review::check(&recording, &ledger, &mut score);
+        metrics::check(&recording, &ledger, &mut score);
+        check_stored_problems(&recording, ledger.problems, &mut score);
         check_report(&recording, &mut score);
     }
     score.finish();

@@ -47,12 +47,21 @@ pub struct Problem {
     pub repair: Option<Tagged>,
     pub incident: String,
     pub shortfall: Option<Shortfall>,
+    pub availability: Option<Availability>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub struct Availability {
+    pub down_seconds: f64,
+    pub unknown_seconds: f64,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 pub struct Shortfall {
     pub working: i64,
     pub wanted: i64,
+    #[serde(default)]
+    pub unknown: i64,
     pub seconds: Option<u32>,
     #[serde(default)]
     pub partial: bool,

@@ -1,4 +1,4 @@
-//! The shortfalls and the problems in the tables of a ledger.
+//! The shortfalls, the problems and the health in the tables of a ledger, and its review.
 
 use std::path::Path;
 
@@ -11,6 +11,32 @@ use super::answer::{Problem, Subject, ask};
 pub struct LedgerTables {
     pub shortfalls: Vec<ShortfallRow>,
     pub problems: Vec<ProblemRow>,
+    /// A job restart stands for the shortfalls within it, which have no rows.
+    restarts: Vec<RestartRow>,
+    /// The rows of services and system jobs, oldest first. A row without counts is that of a stop or a purge.
+    pub health: Vec<HealthRow>,
+    /// The ledger's report in Markdown.
+    pub report: String,
+}
+
+struct RestartRow {
+    job: Subject,
+    first: u64,
+    end: u64,
+}
+
+#[derive(Debug)]
+pub struct HealthRow {
+    pub job: Subject,
+    pub counts: Option<JobCounts>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct JobCounts {
+    pub wanted: i64,
+    pub working: i64,
+    pub unknown: i64,
+    pub is_down: bool,
 }
 
 /// A line of `history`, with the exact numbers from which its sentence is made.
@@ -28,6 +54,8 @@ pub struct ShortfallRow {
 pub struct ShortfallFacts {
     pub group: Option<String>,
     pub least: Count,
+    #[serde(default)]
+    pub unknown: i64,
     #[serde(default)]
     has_varied: bool,
     pub times: u32,
@@ -75,12 +103,45 @@ impl LedgerTables {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ledger.db");
         ask(&["audit", "--db", path.to_str().unwrap()], log);
+        let report = ask(&["report", "--format=markdown"], &path);
         let ledger = Connection::open(path).unwrap();
+        let restarts = "SELECT * FROM event WHERE until_idx NOT NULL AND kind != 'shortfall'";
+        let health = "SELECT * FROM health WHERE object_kind = 'job' ORDER BY idx, rowid";
         let shortfalls = "SELECT *, facts -> 'details' AS details FROM event WHERE kind = 'shortfall'";
         LedgerTables {
             shortfalls: select(&ledger, shortfalls, ShortfallRow::read),
             problems: select(&ledger, "SELECT * FROM problem", ProblemRow::read),
+            health: select(&ledger, health, HealthRow::read),
+            restarts: select(&ledger, restarts, RestartRow::read),
+            report,
         }
+    }
+
+    /// Returns true if a part of the problem can lie in a job restart.
+    pub fn meets_restart(&self, problem: &Problem) -> bool {
+        let mut own = self.restarts.iter().filter(|row| row.job == problem.subject);
+        own.any(|row| row.first < problem.lead.end() && problem.lead.since.index < row.end)
+    }
+}
+
+impl RestartRow {
+    fn read(row: &Row<'_>) -> Self {
+        let text = |column: &str| row.get_unwrap::<_, String>(column);
+        let job = Subject::job(&text("namespace"), &text("job"));
+        RestartRow { job, first: index(row, "idx").unwrap(), end: index(row, "until_idx").unwrap() }
+    }
+}
+
+impl HealthRow {
+    fn read(row: &Row<'_>) -> Self {
+        let counts = row.get_unwrap::<_, Option<String>>("state").map(|state| JobCounts {
+            wanted: row.get_unwrap("wanted"),
+            working: row.get_unwrap("working"),
+            unknown: row.get_unwrap("unknown"),
+            is_down: state == "down",
+        });
+        let text = |column: &str| row.get_unwrap::<_, String>(column);
+        HealthRow { job: Subject::job(&text("namespace"), &text("object")), counts }
     }
 }
 
@@ -114,6 +175,16 @@ impl ShortfallRow {
     pub fn has_one_count(&self) -> bool {
         let ShortfallFacts { least, has_varied, times, .. } = &self.facts;
         !has_varied || (*times > 1 && least.running + 1 == least.wanted)
+    }
+
+    /// Returns true if the job had a group without any allocation that worked or may have, at the line's lowest count.
+    pub fn is_down(&self) -> bool {
+        self.facts.least.running == 0 && self.facts.unknown == 0
+    }
+
+    /// Returns true if such a group had only allocations that may have worked.
+    pub fn is_unknown(&self) -> bool {
+        self.facts.least.running == 0 && self.facts.unknown > 0
     }
 
     /// A line for several shortfalls shows only where the first of them began.

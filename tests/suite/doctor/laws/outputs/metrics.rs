@@ -1,0 +1,48 @@
+//! Compares the metrics of jobs with a ledger's last rows of health, and with the open problems.
+
+use std::collections::BTreeMap;
+
+use super::violation;
+use crate::doctor::laws::support::answer::{Subject, ask};
+use crate::doctor::laws::support::ledger_tables::{JobCounts, LedgerTables};
+use crate::doctor::laws::support::recording::Recording;
+use crate::doctor::laws::support::score::{Rule, Score};
+use crate::metrics::Metrics;
+
+const COUNTS: Rule = Rule { text: "the metrics have the last counts in the ledger", minimum: 80 };
+const OUTAGE: Rule =
+    Rule { text: "the open outage of a job whose metric says down is one with nothing working", minimum: 30 };
+pub const RULES: [Rule; 2] = [COUNTS, OUTAGE];
+
+fn counts_by_job(metrics: &Metrics) -> BTreeMap<Subject, JobCounts> {
+    let jobs = metrics.samples("job_wanted_allocations").iter().map(|wanted| {
+        let value = |name| metrics.samples(name).iter().find(|own| own.labels == wanted.labels).unwrap().value as i64;
+        let counts = JobCounts {
+            wanted: wanted.value as i64,
+            working: value("job_working_allocations"),
+            unknown: value("job_unknown_allocations"),
+            is_down: value("job_down") == 1,
+        };
+        (Subject::job(&wanted.labels["namespace"], &wanted.labels["job_id"]), counts)
+    });
+    jobs.collect()
+}
+
+pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
+    let options = ["doctor", "--format=prometheus", "--metrics-limit=1000000"];
+    let measured = counts_by_job(&Metrics::parse(&ask(&options, recording.path)));
+    let last = BTreeMap::from_iter(ledger.health.iter().map(|row| (row.job.clone(), row.counts)));
+    let stored = BTreeMap::from_iter(last.into_iter().filter_map(|(job, counts)| Some((job, counts?))));
+    score.check(COUNTS, measured == stored, || {
+        let is_different = |job: &&Subject| measured.get(job) != stored.get(job);
+        let jobs = measured.keys().chain(stored.keys()).filter(is_different);
+        let lines = jobs.map(|job| format!("\n{job} has {:?}, and its row {:?}", measured.get(job), stored.get(job)));
+        violation(recording, &String::from_iter(lines))
+    });
+    for (job, _) in measured.iter().filter(|(_, counts)| counts.is_down) {
+        let open = recording.answer.problems_of(job).filter(|problem| problem.lead.until.is_none());
+        for problem in open.filter(|problem| problem.shortfall.is_some()) {
+            score.check(OUTAGE, problem.outage, || violation(recording, &job.to_string()));
+        }
+    }
+}
