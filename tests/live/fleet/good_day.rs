@@ -39,7 +39,7 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 #[ignore = "needs Nomad 1.11.3"]
 fn only_real_harm_is_an_error() {
     let failed = SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record, judge: judge_all }.run();
-    assert!(failed.is_empty(), "there is a false error, a missed fault or outage, or a wrong share; see {failed:#?}");
+    assert!(failed.is_empty(), "there is a false alarm, a missed fault or outage, or a wrong share; see {failed:#?}");
 }
 
 #[test]

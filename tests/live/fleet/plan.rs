@@ -16,7 +16,7 @@ mod scene;
 
 use std::collections::BTreeMap;
 
-use super::truth::{Fault, FaultKind, FaultNumber};
+use super::truth::{DesignedShortfall, Fault, FaultKind, FaultNumber};
 use crate::dice::Dice;
 pub use good_day::DayFault;
 pub use jobs::{Change, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY, Startup};
@@ -46,6 +46,7 @@ pub struct Plan {
     pub nodes: Vec<NodePlan>,
     pub jobs: Vec<JobPlan>,
     pub faults: Vec<Fault>,
+    pub by_design: BTreeMap<String, DesignedShortfall>,
     /// The scripts run side by side.
     pub scripts: Vec<Vec<Step>>,
     /// The second of the run at which the compacted log begins.
@@ -156,6 +157,11 @@ pub enum Action {
         job: String,
         startup: Startup,
     },
+    /// Sets how long the tasks of the job's future allocations run before their health checks pass.
+    SetCheckTime {
+        job: String,
+        seconds: u32,
+    },
     /// One allocation of the job crashes, and works again after its restart.
     CrashOnce {
         job: String,
@@ -258,6 +264,10 @@ pub enum Condition {
     },
     Down {
         nodes: Vec<String>,
+    },
+    /// Nomad has noticed the silence of a node whose jobs have a `disconnect` block.
+    Disconnected {
+        node: String,
     },
 }
 

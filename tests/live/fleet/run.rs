@@ -123,7 +123,7 @@ impl Run {
             maintenance: Vec::new(),
             nodes: BTreeMap::new(),
             index: 0,
-            truth: Truth { faults: plan.faults, ..Truth::default() },
+            truth: Truth { faults: plan.faults, by_design: plan.by_design, ..Truth::default() },
             second_began: Instant::now(),
         };
         let jobs: Vec<&JobPlan> = plan.jobs.iter().filter(|job| !job.is_late).collect();
@@ -169,6 +169,7 @@ impl Run {
             Condition::Hit { job } => self.truth.fault_of(job, u64::MAX).is_some(),
             Condition::Drained { node } => self.is_drained(node),
             Condition::Down { nodes } => nodes.iter().all(|node| self.nodes[node]["Status"] == "down"),
+            Condition::Disconnected { node } => self.nodes[node]["Status"] == "disconnected",
         }
     }
 
@@ -215,9 +216,13 @@ impl Run {
         let Value::Array(rows) = self.server.get("nodes").body else { panic!("the API lists no nodes") };
         for row in rows {
             let name = text(&row, "Name").to_owned();
-            if row["Status"] == "down" && self.nodes.get(&name).is_some_and(|known| known["Status"] != "down") {
+            let status = text(&row, "Status");
+            let has_changed = self.nodes.get(&name).is_some_and(|known| known["Status"] != status);
+            if has_changed && matches!(status, "down" | "disconnected") {
                 let is_planned = !self.clients[&name].is_connected();
                 assert!(is_planned, "{name} missed its heartbeats; the machine is too busy for this seed");
+            }
+            if has_changed && status == "down" {
                 self.note_missed_heartbeat(&name, row["ModifyIndex"].as_u64().unwrap());
             }
             self.nodes.insert(name, row);

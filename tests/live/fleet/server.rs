@@ -68,10 +68,18 @@ impl Server {
         let server = Server { ports, heartbeat_grace, root, tokens: HashMap::new(), process, dir };
         eventually(|| has_active_key(&server.get("operator/keyring/keys").body).then_some(())).expect("no keyring");
         server.configure("acl/policy/operate", &json!({"Name": "operate", "Rules": POLICY}));
-        let preemption = json!({"SystemSchedulerEnabled": true, "ServiceSchedulerEnabled": true});
-        let scheduler = json!({"SchedulerAlgorithm": "spread", "PreemptionConfig": preemption});
-        server.configure("operator/scheduler/configuration", &scheduler);
+        server.configure_scheduler(false);
         server
+    }
+
+    /// Services and system jobs may always preempt.
+    pub fn configure_scheduler(&self, batch_jobs_preempt: bool) {
+        let preemption = json!({
+            "SystemSchedulerEnabled": true, "ServiceSchedulerEnabled": true,
+            "BatchSchedulerEnabled": batch_jobs_preempt,
+        });
+        let scheduler = json!({"SchedulerAlgorithm": "spread", "PreemptionConfig": preemption});
+        self.configure("operator/scheduler/configuration", &scheduler);
     }
 
     /// After the restart, each snapshot trims the log to `trailing_logs` entries.

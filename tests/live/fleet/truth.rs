@@ -26,6 +26,17 @@ pub struct Truth {
     pub samples: Vec<Sample>,
     /// The second of a good day at which its fault first did harm.
     pub first_harm: Option<u32>,
+    /// The services of a good day whose shortfalls are by design, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_design: BTreeMap<String, DesignedShortfall>,
+}
+
+/// A reason for a service to lack working allocations that its owner has chosen. It never allows an error.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum DesignedShortfall {
+    Disconnect,
+    Preemption,
+    WorkerExits,
 }
 
 /// The services as the API showed them at one moment.
@@ -41,6 +52,9 @@ pub struct Sample {
 pub struct Capacity {
     pub wanted: u32,
     pub working: u32,
+    /// The allocations on disconnected nodes, which count neither as working nor as down.
+    #[serde(default)]
+    pub unknown: u32,
 }
 
 impl Capacity {
@@ -49,7 +63,12 @@ impl Capacity {
     }
 
     pub fn is_down(self) -> bool {
-        self.working == 0 && self.wanted > 0
+        self.working == 0 && self.unknown == 0 && self.wanted > 0
+    }
+
+    /// True if no allocation is known to work, but one may.
+    pub fn is_unknown(self) -> bool {
+        self.working == 0 && self.unknown > 0 && self.wanted > 0
     }
 }
 

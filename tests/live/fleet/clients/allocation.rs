@@ -43,6 +43,10 @@ pub struct Allocation {
     is_service: bool,
     tasks: Vec<Task>,
     /// For how many seconds all tasks have been running.
+    running_seconds: u32,
+    /// The health checks pass once all tasks have been running for this long.
+    check_seconds: u32,
+    /// For how many seconds of its deployment all tasks have been running and all checks have been passing.
     steady_seconds: u32,
     /// For how many seconds the allocation has been part of its deployment.
     deployed_seconds: u32,
@@ -51,6 +55,8 @@ pub struct Allocation {
     health: Option<Health>,
     has_new_health: bool,
     is_ending: bool,
+    /// True if the server listed the allocation as unknown when the client last asked.
+    is_unknown: bool,
 }
 
 impl Allocation {
@@ -68,6 +74,8 @@ impl Allocation {
             deployment: String::new(),
             is_service: job.is_service(),
             tasks: specs.iter().map(|spec| Task::new(spec.clone(), job)).collect(),
+            running_seconds: 0,
+            check_seconds: job.check_seconds,
             steady_seconds: 0,
             deployed_seconds: 0,
             healthy_deadline: Duration::from_nanos(group["Update"]["HealthyDeadline"].as_u64().unwrap_or(u64::MAX))
@@ -75,6 +83,7 @@ impl Allocation {
             health: None,
             has_new_health: false,
             is_ending: false,
+            is_unknown: false,
         };
         allocation.update_in_place(row);
         allocation
@@ -88,6 +97,16 @@ impl Allocation {
             self.steady_seconds = 0;
             self.deployed_seconds = 0;
         }
+    }
+
+    /// Announces the reconnection once if the server lists the allocation as unknown. Returns true if it did so.
+    pub fn follow_client_status(&mut self, status: &str) -> bool {
+        let was_unknown = std::mem::replace(&mut self.is_unknown, status == "unknown");
+        let reconnects = self.is_unknown && !was_unknown;
+        if reconnects {
+            self.tasks.iter_mut().for_each(|task| task.emit(events::reconnected()));
+        }
+        reconnects
     }
 
     pub fn is_ending(&self) -> bool {
@@ -115,7 +134,8 @@ impl Allocation {
             return was_hit;
         }
         self.deployed_seconds += 1;
-        self.steady_seconds = if self.is_working() { self.steady_seconds + 1 } else { 0 };
+        self.running_seconds = if self.is_working() { self.running_seconds + 1 } else { 0 };
+        self.steady_seconds = if self.running_seconds > self.check_seconds { self.steady_seconds + 1 } else { 0 };
         if let Some(failed) = self.tasks.iter().find(|task| task.report.failed).map(|task| task.name.clone()) {
             self.fail(&failed);
         } else if self.steady_seconds > MIN_HEALTHY_TIME {

@@ -156,6 +156,10 @@ pub fn unhealthy(message: &str) -> Value {
     event("Alloc Unhealthy", message, json!({"Message": message, "Details": {"message": message}}))
 }
 
+pub fn reconnected() -> Value {
+    event("Reconnected", "Client reconnected", json!({"Details": {}}))
+}
+
 pub fn killing() -> Value {
     let fields = json!({"KillTimeout": 5 * SECOND, "Details": {"kill_timeout": "5s"}});
     event("Killing", "Sent interrupt. Waiting 5s before force killing", fields)

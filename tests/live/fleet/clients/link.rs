@@ -19,6 +19,7 @@ enum Message {
     Emit { event: NodeEvent, index: Sender<u64> },
     Report(Vec<AllocationReport>),
     SetConnected(bool),
+    HastenHeartbeat,
     Close,
 }
 
@@ -57,6 +58,10 @@ impl Link {
 
     pub fn report(&self, reports: Vec<AllocationReport>) {
         self.messages.send(Message::Report(reports)).unwrap();
+    }
+
+    pub fn hasten_heartbeat(&self) {
+        self.messages.send(Message::HastenHeartbeat).unwrap();
     }
 
     pub fn set_connected(&self, is_connected: bool) {
@@ -113,6 +118,7 @@ impl Worker {
                     self.unsent.extend(reports.into_iter().map(|report| (report.id.clone(), report)));
                 }
                 Ok(Message::SetConnected(is_connected)) => self.is_connected = is_connected,
+                Ok(Message::HastenHeartbeat) => self.next_heartbeat = Instant::now(),
                 Ok(Message::Close) | Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {}
             }

@@ -18,6 +18,8 @@ pub struct Client {
     /// Every allocation that the node has received, by ID.
     pub allocations: BTreeMap<String, Allocation>,
     is_connected: bool,
+    /// True if the next report announces a reconnection.
+    is_reconnecting: bool,
     description: Value,
     docker: Driver,
     link: Link,
@@ -68,7 +70,8 @@ impl Client {
         let link = Link::open(ports.rpc, &id, &secret);
         let docker = Driver::healthy();
         let index = link.register(description.clone(), docker);
-        (Client { id, plan, allocations: BTreeMap::new(), is_connected: true, description, docker, link }, index)
+        let allocations = BTreeMap::new();
+        (Client { id, plan, allocations, is_connected: true, is_reconnecting: false, description, docker, link }, index)
     }
 
     /// Restarts with a faulty version of Nomad, and returns the index of the registration. Its tasks keep running.
@@ -132,15 +135,22 @@ impl Client {
         let allocation = self.allocations.entry(id.to_owned()).or_insert_with(|| Allocation::new(&fetch(), job));
         if row["DesiredStatus"] != "run" {
             allocation.stop();
-        } else if row["JobVersion"] != allocation.job_version {
+            return;
+        }
+        if row["JobVersion"] != allocation.job_version {
             allocation.update_in_place(&fetch());
         }
+        self.is_reconnecting |= allocation.follow_client_status(text(row, "ClientStatus"));
     }
 
     pub fn report_changes(&mut self) {
         let reports: Vec<_> = self.allocations.values_mut().filter_map(Allocation::take_report).collect();
         if !reports.is_empty() {
             self.link.report(reports);
+        }
+        // The node is ready at its first heartbeat after that report, which a real client sends within a second.
+        if std::mem::take(&mut self.is_reconnecting) {
+            self.link.hasten_heartbeat();
         }
     }
 }

@@ -61,8 +61,9 @@ pub struct Task {
     pub report: TaskReport,
     pub has_changed: bool,
     pub is_prestart: bool,
-    /// A service has no end.
+    /// Most tasks of services have no end.
     run_seconds: Option<u32>,
+    restarts_after_success: bool,
     pull_seconds: u32,
     failures: u32,
     timer: Option<Timer>,
@@ -75,8 +76,18 @@ impl Task {
         let timer = Some(Timer { seconds_left: 1, transition: Transition::Prepare });
         let is_prestart = spec["Lifecycle"]["Hook"] == "prestart";
         let run_seconds = if is_prestart { Some(job.startup.prestart_seconds) } else { job.run_seconds };
-        let pull_seconds = job.startup.pull_seconds;
-        Task { name, spec, report, has_changed: true, is_prestart, run_seconds, pull_seconds, failures: 0, timer }
+        Task {
+            name,
+            spec,
+            report,
+            has_changed: true,
+            is_prestart,
+            run_seconds,
+            restarts_after_success: job.is_service() && !is_prestart,
+            pull_seconds: job.startup.pull_seconds,
+            failures: 0,
+            timer,
+        }
     }
 
     pub fn emit(&mut self, event: Value) {
@@ -122,6 +133,7 @@ impl Task {
             }
             (Transition::Start | Transition::ReportMissing | Transition::GiveUpTemplate, _) => self.start(failure),
             (Transition::Crash, None) => {}
+            (Transition::Succeed, _) if self.restarts_after_success => self.retry(events::terminated(0, false)),
             (Transition::Succeed, _) => self.end(events::terminated(0, false)),
             (Transition::Die, _) => {
                 if self.report.state == Phase::Running {

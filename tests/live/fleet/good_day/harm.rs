@@ -1,7 +1,7 @@
 //! What the samples of a day show: the outages that must be listed, and the harm that may be an error.
 //!
 //! Harm is measured, and not taken from the plan. A busy machine can therefore turn a harmless deploy into real harm
-//! without failing the test.
+//! without failing the test. The only exception is a shortfall by design, which never allows an error.
 
 use crate::fleet::truth::{ActKind, Capacity, Sample, Truth};
 
@@ -102,6 +102,9 @@ pub fn excuses(truth: &Truth) -> Vec<Excuse<'_>> {
     let outages = outages(truth);
     let mut excuses = Vec::new();
     for shortfall in stretches(truth, Capacity::is_short) {
+        if truth.by_design.contains_key(shortfall.job) {
+            continue;
+        }
         let nodes = lost_nodes(truth, &shortfall);
         let period = shortfall.before.second..shortfall.after.second;
         let mut starts = Vec::from_iter(shortfall.reaches(SHORTFALL_LIMIT));

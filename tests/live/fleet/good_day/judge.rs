@@ -11,19 +11,30 @@ use rayon::prelude::*;
 use super::answer::{DayAnswer, DayProblem};
 use super::harm::{self, Excuse, Stretch, second_of};
 use super::shares::{self, ShareVerdict};
-use super::verdict::{DayVerdict, FalseError};
+use super::verdict::{DayVerdict, FalseError, RepeatedWarning};
 use crate::fleet::plan::DayFault;
-use crate::fleet::truth::Truth;
+use crate::fleet::truth::{Capacity, DesignedShortfall, Truth};
 
 /// `doctor` is asked once in this many seconds.
 const BETWEEN_MOMENTS: u32 = 30;
 
 pub fn judge_recording(dir: &Path) -> DayVerdict {
     let truth = Truth::read(dir);
+    for (job, shortfall) in &truth.by_design {
+        let happened = truth.samples.iter().any(|sample| shows(sample.services[job], *shortfall));
+        assert!(happened, "{} lacks the planned {shortfall:?} of {job}", dir.display());
+    }
     let answers: Vec<DayAnswer> = moments(&truth).into_par_iter().map(|index| DayAnswer::ask(dir, index)).collect();
     let verdict = DayVerdict { shares: shares::judge(dir, &truth), ..judge(&truth, &answers) };
     assert!(verdict.outages > 0, "{} has no outage, although every day plans some", dir.display());
     verdict
+}
+
+fn shows(capacity: Capacity, shortfall: DesignedShortfall) -> bool {
+    match shortfall {
+        DesignedShortfall::Disconnect => capacity.unknown > 0,
+        DesignedShortfall::Preemption | DesignedShortfall::WorkerExits => capacity.is_short(),
+    }
 }
 
 fn first_harm(truth: &Truth) -> u32 {
@@ -48,6 +59,7 @@ fn judge(truth: &Truth, answers: &[DayAnswer]) -> DayVerdict {
         fault: truth.describe(DayFault::NUMBER),
         seconds_to_error: seconds_to_error(truth, answers),
         false_errors: false_errors(truth, answers),
+        repeated_warnings: repeated_warnings(truth, answers),
         outages: outages.len(),
         unlisted_outages: outages.iter().filter(|outage| !is_listed(outage, last)).map(describe).collect(),
         shares: ShareVerdict::default(),
@@ -80,6 +92,19 @@ fn false_errors(truth: &Truth, answers: &[DayAnswer]) -> Vec<FalseError> {
                     command: answer.command.clone(),
                 });
             }
+        }
+    }
+    found
+}
+
+/// A worker that exits by design may have one problem all day. An answer lists the problems that have ended too.
+fn repeated_warnings(truth: &Truth, answers: &[DayAnswer]) -> Vec<RepeatedWarning> {
+    let mut found = Vec::new();
+    for (job, _) in truth.by_design.iter().filter(|(_, shortfall)| **shortfall == DesignedShortfall::WorkerExits) {
+        let count = |answer: &DayAnswer| answer.problems.iter().filter(|problem| problem.object == *job).count();
+        let worst = answers.iter().max_by_key(|answer| count(answer)).unwrap();
+        if count(worst) > 1 {
+            found.push(RepeatedWarning { job: job.clone(), problems: count(worst), command: worst.command.clone() });
         }
     }
     found

@@ -13,11 +13,19 @@ pub struct FalseError {
     pub command: String,
 }
 
+/// A worker that exits by design has several problems in one answer.
+pub struct RepeatedWarning {
+    pub job: String,
+    pub problems: usize,
+    pub command: String,
+}
+
 pub struct DayVerdict {
     pub fault: String,
     /// The time from the fault's first harm to the first answer with its error, if that came before the deadline.
     pub seconds_to_error: Option<u32>,
     pub false_errors: Vec<FalseError>,
+    pub repeated_warnings: Vec<RepeatedWarning>,
     /// How many outages must be listed.
     pub outages: usize,
     pub unlisted_outages: Vec<String>,
@@ -30,6 +38,7 @@ impl DayVerdict {
     pub fn is_pass(&self) -> bool {
         self.seconds_to_error.is_some()
             && self.false_errors.is_empty()
+            && self.repeated_warnings.is_empty()
             && self.unlisted_outages.is_empty()
             && self.shares.disagreements.is_empty()
     }
@@ -43,6 +52,9 @@ impl Display for DayVerdict {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         for FalseError { check, text, since, command } in &self.false_errors {
             writeln!(f, "  FALSE ERROR {check}, since entry {since}: {text}\n    {command}")?;
+        }
+        for RepeatedWarning { job, problems, command } in &self.repeated_warnings {
+            writeln!(f, "  REPEATED WARNING {job} exits by design, and has {problems} problems\n    {command}")?;
         }
         for outage in &self.unlisted_outages {
             writeln!(f, "  UNLISTED OUTAGE {outage}")?;
@@ -72,6 +84,8 @@ impl Display for DayScore<'_> {
         for (check, count) in by_check {
             writeln!(f, "    false errors of {check}: {count}")?;
         }
+        let repeated: usize = days.iter().map(|day| day.repeated_warnings.len()).sum();
+        writeln!(f, "  {repeated} workers that exit by design had more than one problem")?;
         let found = days.iter().filter(|day| day.seconds_to_error.is_some()).count();
         writeln!(f, "  {found} of {} faults were errors in time", days.len())?;
         let services: usize = days.iter().map(|day| day.shares.services).sum();

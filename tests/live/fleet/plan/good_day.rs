@@ -3,6 +3,7 @@
 //! The scripts begin early, so that a short day has most kinds of routine too.
 
 mod batch;
+mod by_design;
 mod faults;
 mod nodes;
 mod services;
@@ -24,7 +25,7 @@ const STEADY_POOL: &str = "steady";
 const SMALL_NODE: u32 = 4096;
 const LARGE_ALLOCATION: u32 = 1800;
 
-const ROUTINES: [fn(&mut Scene<'_>); 18] = [
+const ROUTINES: [fn(&mut Scene<'_>); 21] = [
     services::rolling_deploys,
     services::canary_deploys,
     services::blue_green_deploys,
@@ -43,6 +44,9 @@ const ROUTINES: [fn(&mut Scene<'_>); 18] = [
     batch::builds,
     batch::cron,
     batch::long_prestart,
+    by_design::disconnect,
+    by_design::preemption,
+    by_design::exiting_workers,
 ];
 
 impl Plan {
@@ -55,6 +59,7 @@ impl Plan {
         for routine in ROUTINES {
             Scene::add_innocent(&mut planner, routine);
         }
+        Scene::add_innocent(&mut planner, services::health_checks);
         // Slow starts need Nomad's default deadlines.
         for job in planner.plan.jobs.iter_mut().filter(|job| job.is_service()) {
             job.group()["Update"]["HealthyDeadline"] = json!(300 * SECOND);
@@ -72,6 +77,11 @@ struct FullPool {
 }
 
 impl Scene<'_> {
+    fn is_short_day(&self) -> bool {
+        let kind = self.plan.faults[DayFault::NUMBER].kind;
+        matches!(kind, FaultKind::OnGoodDay(fault) if fault.watched_seconds() < DayFault::DEADLINE)
+    }
+
     fn add_full_pool(&mut self) -> FullPool {
         let pool = self.names.pools.draw();
         let count = self.number(2..=3);
@@ -107,5 +117,20 @@ fn ten_days_in_a_row_have_every_fault() {
         let kinds: Vec<FaultKind> =
             (first..first + 10).map(|seed| Plan::good_day(seed).faults[DayFault::NUMBER].kind).collect();
         assert!(DayFault::ALL.iter().all(|fault| kinds.contains(&FaultKind::OnGoodDay(*fault))), "{kinds:?}");
+    }
+}
+
+#[test]
+fn every_day_has_health_checks_and_each_shortfall_by_design() {
+    use crate::fleet::truth::DesignedShortfall::{Disconnect, Preemption, WorkerExits};
+
+    for seed in 0..100 {
+        let plan = Plan::good_day(seed);
+        for shortfall in [Disconnect, Preemption, WorkerExits] {
+            assert!(plan.by_design.values().any(|planned| *planned == shortfall), "seed {seed} lacks {shortfall:?}");
+        }
+        let checks = plan.jobs.iter().map(|job| &job.spec["TaskGroups"][0]["Services"][0]["Checks"][0]);
+        let (restarting, others): (Vec<_>, Vec<_>) = checks.partition(|check| check["CheckRestart"].is_object());
+        assert!(!restarting.is_empty() && others.iter().any(|check| check.is_object()), "seed {seed}");
     }
 }

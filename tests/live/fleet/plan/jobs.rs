@@ -143,9 +143,11 @@ pub struct JobPlan {
     /// The image of the main task, without its tag.
     pub repository: String,
     pub spec: Value,
-    /// How long a run of a batch job takes.
+    /// How long a task runs before it exits with 0. The client restarts the task if the job is a service.
     pub run_seconds: Option<u32>,
     pub startup: Startup,
+    /// How long the tasks run before their health checks pass.
+    pub check_seconds: u32,
     pub harm: Option<Harm>,
     /// True if a script registers the job, so that it does not exist from the start.
     pub is_late: bool,
@@ -189,6 +191,7 @@ impl JobPlan {
             spec,
             run_seconds: None,
             startup: Startup::QUICK,
+            check_seconds: 0,
             harm: None,
             is_late: false,
         };
@@ -233,6 +236,20 @@ impl JobPlan {
         list_mut(&mut self.group()["Tasks"]).push(prestart);
     }
 
+    /// Deployments and drains wait for the check. The grace of `check_restart` is longer than any start takes.
+    pub fn add_health_check(&mut self, has_check_restart: bool) {
+        let mut check =
+            json!({"Name": "ready", "Type": "http", "Path": "/health", "Interval": 2 * SECOND, "Timeout": SECOND});
+        if has_check_restart {
+            check["CheckRestart"] = json!({"Limit": 3, "Grace": 30 * SECOND});
+        }
+        let service = json!({"Name": self.name, "Provider": "nomad", "PortLabel": "http", "Checks": [check]});
+        self.group()["Services"] = json!([service]);
+        for setting in ["Update", "Migrate"] {
+            self.group()[setting]["HealthCheck"] = json!("checks");
+        }
+    }
+
     pub fn make_parameterized(&mut self, run_seconds: u32) {
         self.spec["ParameterizedJob"] = json!({"Payload": "optional"});
         self.make_batch(run_seconds);
@@ -244,7 +261,7 @@ impl JobPlan {
         self.make_batch(run_seconds);
     }
 
-    fn make_batch(&mut self, run_seconds: u32) {
+    pub fn make_batch(&mut self, run_seconds: u32) {
         self.run_seconds = Some(run_seconds);
         self.group()["Tasks"][0]["Templates"] = Value::Null;
         self.set_type("batch");

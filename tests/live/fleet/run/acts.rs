@@ -35,6 +35,7 @@ impl Run {
             Action::ScaleTo { job, count } => self.scale(actor, job, i64::from(*count)),
             Action::Promote { job } => self.promote(actor, job),
             Action::SetStartup { job, startup } => self.jobs.get_mut(job).unwrap().startup = *startup,
+            Action::SetCheckTime { job, seconds } => self.jobs.get_mut(job).unwrap().check_seconds = *seconds,
             Action::CrashOnce { job } => {
                 if let Some(allocation) = self.allocations_of(job).find(|allocation| allocation.is_working()) {
                     allocation.crash_once();

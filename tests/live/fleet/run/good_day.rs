@@ -21,6 +21,7 @@ pub fn record(seed: u64, dir: &Path) {
     let mut plan = Plan::good_day(seed);
     let mut scripts = Script::take_all(&mut plan, AWAIT_LIMIT);
     let mut run = Run::start(plan, HEARTBEAT_GRACE);
+    run.server.configure_scheduler(true);
     let start = Instant::now();
     loop {
         run.pass_second();
@@ -45,7 +46,8 @@ pub fn record(seed: u64, dir: &Path) {
 
 impl Run {
     fn sample(&self, start: Instant) -> Sample {
-        let filter = format!("ClientStatus==running and DesiredStatus==run and TaskStates.{MAIN_TASK}.State==running");
+        let is_working = format!("ClientStatus==running and TaskStates.{MAIN_TASK}.State==running");
+        let filter = format!("DesiredStatus==run and (ClientStatus==unknown or ({is_working}))");
         let filter = filter.replace('=', "%3D").replace(' ', "+");
         let response = self.server.get(&format!("allocations?namespace=*&task_states=false&filter={filter}"));
         let rows = response.body.as_array().unwrap();
@@ -54,8 +56,11 @@ impl Run {
             let is_wanted =
                 self.latest_act(&job.name, &[ActKind::Register]) > self.latest_act(&job.name, &[ActKind::Stop]);
             let wanted = if is_wanted { job.count() } else { 0 };
-            let working = rows.iter().filter(|row| text(row, "JobID") == job.name).count() as u32;
-            services.insert(job.name.clone(), Capacity { wanted, working });
+            let count = |status: &str| {
+                rows.iter().filter(|row| text(row, "JobID") == job.name && row["ClientStatus"] == status).count() as u32
+            };
+            services
+                .insert(job.name.clone(), Capacity { wanted, working: count("running"), unknown: count("unknown") });
         }
         Sample { second: start.elapsed().as_secs() as u32, index: self.index.max(response.index.unwrap()), services }
     }

@@ -6,13 +6,14 @@ use super::judge;
 use crate::fleet::answer::Mark;
 use crate::fleet::good_day::answer::{DayAnswer, DayProblem, Severity};
 use crate::fleet::good_day::verdict::DayVerdict;
-use crate::fleet::truth::{Act, ActKind, Capacity, Fault, FaultKind, Hit, Sample, Truth};
+use crate::fleet::truth::{Act, ActKind, Capacity, DesignedShortfall, Fault, FaultKind, Hit, Sample, Truth};
 
 /// The service `web` has only `left` allocations during `short`. A fault hits `victim` at second 50.
 fn day(wanted: u32, left: u32, short: Range<u32>) -> Truth {
     let sample = |second| {
         let working = if short.contains(&second) { left } else { wanted };
-        Sample { second, index: second.into(), services: [("web".to_owned(), Capacity { wanted, working })].into() }
+        let capacity = Capacity { wanted, working, unknown: 0 };
+        Sample { second, index: second.into(), services: [("web".to_owned(), capacity)].into() }
     };
     let hits = vec![Hit { object: "victim".to_owned(), allocation: None, after: 49 }];
     let faults = vec![Fault { kind: FaultKind::Leak, story: String::new(), needs_proof: false, hits }];
@@ -89,5 +90,44 @@ fn an_outage_needs_a_problem_of_its_job_at_its_time() {
 fn a_brief_outage_and_a_first_start_need_no_problem() {
     for short in [100..109, 0..60, 2..60] {
         assert_eq!(judge_error(&day(1, 0, short), "victim", 50..999, 499).outages, 0);
+    }
+}
+
+#[test]
+fn a_shortfall_by_design_is_never_an_error_but_its_outage_must_be_listed() {
+    let mut truth = day(3, 0, 100..450);
+    truth.by_design.insert("web".to_owned(), DesignedShortfall::Preemption);
+    assert!(!accepts(&truth, "web", 100..450, 440));
+    assert_eq!(judge_error(&truth, "victim", 50..999, 499).unlisted_outages.len(), 1);
+}
+
+#[test]
+fn unknown_time_is_not_an_outage() {
+    let mut truth = day(2, 0, 100..200);
+    for sample in &mut truth.samples[100..200] {
+        sample.services.get_mut("web").unwrap().unknown = 2;
+    }
+    assert_eq!(judge_error(&truth, "victim", 50..999, 499).outages, 0);
+    assert!(!accepts(&truth, "web", 100..200, 190));
+}
+
+#[test]
+fn a_worker_that_exits_by_design_may_have_one_warning() {
+    let mut truth = day(1, 0, 100..104);
+    truth.by_design.insert("web".to_owned(), DesignedShortfall::WorkerExits);
+    let warning = |index| DayProblem {
+        id: String::new(),
+        check: String::new(),
+        object: "web".to_owned(),
+        severity: Severity::Warning,
+        outage: false,
+        since: Mark { index },
+        until: None,
+        text: String::new(),
+    };
+    for count in 0..=2 {
+        let problems = (0..count).map(warning).collect();
+        let answer = DayAnswer { command: String::new(), at: Mark { index: 499 }, problems };
+        assert_eq!(judge(&truth, &[answer]).repeated_warnings.is_empty(), count <= 1);
     }
 }

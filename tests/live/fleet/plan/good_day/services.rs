@@ -161,3 +161,16 @@ pub fn rare_crashes(scene: &mut Scene<'_>) {
         scene.pause(90..=200);
     }
 }
+
+/// Gives a health check to half of the services that the plan has so far, and `check_restart` to half of those.
+///
+/// The first allocations pass their checks at once, so that the day does not begin later.
+pub fn health_checks(scene: &mut Scene<'_>) {
+    let services = scene.plan.jobs.iter().filter(|job| job.is_service());
+    let services: Vec<String> = services.map(|job| job.name.clone()).collect();
+    for (position, job) in scene.shuffled(&services).into_iter().take(services.len() / 2).enumerate() {
+        scene.job(&job).add_health_check(position % 2 == 0);
+        let seconds = scene.number(2..=8);
+        scene.innocent(Action::SetCheckTime { job, seconds });
+    }
+}
