@@ -153,6 +153,6 @@ pub(crate) enum ShortfallCause {
     FailedChecks(Id),
 }
 
-fn is_zero(number: &i64) -> bool {
+pub(crate) fn is_zero(number: &i64) -> bool {
     *number == 0
 }

@@ -42,7 +42,7 @@ impl CleanExits {
 mod tests {
     use super::*;
 
-    /// Judges the last of the `runs`, each of which ends with an exit and a pause of 15 seconds.
+    /// Each run ends with an exit and a pause of 15 seconds. Returns true if the last exit is a failure.
     fn is_regression(run_before: Option<i64>, runs: &[i64]) -> bool {
         let seconds = SignedDuration::from_secs;
         let add = |earlier, run: &i64| {

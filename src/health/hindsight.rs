@@ -147,15 +147,19 @@ impl AllocUpdate<'_> {
     pub fn doubt(&self, earlier: Option<Doubt>, is_corrected: bool) -> Option<Doubt> {
         let (standing, earlier) = (self.standing(), earlier.filter(|_| !is_corrected));
         let unchanged = earlier.filter(|earlier| earlier.counted_as == standing);
-        let end_of_trial = self.tracked.end_of_trial(self.now).filter(|_| standing == Working);
-        let new = Doubt { since: self.now, counted_as: standing, end_of_trial };
+        let new = || {
+            let end_of_trial = if standing == Working { self.tracked.end_of_trial(self.now) } else { None };
+            Doubt { since: self.now, counted_as: standing, end_of_trial }
+        };
         let is_now = |at: Option<Mark>| at.is_some_and(|at| at.index == self.now.index);
         match self.tracked.phase? {
-            _ if self.is_out_of_contact() => unchanged.or((self.was != NotWorking).then_some(new)),
+            _ if self.is_out_of_contact() => unchanged.or_else(|| (self.was != NotWorking).then(new)),
             // The client of a lost allocation has returned, and has yet to say how its tasks end.
             AllocPhase::Stopping => unchanged.filter(|doubt| self.failures_since(doubt.since).next().is_none()),
             AllocPhase::Working if !self.has_checks || is_now(self.tracked.healthy) => None,
-            AllocPhase::Working if self.was == NotWorking || is_corrected || is_now(self.tracked.updated) => Some(new),
+            AllocPhase::Working if self.was == NotWorking || is_corrected || is_now(self.tracked.updated) => {
+                Some(new())
+            }
             AllocPhase::Working => unchanged,
             _ => None,
         }

@@ -59,7 +59,7 @@ impl HealthRecord {
         let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
         let recovery = tracked.allocs.whole_since.map(|at| Recovery { at, probation: UNRELATED_FAILURES });
         tracked.timeline.recall_outage(since, recovery.filter(|_| is_crash_loop), now);
-        if tracked.timeline.outage().is_some_and(|outage| !outage.is_over(now)) {
+        if tracked.timeline.ongoing_outage(now).is_some() {
             tracked.doubted_version = is_in_doubt.then_some(job.version);
             self.follow_timeline(job, state);
         }
@@ -69,7 +69,7 @@ impl HealthRecord {
     /// if the current entry shows an outage that the timeline does not have yet.
     fn probation(&mut self, job: &Job, is_corrected: bool, state: &State) -> SignedDuration {
         let (now, tracked) = (self.now, self.job(&job.key));
-        let outage = tracked.timeline.outage().filter(|outage| !outage.is_over(now));
+        let outage = tracked.timeline.ongoing_outage(now);
         if job.stop || (outage.is_none() && !is_corrected) {
             self.job_mut(&job.key).doubted_version = None;
             return SignedDuration::ZERO;

@@ -157,8 +157,10 @@ impl FailureRun {
     /// Returns true if a failure after a run of this length, in this version of the job, is one more of these failures.
     fn goes_on(&self, failure: &TaskFailure, lasted: SignedDuration, version: u64) -> bool {
         let is_same = failure.is_like(&self.failure);
-        let recovery =
-            self.steady_after().max(if self.count == 1 && is_same { UNRELATED_FAILURES } else { STEADY_RUN });
+        let mut recovery = self.steady_after();
+        if self.count == 1 && is_same {
+            recovery = recovery.max(UNRELATED_FAILURES);
+        }
         lasted < recovery && failure.is_at_start() == self.failure.is_at_start() && (is_same || self.version == version)
     }
 

@@ -94,8 +94,7 @@ impl Episodes {
     /// Without the start of an outage, this replay may have taken one of its stages for a problem of its own.
     fn discard_stages_of(&mut self, outage: &EpisodeKey, adopted: &BTreeSet<EpisodeKey>, cluster: &ClusterView<'_>) {
         let mut checks = Vec::from_iter(self.open.get(outage).into_iter().flat_map(Episode::checks));
-        let in_record = cluster.health.job(&outage.object).timeline.outage();
-        if in_record.is_some_and(|outage| !outage.is_over(cluster.now)) {
+        if cluster.health.job(&outage.object).timeline.ongoing_outage(cluster.now).is_some() {
             checks.extend(CheckId::ALL.iter().filter(|check| check.info().role == CheckRole::Deployment));
         }
         for check in checks {

@@ -271,7 +271,9 @@ impl Episodes {
     pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
         for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.has_counts()) {
-            if let Some(episode) = self.open.get_mut(key).filter(|_| cluster.state.job(job).is_some()) {
+            if let Some(episode) = self.open.get_mut(key)
+                && cluster.state.job(job).is_some()
+            {
                 episode.count(job, cluster);
             }
         }

@@ -18,7 +18,7 @@ pub fn may_have_begun_unseen(target: &CheckTarget, found: &Description, cluster:
     };
     let base = cluster.health.replayed_from;
     let job = CheckedJob::new(cluster, row);
-    let outage = job.tracked.timeline.outage().filter(|outage| !outage.is_over(cluster.now));
+    let outage = job.tracked.timeline.ongoing_outage(cluster.now);
     let was_short_at_base = outage.is_some_and(|outage| outage.since.or_earlier);
     match found.symptom.check() {
         CheckId::Unplaceable

@@ -7,13 +7,13 @@ use super::ending::ProblemEnding;
 use super::links::ProblemLinks;
 use super::reasoning::{Exposure, JudgedCandidate};
 use super::repair::ProblemRepair;
+use crate::acts::is_zero;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::timeline::is_zero;
 use crate::words::time_span;
 
 /// In nanoseconds.

@@ -68,7 +68,7 @@ impl MeasuredHarm {
         let is_long_running = job.tracked.needs.is_some();
         let has_unplanned_loss = is_long_running && job.unsettled.iter().any(|alloc| is_unplanned_loss(job, *alloc));
         let is_known_to_lack = job.tracked.timeline.capacity().is_none_or(|capacity| capacity.missing() > 0);
-        let lacking_since = short_without_progress(job).filter(|_| is_known_to_lack);
+        let lacking_since = if is_known_to_lack { short_without_progress(job) } else { None };
         MeasuredHarm {
             has_never_worked,
             has_unplanned_loss,
@@ -114,10 +114,12 @@ fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
     }
     let (cluster, mut ends) = (job.cluster, Vec::new());
     // A job that Nomad has collected had ended.
-    for preemptor in preemptors.iter().filter_map(|key| cluster.state.job(key)) {
-        let batch = Some(preemptor).filter(|row| JobType::of(row) == JobType::Batch)?;
-        let last_change = cluster.state.allocs_of(&batch.key).map(|row| cluster.health.alloc(&row.id).changed);
-        ends.push(last_change.reduce(Mark::max_by_entry).filter(|_| batch.status == "dead"));
+    for batch in preemptors.iter().filter_map(|key| cluster.state.job(key)) {
+        if JobType::of(batch) != JobType::Batch {
+            return None;
+        }
+        let changes = cluster.state.allocs_of(&batch.key).map(|row| cluster.health.alloc(&row.id).changed);
+        ends.push(if batch.status == "dead" { changes.reduce(Mark::max_by_entry) } else { None });
     }
     match ends.into_iter().collect::<Option<Vec<_>>>() {
         Some(ends) => ends.into_iter().reduce(Mark::max_by_entry).map(Yielding::Until),

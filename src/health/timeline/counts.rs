@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::acts::is_zero;
+
 /// Whether one allocation does its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllocStanding {
@@ -43,10 +45,6 @@ pub struct Capacity {
     pub wanted: i64,
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unknown: i64,
-}
-
-pub(crate) fn is_zero(number: &i64) -> bool {
-    *number == 0
 }
 
 impl GroupAllocs {

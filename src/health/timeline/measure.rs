@@ -4,7 +4,8 @@ use std::cmp::Ordering;
 
 use serde::{Deserialize, Serialize};
 
-use super::counts::{Capacity, ServiceState, is_zero};
+use super::counts::{Capacity, ServiceState};
+use crate::acts::is_zero;
 use crate::health::Mark;
 
 /// The nanoseconds that a job has spent in each state.

@@ -24,7 +24,6 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::losses::{Loss, LossKind};
 use crate::types::Index;
-pub(crate) use counts::is_zero;
 pub use counts::{AllocStanding, Capacity, GroupAllocs, ServiceState};
 use course::{Course, GroupCourse};
 pub use course::{GroupOutage, Outage, Recovery, Shortfall};
@@ -63,7 +62,7 @@ pub struct Correction {
     pub loss: Option<Loss>,
 }
 
-/// How a job stands at one moment.
+/// The counts and the state of a job at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobAvailability {
     pub capacity: Capacity,
@@ -187,6 +186,11 @@ impl Timeline {
         self.course.outage.as_deref()
     }
 
+    /// Returns the outage that is not over, although everything may work at the moment.
+    pub fn ongoing_outage(&self, now: Mark) -> Option<&Outage> {
+        self.outage().filter(|outage| !outage.is_over(now))
+    }
+
     /// Returns the current or last outage of each group that has had one.
     pub fn group_outages(&self) -> impl Iterator<Item = &GroupOutage> {
         self.course.groups.iter().filter_map(|group| group.outage.as_deref())
@@ -269,7 +273,7 @@ impl Timeline {
         }
         let is_new = self.groups() != &*step.groups
             || (step.loss.is_some() && step.is_short())
-            || (step.probation != self.probation() && self.outage().is_some_and(|outage| !outage.is_over(step.at)));
+            || (step.probation != self.probation() && self.ongoing_outage(step.at).is_some());
         if is_new {
             self.course.follow(&step, &mut news.shortfalls);
             if self.steps.is_empty() {
@@ -389,7 +393,7 @@ impl Timeline {
     /// Continues an outage that an earlier replay saw begin at `since`. If the steps show no outage, it goes on only if
     /// `doubted` is set, which is a recovery that has yet to prove itself.
     pub fn recall_outage(&mut self, since: Mark, doubted: Option<Recovery>, now: Mark) {
-        let is_open = self.outage().is_some_and(|outage| !outage.is_over(now));
+        let is_open = self.ongoing_outage(now).is_some();
         if is_open && self.outage().is_some_and(|outage| outage.since.index <= since.index) {
             return;
         }

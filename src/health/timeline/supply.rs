@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::counts::{Capacity, GroupAllocs, ServiceState, is_zero};
+use super::counts::{Capacity, GroupAllocs, ServiceState};
+use crate::acts::is_zero;
 use crate::words::{Tense, counted};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

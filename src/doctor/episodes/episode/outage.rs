@@ -52,11 +52,16 @@ impl OutageReading {
             self.depth = timeline.depth(since.index, until);
         }
         self.seen = Some(timeline.position());
-        let with_trials = cluster.health.depth_with_trials(job, since.index, cluster.state);
-        self.with_trials =
-            with_trials.and_then(|depth| depth.measure).filter(|_| until == cluster.now.index).map(Box::new);
+        self.with_trials = None;
+        if until == cluster.now.index
+            && let Some(depth) = cluster.health.depth_with_trials(job, since.index, cluster.state)
+        {
+            self.with_trials = depth.measure.map(Box::new);
+        }
         for measure in self.depth.measure.iter_mut().chain(self.with_trials.as_deref_mut()) {
             measure.is_partial |= since.index < cluster.health.replayed_from.index;
+        }
+        if self.depth.measure.is_some() || self.with_trials.is_some() {
             let resumed = timeline.outage().map_or(cluster.now, |outage| outage.since);
             self.earlier.measure = self.earlier.measure.map(|earlier| earlier.ended(resumed));
         }
