@@ -5,7 +5,7 @@
 
 mod ailments;
 mod answer;
-mod cluster;
+pub mod cluster;
 mod conditions;
 mod counterparts;
 mod counts;

@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 use crate::agent::{Agent, eventually, text};
 use crate::process::{AgentProcess, Ports, Role, Settings};
 
-const VERSION: &str = "1.11.3";
+pub const VERSION: &str = "1.11.3";
 
 /// The name that [`Agent`] gives to its node.
 pub const SERVER_NODE: &str = "live";
 pub const SERVER_CLASS: &str = "core";
 
 /// The log stays whole, so that `--until` reaches every moment. A silent client is down within 20 seconds.
-const SERVER: &str = r#"server {
+pub const SERVER: &str = r#"server {
   raft_snapshot_threshold = 100000
   raft_trailing_logs      = 100000
   min_heartbeat_ttl       = "4s"
@@ -23,10 +23,10 @@ const SERVER: &str = r#"server {
 }"#;
 
 /// Measuring tasks every second would cost more CPU than running them.
-const QUIET: &str = "telemetry {\ncollection_interval = \"10m\"\n}";
+pub const QUIET: &str = "telemetry {\ncollection_interval = \"10m\"\n}";
 
 /// The default network has an IPv6 address too, so two allocations could hold the same port.
-const NETWORK: &str = "host_network \"ipv4\" {\ncidr = \"127.0.0.1/32\"\n}";
+pub const NETWORK: &str = "host_network \"ipv4\" {\ncidr = \"127.0.0.1/32\"\n}";
 
 /// By default, a client cuts every `kill_timeout` to 30 seconds.
 const PATIENCE: &str = "max_kill_timeout = \"10m\"";

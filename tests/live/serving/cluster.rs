@@ -9,27 +9,9 @@ use serde_json::{Value, json};
 
 use super::situation::{Fault, Situation};
 use crate::agent::{Agent, eventually};
+use crate::doctor::cluster::{NETWORK, QUIET, SERVER, SERVER_NODE, VERSION};
 use crate::http;
 use crate::process::{AgentProcess, Ports, Role, Settings};
-
-const VERSION: &str = "1.11.3";
-
-/// The name that [`Agent`] gives to its node.
-pub const STEADY_NODE: &str = "live";
-
-/// The log stays whole, so that `--until` reaches every moment. A silent client is down within 20 seconds.
-const SERVER: &str = r#"server {
-  raft_snapshot_threshold = 100000
-  raft_trailing_logs      = 100000
-  min_heartbeat_ttl       = "4s"
-  heartbeat_grace         = "12s"
-}"#;
-
-/// Measuring tasks every second would cost more CPU than running them.
-const QUIET: &str = "telemetry {\ncollection_interval = \"10m\"\n}";
-
-/// The default network has an IPv6 address too, on which the services do not listen.
-const NETWORK: &str = "host_network \"ipv4\" {\ncidr = \"127.0.0.1/32\"\n}";
 
 /// Returns the node for the faulty groups. Situations share a client if the same things happen to it.
 pub fn node_of(situation: &Situation) -> &'static str {
@@ -38,7 +20,7 @@ pub fn node_of(situation: &Situation) -> &'static str {
         (Fault::SuspendedClient, None) => "beta",
         (Fault::KilledClient, Some(_)) => "gamma",
         (Fault::KilledClient, None) => "delta",
-        _ => STEADY_NODE,
+        _ => SERVER_NODE,
     }
 }
 
@@ -140,7 +122,7 @@ impl Cluster {
         let task_ports = TaskPorts::claim();
         let server =
             Agent::start_with(VERSION, &format!("{SERVER}\n{QUIET}\nclient {{\n{}\n}}", task_ports.settings()));
-        let consul = Consul::start(server.ports.unused, &server.path(STEADY_NODE));
+        let consul = Consul::start(server.ports.unused, &server.path(SERVER_NODE));
         let mut clients: Vec<Client> = Vec::new();
         for situation in situations.iter().filter(|situation| situation.fault.hits_client()) {
             if clients.iter().all(|client| client.name != node_of(situation)) {

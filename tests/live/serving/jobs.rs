@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::cluster::{STEADY_NODE, node_of};
+use super::cluster::node_of;
 use super::record::SECOND;
 use super::situation::{Check, Fault, Group, Provider, Situation};
+use crate::doctor::cluster::SERVER_NODE;
 
 pub const TASK: &str = "app";
 
@@ -72,12 +73,12 @@ fn task_group(situation: &Situation, group: &Group, release: Release, switches: 
 
 /// Returns a pattern for the nodes that the group may use, and its affinities.
 fn placement(situation: &Situation, group: &Group) -> (String, Value) {
-    let node = if group.is_faulty { node_of(situation) } else { STEADY_NODE };
-    if node == STEADY_NODE || !situation.can_move {
+    let node = if group.is_faulty { node_of(situation) } else { SERVER_NODE };
+    if node == SERVER_NODE || !situation.can_move {
         return (node.to_owned(), Value::Null);
     }
     let affinity = json!({"LTarget": "${node.unique.name}", "Operand": "=", "RTarget": node, "Weight": 100});
-    (format!("{node}|{STEADY_NODE}"), json!([affinity]))
+    (format!("{node}|{SERVER_NODE}"), json!([affinity]))
 }
 
 fn update(situation: &Situation, group: &Group, release: Release) -> Value {

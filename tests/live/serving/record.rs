@@ -14,7 +14,7 @@ const FILE: &str = "samples.json";
 
 #[derive(Serialize, Deserialize)]
 pub struct Record {
-    /// What the test did, for whoever reads a failed run. The judge ignores it.
+    /// The steps that the test took. They help to debug a failed run, and the judge ignores them.
     pub acts: Vec<String>,
     /// The number of the first tick after the first deployments had succeeded.
     pub ready_tick: usize,
