@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::acts::Subject;
 use crate::audit::report::{AuditPlan, AuditReport};
-use crate::doctor::{Doctor, DoctorReport, IdPrefix, ProblemObject, StopLog, Verdict, page_id};
+use crate::doctor::{Doctor, DoctorQuestion, DoctorReport, IdPrefix, ProblemObject, StopLog, Verdict, page_id};
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::fsm::id::Id;
@@ -88,12 +88,12 @@ pub fn diagnose(
                 run(replay, &mut all)
             };
             let audit = record::audit(plan, replay, AuditOptions { prove, ..Default::default() }, with_doctor, notes)?;
-            let (problems, complete) = (doctor.problems(replay.state()), audit.complete && doctor.is_complete());
+            let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
+            let mut report = doctor.report(replay, &audit, asked, question.path);
             doctor.forget_resolved();
-            let mut report = DoctorReport::new(problems, &audit.faults, doctor.now(), complete, question.path);
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
-            let answer = question.answer(report.suggesting_backups(&evidence), verdict, paged, Some(replay))?;
+            let answer = question.answer(report, verdict, paged, Some(replay))?;
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
             let metrics = question.wants_metrics.then(observe);
             Ok(ClusterDiagnosis { since: replay.since(), audit: Some(audit), metrics, ..answer })

@@ -47,6 +47,8 @@ pub mod api;
 pub mod audit;
 pub mod compare;
 #[doc(hidden)]
+pub mod coverage;
+#[doc(hidden)]
 pub mod diagnosis;
 pub mod doctor;
 #[doc(hidden)]

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::message::message;
 use super::resource::Resource;
-use crate::entry::redact::{Redactor, suggests_credential};
+use crate::entry::redact::{Redactor, holds_marker, suggests_credential};
 use crate::rows::Row;
 
 /// A longer meta value can be a secret that the search for credentials misses.
@@ -257,6 +257,7 @@ fn meta_value(key: &str, value: Option<&Row>) -> NodeValue {
 fn attribute_value(key: &str, value: Option<&Row>) -> NodeValue {
     match value.and_then(Row::as_text) {
         None => NodeValue::Unset,
+        Some(text) if holds_marker(text) => NodeValue::Hidden,
         Some(text) if suggests_credential(key.as_bytes()) || Redactor::hiding().without_credentials(text) != text => {
             NodeValue::Hidden
         }

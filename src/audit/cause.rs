@@ -15,6 +15,7 @@ use crate::entry::message::Message;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::{Alloc, Job, Summary};
+use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::replay::net::NetRow;
@@ -28,9 +29,14 @@ pub(super) struct Contribution {
 }
 
 /// `was_right` says that the replay of the entries before the snapshot had led elsewhere.
-pub(super) fn base(at: &EntryRef, was_right: bool) -> Cause {
+pub(super) fn base(at: &EntryRef, was_right: bool, state: &State) -> Cause {
     let index = at.index;
-    let detail = if restore::is_at(at) {
+    let detail = if let Some(source) = state.coverage().map(|coverage| coverage.source) {
+        format!(
+            "The count was already wrong at entry {index}. A {source} does not show the entry that caused it; a \
+             server's log may still have that entry."
+        )
+    } else if restore::is_at(at) {
         format!(
             "The snapshot restore at index {index} brought back a wrong count. It was already wrong when the backup was \
              taken."

@@ -68,7 +68,7 @@ impl Detector for ChildrenDetector {
             if state.job(&key).is_none() && parent.recount != [0; 3] {
                 parent.removal = Some(ParentRemoval::BeforeSnapshot(at.clone()));
             }
-            let mut cause = cause::base(at, was_right);
+            let mut cause = cause::base(at, was_right, state);
             if !was_right {
                 for clue in clues::of_parent(&key, parent.new_offsets(), state) {
                     cause.detail += &format!(" {clue}");

@@ -130,7 +130,7 @@ impl Detector for GroupDetector {
     fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         state.allocs().for_each(|alloc| self.count(alloc, 1));
         let was_right = findings.has_mismatch(at);
-        let cause = cause::base(at, was_right);
+        let cause = cause::base(at, was_right, state);
         let explain = |counter: &GroupCounter<'_>, error: i64| {
             survivors::suspect(counter, -error, state, &cause).filter(|_| !was_right).or_else(|| Some(cause.clone()))
         };

@@ -34,6 +34,7 @@ mod survivors;
 use std::collections::BTreeSet;
 
 use crate::acts::senders::Senders;
+use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, DamageKind, Record};
 use crate::fsm::outcome::Outcome;
@@ -205,9 +206,11 @@ impl<'b> Audit<'b> {
             let restarts = collector.finish(Some(*amount)).restarts;
             findings.extend(restarts.iter().filter_map(|restart| restarts::finding(restart, &self.types)));
         }
+        findings.retain(|finding| is_supported(finding, state));
         findings.iter_mut().for_each(|finding| finding.committed = self.committed(&finding.at));
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
-        let parents = state.jobs().filter(|job| job.is_parent()).map(|job| job.key.clone());
+        let parents = state.jobs().filter(|job| job.is_parent() && CHILD_COUNTS.can_judge(&job.key, state.coverage()));
+        let parents = parents.map(|job| job.key.clone());
         let parents: BTreeSet<JobKey> = findings.iter().filter_map(Finding::parent_key).chain(parents).collect();
         let (faults, findings) = fault::join(findings, state);
         Audited { faults, findings, parents: parents.into_iter().collect(), ..self.audited.clone() }
@@ -328,6 +331,20 @@ impl Subscriber for Audit<'_> {
             detector.damage(damage, &mut self.findings);
         }
     }
+}
+
+/// Returns true unless a row that the evidence may lack could refute the finding.
+fn is_supported(finding: &Finding, state: &State) -> bool {
+    let Some(coverage) = state.coverage() else { return true };
+    let topic = match finding.kind {
+        FindingKind::Negative | FindingKind::Drift | FindingKind::Orphan => &CHILD_COUNTS,
+        FindingKind::GroupDrift => &GROUP_COUNTS,
+        // These findings rest only on rows that are there.
+        FindingKind::StatusMismatch | FindingKind::SummaryShape => return true,
+        _ => return finding.is_about_evidence(),
+    };
+    let job = finding.namespace.clone().zip(finding.job.clone().or_else(|| finding.parent.clone()));
+    job.is_some_and(|(namespace, id)| topic.can_judge(&JobKey::new(namespace, id), Some(coverage)))
 }
 
 /// The first few differences to a snapshot, and how many there are.

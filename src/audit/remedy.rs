@@ -8,13 +8,14 @@ use serde::Serialize;
 use super::Audit;
 use super::fault::Fault;
 use super::finding::Rule;
+use crate::coverage::topics::CHILD_COUNTS;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{LogType, Record};
 use crate::fsm::Fsm;
 use crate::replay::{Subscriber, apply};
 use crate::types::{Index, JobKey, Term, Version};
 
-const RECONCILE: &str = "nomad system reconcile summaries";
+pub(super) const RECONCILE: &str = "nomad system reconcile summaries";
 
 /// The first release whose leaders register children right.
 pub(super) const REPAIRED: Version = Version::new(1, 0, 6);
@@ -55,7 +56,12 @@ pub fn reconcile(fsm: &mut Fsm, at: (Index, Term), subscriber: &mut dyn Subscrib
 
 /// Gives each lasting fault its remedy, by a trial on a copy of `live`, which stands after the entry `at`.
 pub(super) fn find(faults: &mut [Fault], live: &Fsm, at: (Index, Term)) {
-    if faults.iter().all(|fault| !fault.wrong_now) {
+    // The command ignores namespaces, so a job that the evidence lacks could make it do harm.
+    let has_all_jobs = live
+        .state()
+        .coverage()
+        .is_none_or(|coverage| CHILD_COUNTS.needs.iter().all(|table| coverage.of(*table).has_all_rows()));
+    if faults.iter().all(|fault| !fault.wrong_now) || !has_all_jobs {
         return;
     }
     let fsm = &mut Fsm::from_state(live.rules().clone(), live.state().clone());

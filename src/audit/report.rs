@@ -11,8 +11,10 @@ use super::fault::Fault;
 use super::finding::{self, Finding, FindingKind, Severity, Until};
 use super::{Audited, remedy};
 use crate::acts::senders;
+use crate::coverage::CoverageLimits;
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
+use crate::evidence::coverage::PartialSource;
 use crate::evidence::window::Window;
 use crate::evidence::{DamageKind, Scanned};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
@@ -27,7 +29,7 @@ const SCHEMA_VERSION: u32 = 2;
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct EvidenceSummary {
     pub path: String,
-    /// `boltdb`, `wal`, `snapshot` or `json`.
+    /// `boltdb`, `wal`, `snapshot`, `json`, `print` or `bundle`.
     pub store: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_index: Option<Index>,
@@ -71,6 +73,12 @@ impl EvidenceSummary {
         }
     }
 
+    /// Returns the kind of the evidence, if it is a printed state or a debug bundle.
+    #[doc(hidden)]
+    pub fn partial_source(&self) -> Option<PartialSource> {
+        PartialSource::ALL.into_iter().find(|source| source.name() == self.store)
+    }
+
     fn of(replay: &Replay, audited: &Audited) -> Self {
         let missing = |first_index, last_index| MissingEntries { first_index, last_index };
         let stopped = replay.reached.stopped_by.iter().filter(|damage| damage.kind == DamageKind::Gap);
@@ -80,6 +88,10 @@ impl EvidenceSummary {
         let mut gaps: Vec<MissingEntries> = holes.chain(stopped).collect();
         gaps.dedup();
         let (base, chosen) = (replay.base, &replay.chosen);
+        let mut of_window = EvidenceSummary::of_nothing(&replay.evidence.window);
+        if let Some(coverage) = replay.evidence.coverage() {
+            of_window.store = coverage.source.name().to_owned();
+        }
         EvidenceSummary {
             entries: audited.entries,
             base: ReplayBase { kind: base.name(), index: base.index(), term: base.term(&replay.evidence) },
@@ -92,7 +104,7 @@ impl EvidenceSummary {
             altered: replay.altered.clone(),
             cluster: replay.state().cluster_id().cloned(),
             stopped_at: replay.reached.stopped_by.as_ref().map(|_| replay.reached.index),
-            ..EvidenceSummary::of_nothing(&replay.evidence.window)
+            ..of_window
         }
     }
 }
@@ -148,7 +160,7 @@ pub struct AuditReport {
     #[serde(skip)]
     pub version_words: String,
     pub verdict: AuditVerdict,
-    /// Nothing could hide behind a hole or an unreadable entry.
+    /// Nothing could hide behind a hole or an unreadable entry, or in a missing table.
     pub complete: bool,
     pub wrong_now: usize,
     pub healed: usize,
@@ -283,7 +295,10 @@ impl AuditPlan<'_> {
             || self.matches_job_or_entry(replay)?;
         parents.retain(|parent| has_match && !wrong_outside_filter.contains(parent));
         let summary = EvidenceSummary::of(replay, &audited);
-        let mut report = AuditReport::new(summary, audited, self.fail_on, reaches && has_match);
+        let limits = CoverageLimits::of_audit(replay.state(), self.filter.scope());
+        let is_answered = reaches && has_match && limits.as_ref().is_none_or(|limits| limits.answered);
+        let mut report = AuditReport::new(summary, audited, self.fail_on, is_answered);
+        report.complete &= limits.is_none_or(|limits| limits.is_complete);
         if !has_match {
             notes.warn("the filter matches nothing that the audit checks");
             report.nothing_checked = Some(NothingChecked::NoMatch);

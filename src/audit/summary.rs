@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::children::is_child_of;
+use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, Summary};
 use crate::fsm::state::State;
@@ -103,7 +104,7 @@ impl SummaryTracker {
         SummaryTracker { job, gone: HashMap::new(), reconciled_at: None, snapshot_index: None }
     }
 
-    /// Returns `None` if the job has no summary at the end of the replay.
+    /// Returns `None` if the job has no summary at the end of the replay, or the evidence lacks what it counts.
     pub fn finish(self, replay: &mut Replay) -> Option<ExplainedSummary> {
         let mut counts = counts_of(&self.job, replay.state())?;
         counts.retain(|count| count.counter != "Unknown" || replay.fsm().rules().unknown_client_status);
@@ -188,11 +189,11 @@ fn counter_of(alloc: &Alloc, summary: &Summary) -> Option<&'static str> {
 /// The counts of a job in the order of `nomad job status`, which shows only the children of a parent.
 fn counts_of(job: &JobKey, state: &State) -> Option<Vec<ExplainedCount>> {
     let summary = state.summary(job)?;
-    Some(if state.job(job)?.is_parent() {
-        child_counts(job, summary, state)
+    if state.job(job)?.is_parent() {
+        CHILD_COUNTS.can_judge(job, state.coverage()).then(|| child_counts(job, summary, state))
     } else {
-        group_counts(job, summary, state)
-    })
+        GROUP_COUNTS.can_judge(job, state.coverage()).then(|| group_counts(job, summary, state))
+    }
 }
 
 fn child_counts(job: &JobKey, summary: &Summary, state: &State) -> Vec<ExplainedCount> {

@@ -326,6 +326,20 @@ fn remedy(fault: &Fault) -> Vec<String> {
     words
 }
 
+/// Returns the hint that takes the place of the remedy if the evidence lacks jobs that the remedy could harm.
+#[doc(hidden)]
+pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
+    let lacks_remedy = report.faults.iter().any(|fault| fault.wrong_now && fault.remedy.is_none());
+    if !lacks_remedy || report.evidence.partial_source().is_none() {
+        return None;
+    }
+    Some(format!(
+        "`{}` may repair this, but it ignores namespaces. First check that no periodic or parameterized job with a \
+         pending or running child has the same ID as a job in another namespace.",
+        remedy::RECONCILE
+    ))
+}
+
 /// What was wrong, when, and why, in one line.
 pub fn summary(fault: &Fault) -> String {
     format!("{}, {}. {}", headline(fault), since(fault), in_short(fault))
@@ -391,6 +405,7 @@ pub(crate) fn answer(report: &AuditReport, all_right: &str) -> String {
         _ if report.nothing_checked.is_some() => "Nothing was checked.".into(),
         0 if !report.wrong_outside_filter.is_empty() => "No wrong count matches the filter.".into(),
         0 if report.complete => all_right.into(),
+        0 if report.evidence.partial_source().is_some() => "No wrong count was found.".into(),
         0 => "No count is wrong in the entries that could be read.".into(),
         1 => format!("1 job is counted wrong {when}."),
         n => format!("{} jobs are counted wrong {when}.", number(n)),
@@ -432,7 +447,10 @@ pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
             .then(|| format!(" Upgrade to Nomad {version} or newer: until then, a launch can break a count again."))
     });
     let checked = match evidence.entries {
-        0 if evidence.base.kind == "snapshot" => format!("The snapshot at entry {}", evidence.base.index),
+        0 if evidence.base.kind == "snapshot" => {
+            let source = evidence.partial_source().map_or("snapshot".to_owned(), |source| source.to_string());
+            format!("The {source} at entry {}", evidence.base.index)
+        }
         entries => format!("{} entries", number(entries as usize)),
     };
     let (upgrade, version) = (upgrade.unwrap_or_default(), &report.version_words);

@@ -51,6 +51,7 @@ impl CompareCommand {
         }
         all_different("compare", &self.paths)?;
         let given = commitment::open(&self.paths, reporter)?;
+        given.iter().try_for_each(|server| super::partial::require_specifications(&server.evidence))?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);
         compare::compare_states(&given, &mut comparison, rules, &mut self.output.redactor(), reporter)?;

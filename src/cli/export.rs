@@ -85,6 +85,9 @@ impl ExportCommand {
             return Err(Error::OutOfEvidence(format!("{}: there is nothing to export", path.display())));
         };
         let evidence = replay.evidence.clone();
+        if format == ExportFormat::Sqlite {
+            record::check_recordable(&evidence)?;
+        }
         let bodies = LogBodies::of(&evidence);
         let mut audit = Audit::of_log(&replay, &bodies, self.types.0.clone(), None);
         let mut recorder =

@@ -24,8 +24,8 @@ use serde::Serialize;
 
 use super::exit::Exit;
 use super::flags::{Output, Query, Selection};
-use super::operands;
 use super::terminal::{self, Reporter};
+use super::{operands, partial};
 
 /// An entry after which the expression is true.
 #[derive(Serialize)]
@@ -88,6 +88,10 @@ impl FindCommand {
             out.write_all([])?;
             return Ok(Exit::Findings);
         };
+        let named = Vec::from_iter(TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())));
+        partial::require_tables(replay.state(), &named, "find")?;
+        let scope = self.query.rows.filter.scope();
+        let has_tables = partial::check_tables(replay.state(), &named, &named, scope, reporter);
         let evidence = Arc::clone(&replay.evidence);
         let bodies = LogBodies::of(&evidence);
         let redactor = self.output.redactor_for(&[&replay]);
@@ -121,7 +125,7 @@ impl FindCommand {
         if !search.hits.is_empty() {
             return Ok(Exit::Success);
         }
-        Ok(match self.query.replay.judge(replay, reporter) {
+        Ok(match self.query.replay.judge_tables(replay, has_tables, reporter) {
             Exit::Success => Exit::Findings,
             unsure => unsure,
         })

@@ -11,10 +11,12 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args, CommandFactory, ValueEnum};
 use raftscope::audit::report::AuditVerdict;
+use raftscope::coverage::{self, QuestionScope};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner};
+use raftscope::fsm::table::TableName;
 use raftscope::history::subject::Haystack;
 use raftscope::jq::{Expression, Program};
 use raftscope::render::text::{brief, hanging, visible};
@@ -37,6 +39,7 @@ use super::exit::Exit;
 use super::json_out::JsonOut;
 use super::legacy::{self, append::AppendFlag, range::FromIndexFlag};
 use super::pager::{self, Out};
+use super::partial;
 use super::progress::ProgressWhen;
 use super::salvage;
 use super::terminal::{self, Reporter};
@@ -70,7 +73,7 @@ macro_rules! group {
 
 #[derive(Args, Debug)]
 pub struct PathArg {
-    /// PATH is a server's data directory, a copy of its log, or a backup. It defaults to the current directory.
+    /// PATH is a server's data directory, a copy of its log, a backup or a printed state. It defaults to the current directory.
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -149,6 +152,9 @@ pub struct ReplayFlags {
     pub salvage: bool,
     #[command(flatten)]
     pub appended: AppendFlag,
+    /// The command can work with the lists of a debug bundle.
+    #[arg(skip)]
+    pub takes_stubs: bool,
 }
 
 /// The index and the expression of `--patch`. A time has colons of its own, so the longest index before one counts.
@@ -195,6 +201,9 @@ impl ReplayFlags {
             _ if self.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
             _ => commitment::most_up_to_date(paths, reporter)?,
         };
+        if !self.takes_stubs {
+            partial::require_specifications(&source.evidence)?;
+        }
         if self.salvage && !self.allow_incomplete {
             reporter.make_unsure();
         }
@@ -228,10 +237,26 @@ impl ReplayFlags {
     /// Warns of what makes the answer unsure, and decides the exit code of an answer without findings. The last that a
     /// command does with its replay: to free a large state takes longer than most answers, and the program ends now.
     pub fn judge(&self, replay: Replay, reporter: &Reporter) -> Exit {
+        self.judge_needing(replay, &[TableName::Jobs, TableName::Allocs], reporter)
+    }
+
+    /// Does what [`ReplayFlags::judge`] does, for a command that has an answer if the evidence has these tables.
+    pub fn judge_needing(&self, replay: Replay, needed: &[TableName], reporter: &Reporter) -> Exit {
+        partial::note_missing_tables(replay.state(), reporter);
+        let has_tables = coverage::has_rows(replay.state(), needed, QuestionScope::Cluster);
+        self.judge_tables(replay, has_tables, reporter)
+    }
+
+    /// Does what [`ReplayFlags::judge`] does, for a command that has itself said which tables the evidence lacks.
+    pub fn judge_tables(&self, replay: Replay, has_needed_tables: bool, reporter: &Reporter) -> Exit {
         let reasons = replay.reached.reasons();
         std::mem::forget(replay);
         reasons.iter().for_each(|reason| reporter.warn(reason.as_str()));
-        if reasons.is_empty() || self.allow_incomplete { Exit::Success } else { Exit::Incomplete }
+        if (reasons.is_empty() && has_needed_tables) || self.allow_incomplete {
+            Exit::Success
+        } else {
+            Exit::Incomplete
+        }
     }
 
     pub fn exit(&self, verdict: AuditVerdict) -> Exit {

@@ -155,6 +155,9 @@ impl Following {
         let reporter = if self.cause() == StartCause::First { self.reporter.clone() } else { self.reporter.quieter() };
         while self.await_turn() {
             if let Some(replay) = self.follower.start(&reporter)? {
+                if let Some(source) = replay.evidence.coverage().map(|coverage| coverage.source) {
+                    return Err(Error::Usage(format!("--follow cannot watch a {source}; give the server's directory")));
+                }
                 let (base, versions) = (replay.base.index(), replay.chosen.versions());
                 self.reporter.detail(&format!("replaying from index {base} as Nomad {versions}"));
                 (self.is_behind, self.is_over) = (true, false);

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
+use raftscope::coverage::CoverageLimits;
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;
 use raftscope::error::Error;
@@ -27,6 +28,7 @@ use super::doctor::text::ProblemText;
 use super::exit::Exit;
 use super::flags::{MessageFlags, Output, PathArg, Query};
 use super::history::print_last;
+use super::legacy::keys::AuditDocument;
 use super::pipe;
 use super::terminal::Reporter;
 
@@ -48,6 +50,8 @@ pub struct FrontPage {
 struct FrontDocument<'d, I> {
     #[serde(flatten)]
     report: &'d AuditReport,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    coverage: Option<&'d CoverageLimits>,
     problems: &'d [Problem],
     incidents: I,
 }
@@ -65,20 +69,14 @@ impl FrontPage {
         }
         let shown = pipe::heading(&path);
         let Some(mut replay) = self.query.open(&path, Purpose::History, &reporter.quieter())? else {
-            let report = audit::of_nothing(&path)?;
+            let document = AuditDocument::from(audit::of_nothing(&path)?);
             match self.output.style.format {
                 Format::Table => {
-                    self.output.ready_text(&text::report(
-                        &report,
-                        None,
-                        FailOn::default(),
-                        false,
-                        &self.output.style,
-                    ))?;
+                    self.output.ready_text(&text::report(&document, FailOn::default(), false, &self.output.style))?;
                 }
-                _ => self.output.document(&report)?,
+                _ => self.output.document(&document)?,
             }
-            return Ok(self.query.replay.exit(report.verdict));
+            return Ok(self.query.replay.exit(document.report.verdict));
         };
         let (fail_on, rows) = (FailOn::default(), &self.query.rows);
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
@@ -95,13 +93,18 @@ impl FrontPage {
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
                 report: &report,
+                coverage: found.coverage.as_ref(),
                 problems: &found.problems,
                 incidents: found.listed_incidents(),
             })?;
         } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
             let end = replay.range.1;
             let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
-            let what = if report.evidence.first_index.is_some() { "the raft log" } else { "a snapshot of the state" };
+            let what = match (report.evidence.first_index, &found.coverage) {
+                (Some(_), _) => "the raft log",
+                (None, Some(_)) => "the printed state",
+                (None, None) => "a snapshot of the state",
+            };
             self.output.text(&format!(
                 "{shown}: {what} of a Nomad server, up to entry {end}{}\n\n",
                 time.unwrap_or_default()
@@ -112,7 +115,8 @@ impl FrontPage {
             words.headlines(&found.incidents(true), "`raftscope doctor`");
             let overview =
                 text::overview(&report, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
-            self.output.ready_text(&(words.text + &overview))?;
+            self.output
+                .ready_text(&(words.text + &overview + &text::limits(found.coverage.as_ref(), &self.output.style)))?;
             print_last(history, &self.output)?;
             let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);

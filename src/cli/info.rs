@@ -1,6 +1,7 @@
 //! The `info` command describes what a log, a backup or a ledger holds.
 //!
-//! `info/contents.rs` prints the tables that `--types` shows for a snapshot.
+//! `info/contents.rs` prints the tables that `--types` shows for a snapshot, and `info/partial.rs` describes a printed
+//! state or a debug bundle.
 
 use std::fmt::Write as _;
 use std::ops::ControlFlow;
@@ -28,6 +29,9 @@ use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
 use super::terminal::Reporter;
 
 mod contents;
+mod partial;
+
+use partial::PartialInfo;
 
 /// The columns of the one row in CSV.
 const LOG: &str = "path store size first_index last_index entries bytes complete terms gaps damage undecodable servers \
@@ -143,16 +147,20 @@ impl InfoCommand {
         } else if self.salvage {
             reporter.note(NOTHING_TO_CARVE);
         }
-        self.print(&info)?;
+        self.print(&info, PartialInfo::of(&evidence)?.as_ref())?;
         Ok(if lost || tally.is_damaged() { Exit::Incomplete } else { Exit::Success })
     }
 
     /// With `--types`, NDJSON and CSV have a row for each type, or for each table of a snapshot without a log.
-    fn print(&self, info: &EvidenceInfo<'_>) -> Result<(), Error> {
+    fn print(&self, info: &EvidenceInfo<'_>, partial: Option<&PartialInfo>) -> Result<(), Error> {
         let output = &self.output;
         let mut document = serde_json::to_value(info).map_err(|error| Error::Internal(error.to_string()))?;
         if let Some(members) = document.as_object_mut() {
             members.retain(|_, value| !value.is_null());
+            if let Some(partial) = partial {
+                members.insert("store".into(), partial.source.name().into());
+                members.insert("coverage".into(), serde_json::json!(partial));
+            }
         }
         match (output.style.format, &info.types) {
             (Format::Json, _) => output.document(&document),
@@ -162,7 +170,7 @@ impl InfoCommand {
             },
             (Format::Ndjson | Format::Csv, None) => output.records(LOG, [&document]),
             (_, types) => {
-                output.exact_text(&summary(info))?;
+                output.exact_text(&partial.map_or_else(|| summary(info), |partial| partial.summary(info)))?;
                 if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
                     output.text("\n")?;
                     output.rows(TYPES).write_all(types)?;

@@ -45,6 +45,7 @@ mod logs;
 mod man;
 mod operands;
 mod pager;
+mod partial;
 mod pipe;
 mod progress;
 mod record;
@@ -72,8 +73,8 @@ Three examples:
   raftscope spec report server/raft      prints that job as it was submitted";
 
 const CLOSING: &str = "\
-PATH is a server's data directory, a copy of its server/raft, a backup, or a ledger that `record` wrote. It defaults \
-to the current directory, and `-` is standard input. `raftscope COMMAND --help` explains a command.
+PATH is a server's data directory, a copy of its server/raft, a backup, a printed state, or a ledger that `record` wrote. \
+It defaults to the current directory, and `-` is standard input. `raftscope COMMAND --help` explains a command.
 
 `doctor` exits with 1 if an error is open. `audit` exits with 1 if Nomad's own state has a fault, such as a wrong \
 count. `raftscope PATH` prints a summary and exits as `audit` does, so it can exit with 0 while errors are open. Code 2 \

@@ -161,7 +161,7 @@ impl ReportCommand {
         let text = fitted(|parts| {
             mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts))
         });
-        let complete = mortem.is_some_and(|mortem| mortem.diagnosis().complete);
+        let complete = mortem.is_some_and(|mortem| mortem.diagnosis().is_answered());
         Ok(MadePage { text, complete, is_empty: full.report.nothing_checked.is_some() })
     }
 

@@ -11,7 +11,9 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
+use raftscope::entry::redact::holds_marker;
 use raftscope::error::Error;
+use raftscope::fsm::table::TableName;
 use raftscope::history::subject::{self, Haystack};
 use raftscope::ledger::LedgerFile;
 use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, UnprovenEntries, in_older_snapshot};
@@ -115,7 +117,10 @@ impl SpecCommand {
         }
         let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
         let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
-        let exit = self.replay.judge(replay, reporter);
+        if found.is_none() {
+            super::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
+        }
+        let exit = self.replay.judge_tables(replay, true, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
         found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
@@ -169,7 +174,13 @@ impl SpecCommand {
     }
 
     fn print(&self, key: &JobKey, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<(), Error> {
-        super::print(&self.text(spec, version, reporter)?)?;
+        let text = self.text(spec, version, reporter)?;
+        super::print(&text)?;
+        if holds_marker(&String::from_utf8_lossy(&text)) {
+            reporter.warn(
+                "the evidence was printed with hidden values, such as [Env#1]; replace them before you run the job",
+            );
+        }
         if let Some((at, time)) = spec.purged {
             let time = time.map(|time| format!("at {} ", TimeStyle::Full.of(time.time))).unwrap_or_default();
             let last = if self.version.is_none() { "; this is its last specification" } else { "" };

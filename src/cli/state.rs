@@ -12,6 +12,8 @@ use std::path::Path;
 
 use clap::Args;
 use raftscope::error::Error;
+use raftscope::evidence::coverage::CoverageRow;
+use raftscope::fsm::state::State;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::jq::{Program, Reach};
 use raftscope::questions::diff::TableRows;
@@ -25,6 +27,7 @@ use super::exit::Exit;
 use super::flags::{Output, Query};
 use super::job_operand::JobOperands;
 use super::legacy::db::LedgerFlag;
+use super::partial;
 use super::terminal::Reporter;
 
 /// Print the whole state of the server at one moment.
@@ -59,12 +62,19 @@ pub fn tables(asked: &[TableName]) -> Vec<TableName> {
     TableName::ALL.iter().copied().filter(|table| asked.is_empty() || asked.contains(table)).collect()
 }
 
+/// Returns the coverage of each of these tables that is not whole, so that the output does not pass for a whole state.
+fn limited_tables(tables: &[TableName], state: &State) -> Vec<CoverageRow> {
+    let Some(coverage) = state.coverage() else { return Vec::new() };
+    tables.iter().filter(|table| !coverage.of(**table).is_whole()).map(|table| coverage.row(*table)).collect()
+}
+
 impl StateCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
         }
         let path = self.query.rows.take_job("state", &self.operands.operands)?;
+        self.query.replay.takes_stubs = true;
         if self.claims {
             return self.print_claims(&path, reporter);
         }
@@ -80,15 +90,16 @@ impl StateCommand {
             return Ok(Exit::Success);
         };
         reporter.run(&mut replay, &mut [])?;
+        let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
         let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
         let wanted = choice.first(self.query.rows.limit.unwrap_or(usize::MAX), &tables)?;
-        let print = match self.output.style.format {
-            Format::Table => columns::print_tables,
-            Format::Csv => columns::print_csv,
-            Format::Ndjson => json::print_lines,
-            _ => json::print,
-        };
-        print(&self.output, &wanted, &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay])))?;
+        let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
+        match self.output.style.format {
+            Format::Table => columns::print_tables(&self.output, &wanted, printer)?,
+            Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,
+            Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
+            _ => json::print(&self.output, &wanted, &limited_tables(&tables, replay.state()), printer)?,
+        }
         if self.output.style.format == Format::Table {
             let claims = claims::of_rows(&wanted, &replay)?;
             if !claims.is_empty() {
@@ -98,7 +109,23 @@ impl StateCommand {
         }
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
-        Ok(self.query.replay.judge(replay, reporter))
+        Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
+    }
+
+    /// Removes the tables that the evidence lacks, so that none is printed as empty. It returns false if rows that the
+    /// user has asked for are missing.
+    fn keep_known(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> Result<bool, Error> {
+        let Some(coverage) = state.coverage() else { return Ok(true) };
+        let is_in_jq = |table: &TableName| self.output.style.jq.as_ref().is_some_and(|jq| jq.mentions(table.name()));
+        if !self.query.replay.allow_incomplete {
+            partial::require_tables(state, &Vec::from_iter(tables.iter().copied().filter(is_in_jq)), "--jq")?;
+        }
+        let named = Vec::from_iter(tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)));
+        let scope = self.query.rows.filter.scope();
+        let has_tables =
+            partial::check_tables(state, if named.is_empty() { tables } else { &named }, &named, scope, reporter);
+        tables.retain(|table| !coverage.of(*table).is_missing());
+        Ok(has_tables)
     }
 
     /// `--filter` and `--since` choose the volumes.
@@ -110,7 +137,9 @@ impl StateCommand {
         let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
         let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
         self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.query.rows.limit.unwrap_or(usize::MAX)))?;
-        Ok(self.query.replay.judge(replay, reporter))
+        let scope = self.query.rows.filter.scope();
+        let has_tables = partial::check_tables(replay.state(), &claims::TABLES, &claims::TABLES, scope, reporter);
+        Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
     }
 
     fn jq_can_reach(&self, table: TableName) -> bool {
@@ -124,7 +153,7 @@ impl StateCommand {
         let tables: Vec<TableRows> = tables.iter().map(|table| (*table, Vec::new())).collect();
         match self.output.style.format {
             Format::Table | Format::Csv | Format::Ndjson => Ok(()),
-            _ => json::print_document(&self.output, &tables, &mut |_, _| Ok(())),
+            _ => json::print_document(&self.output, &tables, &[], &mut |_, _| Ok(())),
         }
     }
 }

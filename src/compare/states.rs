@@ -1,11 +1,12 @@
 //! The states that servers load at their next start: their newest snapshot, then their log. Servers with the same log can
 //! load different ones: an upgrade changes what an old entry does, and a snapshot keeps what it had done.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Comparison, ComparisonVerdict, Difference, DifferenceKind, Holders, ServerLog};
+use crate::coverage::tables_in_words;
 use crate::entry::message_type::{MessageTypes, short};
 use crate::entry::redact::Redactor;
 use crate::error::Error;
@@ -29,6 +30,9 @@ use crate::types::{Index, JobKey, Version};
 /// The maximum number of differing fields that are described for one job.
 const TOLD: usize = 3;
 
+const COMPARED: [TableName; 5] =
+    [TableName::Jobs, TableName::JobSummaries, TableName::Evals, TableName::Allocs, TableName::Deployments];
+
 /// A server that can load the state at the common index.
 struct Starter<'g> {
     number: usize,
@@ -36,6 +40,8 @@ struct Starter<'g> {
     base: Base,
     holdings: Holdings,
     snapshots: RefCell<SnapshotCache>,
+    /// Says which of the compared tables are not whole, once the state has been loaded.
+    lack: OnceCell<String>,
 }
 
 /// What differs in a job: a field, and its text on either side.
@@ -82,6 +88,8 @@ pub fn compare_states(
         let mut found = Vec::new();
         for other in &others {
             let theirs = other.load(at, &rules, &mut [])?;
+            first.note_coverage(&mine);
+            other.note_coverage(&theirs);
             let is_whole = first.damage().is_none() && other.damage().is_none();
             found.push(if is_whole {
                 differing([(first, &mine), (other, &theirs)], redactor)?
@@ -152,7 +160,14 @@ fn starters<'g>(
     for (number, log, held) in held {
         let newest = held.snapshots.last().is_none_or(|snapshot| *snapshot <= at);
         match held.newest_for(at).filter(|_| newest) {
-            Some(base) => starters.push(Starter { number, log, base, holdings: held, snapshots: RefCell::default() }),
+            Some(base) => starters.push(Starter {
+                number,
+                log,
+                base,
+                holdings: held,
+                snapshots: RefCell::default(),
+                lack: OnceCell::new(),
+            }),
             None => {
                 notes.note(format!("{}: the state that it would load cannot be compared with the others", log.name))
             }
@@ -178,7 +193,14 @@ impl Starter<'_> {
 
     /// Why the state that was loaded lacks rows.
     fn damage(&self) -> Option<String> {
-        self.snapshots.borrow().damage().next().cloned()
+        self.snapshots.borrow().damage().next().or(self.lack.get()).cloned()
+    }
+
+    /// Rows that a printed state lacks would look like differences.
+    fn note_coverage(&self, state: &State) {
+        if let Some(lack) = state.coverage().and_then(|coverage| tables_in_words(coverage, &COMPARED)) {
+            self.lack.get_or_init(|| lack);
+        }
     }
 }
 

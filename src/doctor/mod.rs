@@ -17,6 +17,7 @@
 //! | `view/` | How is it said? |
 //!
 //! `continuation.rs` lets a doctor go on where an earlier one stopped, and `watch.rs` follows a growing log.
+//! `limits.rs` says what partial evidence has left unchecked.
 
 mod advice;
 mod causes;
@@ -26,6 +27,7 @@ mod continuation;
 mod endings;
 mod episodes;
 mod incidents;
+mod limits;
 #[cfg(test)]
 mod manual;
 mod problems;
@@ -37,6 +39,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::acts::{ActReader, Scope, Subject, decode, is_launch};
+use crate::coverage::topics;
 use crate::entry::message::Message;
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{Evidence, Record};
@@ -58,12 +61,13 @@ use cluster::targets::{self, CheckTarget};
 use cluster::tracker::Tracker;
 use cluster::view::{ClusterView, Occasion};
 pub(crate) use episodes::DescriptionSource;
-use episodes::Episodes;
 pub(crate) use episodes::RecordedProblems;
 pub(crate) use episodes::revisions::ProblemRevision;
 use episodes::schedule::{Agenda, Schedule};
+use episodes::{CheckGap, Episodes};
 pub use incidents::Incident;
 pub(crate) use incidents::page_id;
+pub(crate) use limits::DoctorQuestion;
 #[doc(hidden)]
 pub use problems::headline::ViewHeadline;
 pub(crate) use problems::identity::ProblemKey;
@@ -115,6 +119,7 @@ pub struct Doctor<'b> {
     has_base: bool,
     /// The doctor has taken over the memory in a checkpoint.
     has_resumed: bool,
+    has_partial_state: bool,
 }
 
 impl<'b> Doctor<'b> {
@@ -136,6 +141,7 @@ impl<'b> Doctor<'b> {
             schedule: Schedule::default(),
             has_base: false,
             has_resumed: false,
+            has_partial_state: replay.state().coverage().is_some(),
         }
     }
 
@@ -165,7 +171,8 @@ impl<'b> Doctor<'b> {
         state: &'s State,
     ) -> impl Iterator<Item = (&'s JobKey, JobAvailability)> {
         let availability = |job: &JobKey| JobAvailability::of(&self.tracker.health.job(job).timeline);
-        state.jobs().filter_map(move |job| Some((&job.key, availability(&job.key)?)))
+        let judged = state.jobs().filter(|job| topics::can_judge_health(job, state.coverage()));
+        judged.filter_map(move |job| Some((&job.key, availability(&job.key)?)))
     }
 
     /// The last snapshot that the doctor had to take its state from.
@@ -207,7 +214,10 @@ impl<'b> Doctor<'b> {
         let standing = self.take_standings().pop().map(|change| change.standing);
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        Verdict::in_cluster(subject, standing, &cluster)
+        if self.gap_of(&subject, state) == CheckGap::OwnSymptoms {
+            return None;
+        }
+        cluster.state.known(|| Verdict::in_cluster(subject, standing, &cluster))?
     }
 
     pub(crate) fn take_revisions(&mut self) -> Vec<ProblemRevision> {
@@ -218,9 +228,9 @@ impl<'b> Doctor<'b> {
         self.episodes.forget_resolved();
     }
 
-    /// False if the body of a row could not be read, so that a check may have missed something.
+    /// False if the body of a row could not be read, or the evidence lacks rows, so that a check may have missed something.
     pub fn is_complete(&self) -> bool {
-        self.stored.was_all_readable()
+        self.stored.was_all_readable() && !self.has_partial_state
     }
 
     fn advance(&mut self, index: Index, time: Option<EntryTime>) {
@@ -256,7 +266,11 @@ impl<'b> Doctor<'b> {
             due.iter().chain(&postponed).for_each(|target| stops.examine(target, &cluster));
         }
         if let Some(standings) = &mut self.standings {
-            due.iter().chain(&postponed).for_each(|target| standings.note(target, &cluster));
+            for target in due.iter().chain(&postponed) {
+                if cluster.state.known(|| standings.note(target, &cluster)).is_none() {
+                    self.episodes.gaps.insert(target.clone(), CheckGap::OwnSymptoms);
+                }
+            }
         }
         self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
     }

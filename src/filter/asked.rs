@@ -3,6 +3,7 @@
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, launcher};
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Subject, TargetKind};
+use crate::coverage::QuestionScope;
 use crate::error::Error;
 use crate::types::{Index, JobKey};
 
@@ -67,6 +68,16 @@ impl Filter {
     #[doc(hidden)]
     pub fn one_namespace(&self) -> Option<&str> {
         self.one_value(Key::Namespace)
+    }
+
+    /// The part of the cluster that the filter is about.
+    #[doc(hidden)]
+    pub fn scope(&self) -> QuestionScope<'_> {
+        match (self.subject(), self.one_namespace()) {
+            (Some(Subject::Job(key)), _) => QuestionScope::Job(key),
+            (_, Some(namespace)) => QuestionScope::Namespace(namespace),
+            _ => QuestionScope::Cluster,
+        }
     }
 
     /// The value of `by=`, if there is exactly one, it has no wildcard, and the filter asks for nothing else.

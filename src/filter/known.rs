@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
 use crate::acts::{decode, senders};
+use crate::coverage::of_unknown_name;
 use crate::entry::body::acl::TokenNames;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -15,6 +16,7 @@ use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::replay::base::Base;
+use crate::replay::snapshots::restored_coverage;
 use crate::replay::start;
 use crate::rows::{self, LogBodies};
 use crate::types::{Index, Term, Version, suggest};
@@ -122,6 +124,17 @@ impl Filter {
         let key = condition.key.name();
         let Some(typed) = value.typed() else { return Ok(()) };
         let hint = suggest::hint(&typed, others.iter().map(String::as_str));
+        if let Some(coverage) = restored_coverage(evidence)? {
+            let table = match condition.key {
+                Key::Alloc => TableName::Allocs,
+                Key::Eval => TableName::Evals,
+                Key::Deployment => TableName::Deployments,
+                Key::Node => TableName::Nodes,
+                Key::By => TableName::AclTokens,
+                _ => TableName::Jobs,
+            };
+            return Err(of_unknown_name(format!("--filter {key}={typed}: not found{hint}"), &[table], &coverage));
+        }
         let limit = if evidence.log.bounds().is_none() { crate::words::BACKUP_LACKS_THE_PAST } else { "" };
         Err(Error::Usage(format!("--filter {key}={typed}: not found{limit}{hint}")))
     }

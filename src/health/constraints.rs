@@ -8,6 +8,7 @@ use std::fmt;
 use regex_lite::Regex;
 
 use crate::entry::body::details::ConstraintDetails;
+use crate::entry::redact::holds_marker;
 
 #[derive(Debug)]
 pub struct Constraint {
@@ -81,6 +82,8 @@ impl Constraint {
             ("distinct_hosts", _) => true,
             ("is_set" | "distinct_property", _) => left.is_some(),
             ("is_not_set", _) => left.is_none(),
+            // A value that raftscope has hidden in its own output is unknown.
+            _ if [left, right].into_iter().flatten().any(holds_marker) => return None,
             // Nomad 1.11 takes a missing property for an empty one here, but that is not documented.
             ("!=" | "not", None) if left.or(right) == Some("") => return None,
             ("!=" | "not", _) => left != right,

@@ -6,9 +6,11 @@ use super::subject::{Haystack, Subject};
 use crate::acts::object::{self, ClusterObject, ObjectKind};
 use crate::acts::senders::{self, Sender, Senders};
 use crate::acts::{Act, Action, Target, TargetKind, decode, job_key};
+use crate::coverage::of_unknown_name;
 use crate::entry::message::Message;
 use crate::error::Error;
 use crate::evidence::Record;
+use crate::evidence::coverage::StateCoverage;
 use crate::filter::{EntryType, JobFact, carried};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
@@ -40,12 +42,13 @@ pub(crate) struct Search<'t> {
     names: BTreeSet<String>,
     /// True if the evidence has no entries, only a state.
     is_backup: bool,
+    coverage: Option<StateCoverage>,
 }
 
 impl<'t> Search<'t> {
     pub fn new(text: &'t str, namespace: Option<&'t str>) -> Self {
         let namespace = namespace.filter(|namespace| *namespace != "*");
-        Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new(), is_backup: false }
+        Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new(), is_backup: false, coverage: None }
     }
 
     pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
@@ -68,6 +71,7 @@ impl<'t> Search<'t> {
     fn log(&mut self, replay: &Replay) -> Result<(), Error> {
         let bodies = LogBodies::of(&replay.evidence);
         self.is_backup = replay.evidence.log.bounds().is_none();
+        self.coverage = replay.state().coverage().cloned();
         let mut senders = Senders::out_of(&bodies);
         senders.up_to_base(replay);
         self.state(replay.state(), &bodies)?;
@@ -259,6 +263,18 @@ impl<'t> Search<'t> {
         }
     }
 
+    /// Returns the tables in which somebody who has typed the text would expect it.
+    fn likely_tables(&self) -> Vec<TableName> {
+        let prefix = self.text.split_once(':').map_or("", |(prefix, _)| prefix);
+        let is_id = self.text.len() >= 4 && self.text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        match ObjectKind::ALL.iter().find(|kind| kind.prefix() == prefix) {
+            Some(kind) => vec![kind.table()],
+            None if prefix == "job" || self.text.contains(['/', '@']) => vec![TableName::Jobs],
+            None if is_id => vec![TableName::Allocs, TableName::Evals, TableName::Deployments, TableName::Nodes],
+            None => vec![TableName::Jobs, TableName::Nodes],
+        }
+    }
+
     /// The one subject that fits best, among those that `is_wanted`.
     pub fn best(&self, is_wanted: impl Fn(&Subject) -> bool) -> Result<Subject, Error> {
         let wanted = self.found.values().map(|found| found.iter().filter(|s| is_wanted(s)).collect::<Vec<_>>());
@@ -269,6 +285,10 @@ impl<'t> Search<'t> {
         match found.as_slice() {
             [] => {
                 let hint = suggest::hint(text, self.names.iter().map(String::as_str).filter(|name| *name != text));
+                if let Some(coverage) = &self.coverage {
+                    let complaint = format!("nothing has the name or ID `{text}`{hint}");
+                    return Err(of_unknown_name(complaint, &self.likely_tables(), coverage));
+                }
                 let (evidence, limit) =
                     if self.is_backup { ("this backup", BACKUP_LACKS_THE_PAST) } else { ("this log", "") };
                 let place = self.namespace.map_or(evidence.to_owned(), |namespace| format!("namespace {namespace}"));

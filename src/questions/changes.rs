@@ -39,6 +39,17 @@ pub struct ChangeLine {
 impl ChangeLine {
     /// The lines for a row before and after: one for a row that came or went, else one for each field.
     pub fn of(id: &RowId, before: Option<Row>, after: Option<Row>, redactor: &mut Redactor) -> Vec<Self> {
+        ChangeLine::of_fields(id, before, after, |_| true, redactor)
+    }
+
+    /// Returns the lines of [`ChangeLine::of`], but only those fields that `is_wanted`.
+    pub(crate) fn of_fields(
+        id: &RowId,
+        before: Option<Row>,
+        after: Option<Row>,
+        is_wanted: fn(&FieldChange<'_>) -> bool,
+        redactor: &mut Redactor,
+    ) -> Vec<Self> {
         let secrecy = id.table.secrecy();
         redactor.enter_record(Row::secrets_of(before.iter().zip(&after).flat_map(<[_; 2]>::from), secrecy));
         let line = |change, field| ChangeLine { id: id.clone(), change, field, before: None, after: None };
@@ -56,7 +67,7 @@ impl ChangeLine {
                     let [before, after] = [change.before, change.after].map(|value| json(value?, change.secrecy));
                     ChangeLine { before, after, ..line("changed", change.path.clone()) }
                 };
-                changes(&before, &after, secrecy).into_iter().map(field).collect()
+                changes(&before, &after, secrecy).into_iter().filter(is_wanted).map(field).collect()
             }
         };
         redactor.leave_record();

@@ -1,12 +1,14 @@
 //! What changed in the state between two moments or two backups, as JSON Patch (RFC 6902) on what `state --jq .` prints.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 
-use crate::entry::redact::Redactor;
+use crate::entry::redact::{Redactor, holds_marker};
 use crate::fsm::table::{Printed, TableName};
 use crate::questions::changes::{ChangeLine, RawJson};
-use crate::rows::delta::push_key;
-use crate::rows::{Bodies, KeyedRow, RowError, RowId};
+use crate::rows::delta::{FieldChange, push_key};
+use crate::rows::{Bodies, KeyedRow, Row, RowError, RowId};
 
 /// The wanted rows of a table, in Nomad's order.
 pub type TableRows = (TableName, Vec<KeyedRow>);
@@ -61,7 +63,7 @@ pub fn changes(
     redactor: &mut Redactor,
 ) -> Result<Vec<StateChange>, RowError> {
     let [before, after] = [before, after].map(|tables| DiffSide { tables, bodies });
-    compare(before, after, |then, now| then != now, redactor)
+    compare(before, after, |then, now| then != now, |_| true, redactor)
 }
 
 /// The rows of one state, and the evidence that they point into.
@@ -78,13 +80,24 @@ pub fn between(
     redactor: &mut Redactor,
 ) -> Result<Vec<StateChange>, RowError> {
     // Equal positions in different files say nothing about the content, so all other rows are built and compared.
-    compare(before, after, |_, _| true, redactor)
+    compare(before, after, |_, _| true, is_known, redactor)
+}
+
+/// A value that raftscope has hidden in a printed state is unknown, so it is not a change.
+fn is_known(change: &FieldChange<'_>) -> bool {
+    let values = change.before.zip(change.after).map(<[&Row; 2]>::from);
+    // A row has bytes, such as a payload, in Base64.
+    let is_hidden = |text: &str| {
+        holds_marker(text) || STANDARD.decode(text).is_ok_and(|bytes| holds_marker(&String::from_utf8_lossy(&bytes)))
+    };
+    !values.into_iter().flatten().filter_map(Row::as_text).any(is_hidden)
 }
 
 fn compare(
     from: DiffSide<'_>,
     to: DiffSide<'_>,
     may_differ: fn(&KeyedRow, &KeyedRow) -> bool,
+    is_wanted: fn(&FieldChange<'_>) -> bool,
     redactor: &mut Redactor,
 ) -> Result<Vec<StateChange>, RowError> {
     let mut found = Vec::new();
@@ -93,9 +106,8 @@ fn compare(
             let Some((id, _)) = after.or(before) else { return Ok(()) };
             let [before, after] =
                 [(before, from), (after, to)].map(|(row, side)| row.map(|(_, row)| row.build(side.bodies)).transpose());
-            found.extend(
-                ChangeLine::of(id, before?, after?, redactor).into_iter().map(|line| StateChange::Row(at, line)),
-            );
+            let lines = ChangeLine::of_fields(id, before?, after?, is_wanted, redactor);
+            found.extend(lines.into_iter().map(|line| StateChange::Row(at, line)));
             Ok(())
         };
     let same = |rows: &[KeyedRow], (id, _): &KeyedRow| rows.binary_search_by(|(other, _)| other.cmp(id)).ok();

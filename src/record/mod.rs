@@ -12,6 +12,7 @@ use std::path::Path;
 use crate::audit::Audit;
 use crate::audit::report::{AuditPlan, AuditReport, FailOn};
 use crate::error::Error;
+use crate::evidence::Evidence;
 use crate::ledger::Ledger;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
@@ -41,7 +42,10 @@ pub fn audit(
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
     let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
-    let recorder = |path| Recorder::new(Ledger::open(path)?, replay, &bodies, plan.types, options.ledger);
+    let recorder = |path| {
+        check_recordable(&evidence)?;
+        Recorder::new(Ledger::open(path)?, replay, &bodies, plan.types, options.ledger)
+    };
     let mut recorder = options.db.map(recorder).transpose()?;
     run(replay, &mut subscribers(&mut audit, recorder.as_mut()))?;
     let mut audited = audit.finish(replay.state());
@@ -55,6 +59,14 @@ pub fn audit(
         recorder.finish(replay.state(), &mut audited, &mut notes)?;
     }
     plan.report(audited, replay, notes)
+}
+
+/// Fails for a printed state or a debug bundle. A ledger would keep the rows that those lack as removed.
+#[doc(hidden)]
+pub fn check_recordable(evidence: &Evidence) -> Result<(), Error> {
+    let Some(coverage) = evidence.coverage() else { return Ok(()) };
+    let (path, source) = (&evidence.window.path, coverage.source);
+    Err(Error::Usage(format!("{path}: a ledger needs every table, and this is a {source}; give a log or a backup")))
 }
 
 pub fn subscribers<'s>(

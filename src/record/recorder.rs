@@ -76,6 +76,9 @@ impl<'b> Recorder<'b> {
         types: &MessageTypes,
         options: LedgerOptions,
     ) -> Result<Self, Error> {
+        if ledger.is_kept() {
+            super::check_recordable(&replay.evidence)?;
+        }
         // A replay that starts from nothing would leave wrong counts in the ledger for good.
         if matches!(replay.base, Base::Nothing(_)) && ledger.is_kept() {
             return Err(Error::Usage("a ledger needs a state to start from; copy the log's snapshots as well".into()));

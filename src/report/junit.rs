@@ -6,8 +6,9 @@ use std::io;
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
 
-use crate::audit::report::{AuditReport, FailOn};
+use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
 use crate::audit::words::{self, FaultWords};
+use crate::coverage::CoverageLimits;
 use crate::types::JobKey;
 
 #[derive(Default)]
@@ -20,8 +21,19 @@ struct Case {
 }
 
 /// Faults fail their case as they fail the audit.
-pub fn write(report: &AuditReport, fail_on: FailOn, mut out: &mut dyn io::Write) -> io::Result<()> {
-    let cases = cases(report, fail_on);
+pub fn write(report: &AuditReport, fail_on: FailOn, out: &mut dyn io::Write) -> io::Result<()> {
+    write_with_limits(report, None, fail_on, out)
+}
+
+/// Also says what partial evidence has left unchecked.
+#[doc(hidden)]
+pub fn write_with_limits(
+    report: &AuditReport,
+    limits: Option<&CoverageLimits>,
+    fail_on: FailOn,
+    mut out: &mut dyn io::Write,
+) -> io::Result<()> {
+    let cases = cases(report, limits, fail_on);
     let failures = cases.iter().filter(|(_, case)| !case.failures.is_empty()).count();
     let mut xml = Writer::new_with_indent(&mut out, b' ', 2);
     xml.write_event(quick_xml::events::Event::Decl(quick_xml::events::BytesDecl::new("1.0", Some("UTF-8"), None)))?;
@@ -43,7 +55,7 @@ pub fn write(report: &AuditReport, fail_on: FailOn, mut out: &mut dyn io::Write)
 }
 
 /// One for each parent and each other job with a fault, and one for all that is about no count.
-fn cases(report: &AuditReport, fail_on: FailOn) -> Vec<(JobKey, Case)> {
+fn cases(report: &AuditReport, limits: Option<&CoverageLimits>, fail_on: FailOn) -> Vec<(JobKey, Case)> {
     let parents = report.parents.iter().filter(|_| report.lists_all_faults());
     let mut cases: BTreeMap<JobKey, Case> = parents.map(|key| (key.clone(), Case::default())).collect();
     for fault in &report.faults {
@@ -56,6 +68,13 @@ fn cases(report: &AuditReport, fail_on: FailOn) -> Vec<(JobKey, Case)> {
         }
     }
     let mut log = Case { error: report.nothing_checked.map(|_| words::totals(report)), ..Case::default() };
+    match limits {
+        Some(limits) if report.verdict == AuditVerdict::Inconclusive && !limits.answered => {
+            log.error = Some(clean(&limits.text));
+        }
+        Some(limits) if !limits.text.is_empty() => log.mentioned.push(limits.text.clone()),
+        _ => {}
+    }
     for finding in &report.findings {
         let text = words::finding(finding);
         match fail_on.fails(finding) {

@@ -7,6 +7,7 @@ use crate::audit::fault::Fault;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
 use crate::audit::words::{self, FaultWords};
+use crate::coverage::CoverageLimits;
 use crate::types::Index;
 
 /// The name of our fingerprint; its number changes when what goes into it does.
@@ -57,6 +58,16 @@ impl<'r> Alert<'r> {
 
 /// What healed is left out unless `all` or `fail_on` asks for it, so that code-scanning views close its alert.
 pub fn log(report: &AuditReport, fail_on: FailOn, all: bool) -> Value {
+    log_with_limits(report, None, fail_on, all)
+}
+
+/// Also says what partial evidence has left unchecked.
+#[doc(hidden)]
+pub fn log_with_limits(report: &AuditReport, limits: Option<&CoverageLimits>, fail_on: FailOn, all: bool) -> Value {
+    let mut invocation = json!({"executionSuccessful": report.verdict != AuditVerdict::Inconclusive});
+    if let Some(limits) = limits.filter(|limits| !limits.text.is_empty()) {
+        invocation["toolExecutionNotifications"] = json!([{"level": "note", "message": {"text": limits.text}}]);
+    }
     let rule = |name: &str, text: &str, level: &str| json!({"id": name, "shortDescription": {"text": text}, "defaultConfiguration": {"level": level}});
     let wrong_count = rule(WRONG_COUNT, "A job's children or allocations are counted wrong.", "error");
     let kinds = FindingKind::ALL.iter().map(|kind| rule(kind.name(), kind.description(), kind.severity().name()));
@@ -85,7 +96,7 @@ pub fn log(report: &AuditReport, fail_on: FailOn, all: bool) -> Value {
                 "healed": report.healed,
                 "complete": report.complete,
             },
-            "invocations": [{"executionSuccessful": report.verdict != AuditVerdict::Inconclusive}],
+            "invocations": [invocation],
         }],
     })
 }

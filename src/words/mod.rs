@@ -31,6 +31,14 @@ pub fn counted(number: impl ToString, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// `a, b and c`.
+pub(crate) fn joined<S: std::borrow::Borrow<str>>(items: &[S]) -> String {
+    match items.split_last() {
+        Some((last, others @ [_, ..])) => format!("{} and {}", others.join(", "), last.borrow()),
+        _ => items.concat(),
+    }
+}
+
 /// Returns the clause as the start of a sentence.
 pub(crate) fn capitalized(clause: &str) -> String {
     let mut letters = clause.chars();

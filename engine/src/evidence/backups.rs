@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::file::File;
+use super::listed::{bundle, print};
 use super::locate::MOST_LAYERS;
 use super::loose;
 use super::parcel::{self, Packing};
@@ -61,6 +62,7 @@ pub(crate) struct BackupSearch {
     pub backups: Vec<BackupFile>,
     /// The names of the files that are not backups, and of the folders that could not be searched.
     pub ignored: Vec<String>,
+    has_bundle: bool,
 }
 
 impl BackupSearch {
@@ -76,6 +78,11 @@ impl BackupSearch {
                 }
                 error => error,
             })?;
+            if parcel::peek(&file, print::HEAD).is_ok_and(|head| print::start_in(&head).is_some()) {
+                return Err(refuse(format!(
+                    "this is a printed state, which lacks tables that a replay needs; {WANTED}"
+                )));
+            }
             open_archive(file)?.ok_or_else(|| refuse(format!("this is not a backup; {WANTED}")))?
         };
         if root.is_closed() {
@@ -83,7 +90,8 @@ impl BackupSearch {
         }
         let search = Self::below(root);
         if search.backups.is_empty() {
-            return Err(refuse(format!("there is no backup in it; {WANTED}")));
+            let what = if search.has_bundle { "a debug bundle is not a backup" } else { "there is no backup in it" };
+            return Err(refuse(format!("{what}; {WANTED}")));
         }
         Ok(search)
     }
@@ -97,6 +105,9 @@ impl BackupSearch {
                 search.ignored.push(dir.shown());
             } else if let Some(snapshot) = snapshot::in_dir(&dir) {
                 search.add_snapshot(snapshot);
+            } else if bundle::is_bundle(&dir) {
+                search.has_bundle = true;
+                search.ignored.push(dir.shown());
             } else {
                 for (name, entry) in dir.list().into_iter().filter(|(name, _)| !name.starts_with('.')) {
                     entries += 1;

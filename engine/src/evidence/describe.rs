@@ -28,9 +28,6 @@ const TOKEN_REFUSALS: &[&str] = &["Permission denied", "ACL token not found", "A
 const TOKEN_HINT: &str = "; to take a backup, NOMAD_TOKEN must be a management token or, since Nomad 1.11.3, have the \
                           operator capability `snapshot-save`";
 
-/// Tables that a printed state can begin with.
-const FIRST_TABLES: &[&str] = &["ACLPolicies", "Allocs", "Deployments", "Evals", "JobSummaries", "Jobs", "Nodes"];
-
 pub(super) fn no_log_in(dir: &Dir) -> String {
     let what = if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" };
     format!("no raft log in this {what}; {GIVE}")
@@ -43,11 +40,6 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
     }
     if let Some(refusal) = Product::of_state(head).and_then(|product| product.refusal("snapshot")) {
         return refusal;
-    }
-    if is_text(head) && is_printed_state(head) {
-        return "this is a printed state, which cannot be replayed; give the .snap file or the data directory that it \
-                was printed from"
-            .to_owned();
     }
     if let Some(message) = short_message(head) {
         let hint = if TOKEN_REFUSALS.iter().any(|refusal| message.contains(refusal)) { TOKEN_HINT } else { "" };
@@ -83,12 +75,6 @@ fn short_message(head: &[u8]) -> Option<String> {
     };
     let words = line.split(' ').map(|word| if may_be_secret(word) { "…" } else { word });
     (is_message && !json::looks_like(head)).then(|| Vec::from_iter(words).join(" "))
-}
-
-fn is_printed_state(head: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(head);
-    let first_key = text.split_once('{').and_then(|(_, object)| object.split('"').nth(1));
-    first_key.is_some_and(|key| FIRST_TABLES.contains(&key))
 }
 
 fn is_text(head: &[u8]) -> bool {

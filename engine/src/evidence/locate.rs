@@ -12,6 +12,7 @@ use super::describe::{GIVE, describe};
 use super::file::File;
 use super::joined::{GapFill, JoinedLog};
 use super::json::{self, JsonLog, TypeNumber};
+use super::listed::print;
 use super::log::{EvidenceError, Log, NoLog, Remarks};
 use super::loose::LooseFile;
 use super::parcel::{self, Packing};
@@ -185,6 +186,10 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
         let described = beside.filter(|dir| dir.file("meta.json").is_some()).and_then(|dir| snapshot::in_dir(&dir));
         let described = described.filter(|found| found.info().size == file.len());
         let snapshot = described.map_or_else(|| snapshot::bare(file), Ok)?;
+        return Ok(Located::new(Store::None(path), vec![snapshot], remarks));
+    }
+    if let Some(start) = print::start_in(&file.read_up_to(0, print::HEAD).map_err(io)?) {
+        let snapshot = print::read(file, start, &mut remarks)?;
         return Ok(Located::new(Store::None(path), vec![snapshot], remarks));
     }
     if json::looks_like(&head)

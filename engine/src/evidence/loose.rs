@@ -1,4 +1,5 @@
-//! Chooses among the files of a folder that has no raft store: compressed logs, JSON logs, backups and archives.
+//! Chooses among the files of a folder that has no raft store: compressed logs, JSON logs, backups, printed states
+//! and archives.
 //!
 //! A folder can hold years of backups, so only the beginning of each file is unpacked.
 
@@ -7,6 +8,7 @@ use std::sync::Arc;
 use super::bolt::meta;
 use super::describe::no_log_in;
 use super::file::File;
+use super::listed::print;
 use super::parcel::{self, Packing};
 use super::place::{Dir, PlacedFile};
 use super::product::Product;
@@ -29,6 +31,7 @@ pub(super) struct LooseFile {
 enum Content {
     ForeignBackup,
     Archive,
+    Print,
     Backup(Index),
     JsonLog,
     CompressedBolt,
@@ -41,6 +44,7 @@ impl Content {
             Some(Packing::Tar) => Some(Self::of_backup(head).unwrap_or(Content::Archive)),
             Some(_) => Some(Content::Archive),
             None if meta::has_magic(&head) => Some(Content::CompressedBolt),
+            None if print::start_in(&head).is_some() => Some(Content::Print),
             None => json::begins_with_entries(&head).then_some(Content::JsonLog),
         }
     }
@@ -64,8 +68,8 @@ fn backup_in(head: Vec<u8>) -> Option<Snapshot> {
     snapshot::in_dir(&Dir::Parcel(Arc::new(tar), String::new()))
 }
 
-/// Picks the only log, else the newest backup, else an archive that is alone in `root`. If the folder `has_snapshots`
-/// of a server, only a log is better than those.
+/// Picks the only log, else the newest backup, else the only printed state, else an archive that is alone in `root`.
+/// If the folder `has_snapshots` of a server, only a log is better than those.
 pub(super) fn choose(
     root: &Dir,
     files: Vec<LooseFile>,
@@ -84,6 +88,9 @@ pub(super) fn choose(
         }
         Content::JsonLog | Content::CompressedBolt if others.iter().any(|(content, _)| content == best) => {
             return refuse(format!("it holds several logs; give one of {}", names(&found)));
+        }
+        Content::Print if others.iter().any(|(content, _)| content == best) => {
+            return refuse(format!("it holds several printed states; give one of {}", names(&found)));
         }
         Content::Backup(index) => format!(", the newest backup (index {index})"),
         _ => String::new(),

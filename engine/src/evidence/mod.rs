@@ -3,7 +3,8 @@
 //! `open` is the entry point. It uses `locate` to find the files, and `parcel` to unpack archives. Each log format has
 //! a reader: `raftdb` (on top of `bolt`) for `raft.db`, `wal` for the write-ahead log, and `json` for a log printed as
 //! JSON. The `Log` trait hides the format from callers, and reports entries and the damage between them. `snapshot`
-//! reads snapshots, `backups` finds those that the user adds, `salvage` recovers entries that are no longer in the log,
+//! reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage` says what it lacks.
+//! `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer in the log,
 //! and `mirror` follows a running server.
 //!
 //! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
@@ -27,16 +28,20 @@
 //! | the search for the next batch after damage | 64 times the segment's length | the rest is lost and reported |
 //! | a record of a snapshot | 32 MiB | the snapshot is damaged |
 //! | an object of a JSON log | 32 MiB | skipped and reported |
+//! | a row of a printed state or a debug bundle | 32 MiB; 4 MiB for a bundle's job, allocation or node | the print is refused; the list is not used |
 //! | the description of a snapshot | 4 MiB | the snapshot is not used |
 
 mod backend;
 pub(crate) mod backups;
 pub mod bolt;
 pub mod configuration;
+#[doc(hidden)]
+pub mod coverage;
 mod describe;
 pub mod file;
 mod joined;
 pub mod json;
+mod listed;
 mod locate;
 mod log;
 mod loose;
@@ -85,6 +90,14 @@ pub struct Evidence {
     pub window: window::Window,
 }
 
+impl Evidence {
+    /// What a print or a debug bundle says that it holds. It is `None` for a log and for a server's snapshots.
+    #[doc(hidden)]
+    pub fn coverage(&self) -> Option<&coverage::StateCoverage> {
+        self.snapshots.iter().find_map(|snapshot| snapshot.coverage()).map(|coverage| &**coverage)
+    }
+}
+
 impl From<Located> for Evidence {
     fn from(mut found: Located) -> Self {
         found.check_log_reaches_snapshots();
@@ -99,8 +112,8 @@ impl From<Located> for Evidence {
     }
 }
 
-/// Opens what `path` names: a data directory or a part of one, a copy, an archive, a snapshot, or the log as JSON; `-`
-/// is standard input. Nothing is written beside it and no lock is taken.
+/// Opens what `path` names: a data directory or a part of one, a copy, an archive, a snapshot, the log as JSON, a
+/// printed state or a debug bundle; `-` is standard input. Nothing is written beside it and no lock is taken.
 pub fn open(path: &Path, numbers: TypeNumber) -> Result<Evidence, EvidenceError> {
     let mut found = locate(path, numbers)?;
     if found.has_snapshot_after_log() && path.is_dir() {

@@ -216,13 +216,13 @@ pub fn keep(name: &str, stream: impl Read) -> io::Result<File> {
 }
 
 /// Bytes that are unpacked: in memory while they are few, then on the disk, where blocks of zeros are left as holes.
-struct Spill {
+pub(super) struct Spill {
     file: SpooledTempFile,
     len: u64,
 }
 
 impl Spill {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Spill { file: SpooledTempFile::new(IN_MEMORY), len: 0 }
     }
 
@@ -243,7 +243,7 @@ impl Spill {
         }
     }
 
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub(super) fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
         if bytes.iter().all(|&byte| byte == 0) {
             return self.hole(self.len + bytes.len() as u64);
         }
@@ -263,7 +263,7 @@ impl Spill {
         Ok(if file.len() < len { file.part(name, 0, len) } else { file })
     }
 
-    fn finish(mut self, name: &str) -> io::Result<File> {
+    pub(super) fn finish(mut self, name: &str) -> io::Result<File> {
         self.file.set_len(self.len)?;
         match self.file.into_inner() {
             SpooledData::InMemory(bytes) => Ok(File::from_memory(name, bytes.into_inner())),

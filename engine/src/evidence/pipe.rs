@@ -8,6 +8,7 @@ use std::sync::{Mutex, PoisonError};
 
 use super::describe::describe;
 use super::file::File;
+use super::listed::print;
 use super::snapshot::stream;
 use super::store::is_bolt;
 use super::{EvidenceError, json, parcel};
@@ -44,6 +45,7 @@ fn keep(name: &str, mut source: impl Read) -> io::Result<File> {
     let is_evidence = parcel::packing(&head).is_some()
         || stream::looks_like(&head)
         || json::looks_like(&head)
+        || print::start_in(&head).is_some()
         || is_bolt(&File::from_memory(name, head.clone()));
     if head.len() as u64 == HEAD && !is_evidence {
         return Err(io::Error::other(describe(&head, None)));

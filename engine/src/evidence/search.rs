@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use super::backend::{RaftStores, stores_of};
 use super::describe::no_log_in;
+use super::listed::bundle;
 use super::locate::Located;
 use super::log::{EvidenceError, Remarks};
 use super::loose::{self, LooseFile};
@@ -31,6 +32,8 @@ struct Findings {
     /// Logs, with the directory whose snapshots belong to them.
     logs: Vec<(RaftStores, Dir)>,
     snapshots: Vec<Snapshot>,
+    /// Unpacked debug bundles, which matter only if there is nothing better.
+    bundles: Vec<Dir>,
     /// All other files, which matter only if there is no log.
     files: Vec<LooseFile>,
     /// The first directory with snapshots in which no log has its usual name.
@@ -83,7 +86,7 @@ pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, Evide
 }
 
 impl Findings {
-    /// True when the directory is a raft dir, a write-ahead log or a snapshot, and needs no further look.
+    /// True when the directory is a raft dir, a write-ahead log, a snapshot or a debug bundle, and needs no further look.
     fn take_raft_dir(&mut self, dir: &Dir) -> bool {
         if let Some(stores) = stores_of(dir, None, &mut self.remarks) {
             self.take(stores, dir);
@@ -91,6 +94,8 @@ impl Findings {
             self.take(open_wal(dir), dir);
         } else if let Some(snapshot) = snapshot::in_dir(dir) {
             self.snapshots.push(snapshot);
+        } else if bundle::is_bundle(dir) {
+            self.bundles.push(dir.clone());
         } else {
             if self.without_log.is_none() && !snapshot::beside(dir).is_empty() {
                 self.without_log = Some(dir.shown());
@@ -133,7 +138,7 @@ impl Findings {
             self.logs.iter().enumerate().map(|(n, (stores, _))| ((reach(&stores.live), std::cmp::Reverse(n)), n));
         let Some((_, best)) = ranked.max() else {
             if self.snapshots.is_empty() {
-                return Err(self.nothing_in(root));
+                return self.only_bundle(root);
             }
             self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
             let store = match self.without_log {
@@ -160,6 +165,21 @@ impl Findings {
         }
         let snapshots = snapshot::beside(&raft);
         Ok(Located::new(stores, snapshots, self.remarks))
+    }
+
+    fn only_bundle(mut self, root: &Dir) -> Result<Located, EvidenceError> {
+        match self.bundles.as_slice() {
+            [] => Err(self.nothing_in(root)),
+            [only] => {
+                let snapshot = bundle::read(only, &mut self.remarks)?;
+                Ok(Located::new(Store::None(only.shown()), vec![snapshot], self.remarks))
+            }
+            several => {
+                let names = Vec::from_iter(several.iter().map(Dir::shown)).join(", ");
+                let detail = format!("it holds several debug bundles; give one of {names}");
+                Err(EvidenceError::NotEvidence { path: root.shown(), detail })
+            }
+        }
     }
 
     fn nothing_in(self, root: &Dir) -> EvidenceError {

@@ -69,9 +69,10 @@ impl Restore {
     /// Cancels active deployments whose job does not exist, as servers do.
     pub fn finish(mut self) -> Self {
         let state = &mut self.state;
+        let is_gone = |job: &JobKey| state.job(job).is_none() && state.coverage().is_none();
         let modify = state.table_indexes().get("deployment").copied().unwrap_or_default();
         let leaked: Vec<Arc<Deployment>> =
-            state.deployments().filter(|d| d.is_active() && state.job(&d.job).is_none()).cloned().collect();
+            state.deployments().filter(|d| d.is_active() && is_gone(&d.job)).cloned().collect();
         for deployment in leaked {
             let mut row = Deployment::clone(&deployment);
             row.status = Word::new("cancelled");

@@ -214,7 +214,9 @@ impl ReplaySource {
         chosen.keep_dissents_in(base.index().next()..=range.1);
         chosen.explain(&mut notes);
         snapshots.forget_before(base.index());
-        if let Base::Snapshot(index) = base {
+        if let Base::Snapshot(index) = base
+            && evidence.coverage().is_none()
+        {
             let earlier =
                 if extent == Extent::Entries && range.0 < index { "; earlier entries show less detail" } else { "" };
             let name = backups::backup_at(&evidence, index).map_or("snapshot".into(), |path| format!("backup {path}"));

@@ -7,12 +7,13 @@ use rayon::prelude::*;
 
 use super::base::Base;
 use super::notes::Notes;
+use crate::evidence::coverage::StateCoverage;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Evidence, EvidenceError};
 use crate::fsm::restore::Restore;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
-use crate::types::Index;
+use crate::types::{Index, Version};
 
 /// Nomad Enterprise numbers its own records from here (docs/nomad/fsm.md 5).
 const FIRST_ENTERPRISE_RECORD: u8 = 65;
@@ -30,6 +31,16 @@ pub(super) struct DecodedSnapshot {
     enterprise: RecordCounts,
 }
 
+/// Returns what a printed state or a debug bundle holds, without the tables that its references show to be filtered.
+#[doc(hidden)]
+pub fn restored_coverage(evidence: &Evidence) -> Result<Option<StateCoverage>, EvidenceError> {
+    let Some(snapshot) = evidence.snapshots.iter().find(|snapshot| snapshot.coverage().is_some()) else {
+        return Ok(None);
+    };
+    let decoded = DecodedSnapshot::read(evidence, snapshot.info().index, &Rules::for_version(Version::NEWEST))?;
+    Ok(decoded.state.coverage().cloned())
+}
+
 impl DecodedSnapshot {
     fn read(evidence: &Evidence, index: Index, rules: &Rules) -> Result<Self, EvidenceError> {
         let is_wanted = |snapshot: &&Snapshot| snapshot.info().index == index && snapshot.is_usable();
@@ -44,6 +55,9 @@ impl DecodedSnapshot {
             restore.record(record.kind, record.offset, record.value);
             ControlFlow::Continue(())
         })?;
+        if let Some(coverage) = snapshot.coverage() {
+            restore.state.limit_to(coverage);
+        }
         let Restore { state, mut unknown, undecodable, .. } = restore.finish();
         community.retain(|kind, _| !unknown.contains_key(kind));
         let enterprise = unknown.split_off(&FIRST_ENTERPRISE_RECORD);

@@ -143,7 +143,7 @@ fn read<T>(
     read(&mut reader).map_err(|error| RowError::Decode { place: place(origin.source), error })
 }
 
-/// The struct `name` of `shapes.txt`, as it was written.
+/// The struct `name` of `types/shapes.txt`, as it was written.
 #[doc(hidden)]
 pub fn object(bodies: &dyn Bodies, name: &str, origin: Option<Origin>) -> Result<Row, RowError> {
     read(bodies, origin, |r| shape::object(name, r))

@@ -117,11 +117,25 @@ impl StateRow {
             }
             StateRow::TableIndex(table, _) => id(TableName::Indexes, global(table)),
             StateRow::Other(table, key, row) => {
-                let create = if *table == TableName::AclTokens { row.indexes.create } else { Index(0) };
+                let is_sorted_by_age = matches!(table, TableName::AclTokens | TableName::Allocs);
+                let create = if is_sorted_by_age { row.indexes.create } else { Index(0) };
                 RowId { create, ..id(*table, key.clone()) }
             }
         };
         (id, self)
+    }
+
+    /// Returns a row that prints only the fields which the evidence has. Zeros in the others would pass for facts.
+    fn into_stub(self) -> Self {
+        let (indexes, origin) = match &self {
+            StateRow::Job(row) => (row.indexes, Some(row.origin)),
+            StateRow::Alloc(row) => (row.indexes, Some(row.origin)),
+            StateRow::Node(row) => (row.indexes, Some(row.origin)),
+            StateRow::Other(_, _, row) => (row.indexes, row.origin),
+            _ => return self,
+        };
+        let (id, _) = self.keyed();
+        StateRow::Other(id.table, id.key, Arc::new(TableRow { indexes, origin, first: origin, ..TableRow::default() }))
     }
 
     /// The whole row. Fails when the evidence cannot be read again.
@@ -163,7 +177,8 @@ fn others(table: TableName, key: &RowKey, row: &Arc<TableRow>) -> Vec<StateRow> 
 /// Every row of a table, in Nomad's order.
 pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
     const WORTH_A_THREAD: usize = 2000;
-    let rows: Vec<StateRow> = match table {
+    let are_stubs = state.coverage().is_some_and(|coverage| coverage.of(table).stubs);
+    let mut rows: Vec<StateRow> = match table {
         TableName::Allocs => state.allocs().cloned().map(StateRow::Alloc).collect(),
         TableName::Deployments => state.deployments().cloned().map(StateRow::Deployment).collect(),
         TableName::Evals => state.evals().cloned().map(StateRow::Eval).collect(),
@@ -180,6 +195,9 @@ pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
         TableName::Nodes => state.nodes().cloned().map(StateRow::Node).collect(),
         other => state.rows(other).flat_map(|(key, row)| others(other, key, row)).collect(),
     };
+    if are_stubs {
+        rows = rows.into_iter().map(StateRow::into_stub).collect();
+    }
     let mut rows: Vec<KeyedRow> = rows.into_par_iter().with_min_len(WORTH_A_THREAD).map(StateRow::keyed).collect();
     rows.par_sort_by(|a, b| a.0.cmp(&b.0));
     rows

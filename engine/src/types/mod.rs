@@ -1,7 +1,8 @@
 //! This module defines the small types that all other modules share.
 //!
 //! This file has raft's indexes and terms, and the names of jobs. `version` represents Nomad releases, `suggest` finds
-//! hints for mistyped words, and `text` shortens text for display.
+//! hints for mistyped words, and `text` shortens text for display. `table` lists the tables of Nomad's state, and
+//! `shapes` its structs.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -11,7 +12,9 @@ use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize, Serializer};
 
+pub(crate) mod shapes;
 pub mod suggest;
+pub(crate) mod table;
 pub mod text;
 mod version;
 

@@ -14,7 +14,7 @@ use super::writers::VariableWriters;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding};
 use crate::audit::report::{AuditPlan, FailOn};
-use crate::doctor::{Doctor, DoctorReport, Incident, Mark, ProblemSeverity, ViewClock};
+use crate::doctor::{Doctor, DoctorQuestion, DoctorReport, Incident, Mark, ProblemSeverity, ViewClock};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::filter::Filter;
@@ -123,9 +123,7 @@ impl TimeMarks {
         };
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types };
         let audit = record::audit(&plan, &mut replay, AuditOptions::default(), run, ())?;
-        let (problems, path) = (doctor.problems(replay.state()), Path::new(&evidence.window.path));
-        let report = DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete, path)
-            .suggesting_backups(&evidence);
+        let report = doctor.report(&replay, &audit, DoctorQuestion::CLUSTER, Path::new(&evidence.window.path));
         // `finish` folds the variables that `nomad-restart` wrote into its restarts.
         let writers = VariableWriters::among(&history.acts, history.namesakes());
         Ok(TimeMarks::new(&report, &history.finish(), writers, range))

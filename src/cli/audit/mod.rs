@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
 use raftscope::audit::summary::SummaryTracker;
+use raftscope::coverage::CoverageLimits;
 use raftscope::error::Error;
 use raftscope::history::subject::Subject;
 use raftscope::ledger::Retention;
@@ -56,8 +57,9 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
 )]
 pub struct AuditCommand {
     /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
-    /// directory, a copy of its log, or a backup; it defaults to the current directory. Given several servers of a
-    /// cluster, `audit` checks the most up-to-date log, and uses the others to see which entries were committed.
+    /// directory, a copy of its log, a backup, a printed state or a debug bundle; it defaults to the current directory.
+    /// Given several servers of a cluster, `audit` checks the most up-to-date log, and uses the others to see which
+    /// entries were committed.
     #[arg(value_name = "JOB PATH")]
     paths: Vec<PathBuf>,
     /// Also explain faults that healed, and list refused entries, orphans and odd summaries.
@@ -134,6 +136,7 @@ impl AuditCommand {
 
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         self.paths = self.query.rows.take_job_of_servers("audit", &self.paths)?;
+        self.query.replay.takes_stubs = true;
         self.run_on_paths(reporter)
     }
 
@@ -169,7 +172,11 @@ impl AuditCommand {
         if let Some(path) = &self.old.write_baseline {
             baseline::write(report, path, reporter)?;
         }
-        if self.query.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
+        if let Some(limits) = document.coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
+            if !matches!(self.output.style.format, Format::Table | Format::Json) {
+                reporter.warn(limits.text.as_str());
+            }
+        } else if self.query.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
         if let Some(limit) = self.query.rows.limit {
@@ -190,6 +197,7 @@ impl AuditCommand {
 
     fn print(&self, document: &AuditDocument) -> Result<(), Error> {
         let (report, output, fail_on) = (&document.report, &self.output, self.fail_on);
+        let limits = document.coverage.as_ref();
         match output.style.format {
             Format::Table => {
                 if let Some(preview) = &document.preview {
@@ -198,21 +206,16 @@ impl AuditCommand {
                 if report.has_baseline {
                     output.exact_text(&baseline::known_jobs(&report.faults))?;
                 }
-                output.ready_text(&text::report(
-                    report,
-                    document.job_summary.as_ref(),
-                    fail_on,
-                    self.all,
-                    &output.style,
-                ))
+                output.ready_text(&text::report(document, fail_on, self.all, &output.style))
             }
             Format::Json => output.document(document),
             Format::Ndjson if !self.all => output.records(COLUMNS, &keys::finding_rows(report)),
             Format::Ndjson | Format::Csv => output.records(COLUMNS, report.all_findings()),
-            Format::Sarif => output.document(&sarif::log(report, fail_on, self.all)),
+            Format::Sarif => output.document(&sarif::log_with_limits(report, limits, fail_on, self.all)),
             Format::Junit => {
                 let mut out = output.stdout();
-                junit::write(report, fail_on, &mut out).and_then(|()| out.flush()).map_err(Error::Output)
+                let written = junit::write_with_limits(report, limits, fail_on, &mut out);
+                written.and_then(|()| out.flush()).map_err(Error::Output)
             }
         }
     }
@@ -239,8 +242,7 @@ impl AuditCommand {
         ledger_reporter: &Reporter,
     ) -> Result<AuditDocument, Error> {
         let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
-            let report = of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?;
-            return Ok(AuditDocument { report, job_summary: None, preview: None });
+            return Ok(of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?.into());
         };
         let mut tracker = match self.query.rows.filter.subject() {
             Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
@@ -249,12 +251,19 @@ impl AuditCommand {
         let mut report = audit_replay(&self.plan(), &mut replay, self.options(), tracker.as_mut(), ledger_reporter)?;
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
         self.apply_baseline(&mut report);
+        let coverage = CoverageLimits::of_audit(replay.state(), self.query.rows.filter.scope());
+        if let Some(limits) = &coverage
+            && self.old.preview_reconcile
+            && !report.complete
+        {
+            return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
+        }
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        Ok(AuditDocument { report, job_summary, preview })
+        Ok(AuditDocument { coverage, job_summary, preview, ..report.into() })
     }
 }
 

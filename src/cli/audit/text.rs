@@ -5,11 +5,12 @@ use std::fmt::Write;
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::{AuditReport, FailOn};
-use raftscope::audit::summary::ExplainedSummary;
 use raftscope::audit::words;
+use raftscope::coverage::CoverageLimits;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 
+use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::terminal;
 
 /// Longer lines are hard to read.
@@ -19,14 +20,10 @@ const LONGEST: usize = 100;
 const SHOWN: usize = 5;
 
 /// The report in words. The totals stand at the end, and also at the top if that has scrolled away by then.
-pub fn report(
-    report: &AuditReport,
-    job: Option<&ExplainedSummary>,
-    fail_on: FailOn,
-    all: bool,
-    style: &Style,
-) -> String {
+pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Style) -> String {
+    let report = &document.report;
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now || all), style);
+    text += &hint(report, style);
     for fault in report.faults.iter().filter(|fault| !fault.wrong_now && !all) {
         let summary = format!("healed: {}", words::summary(fault));
         text += &hanging(&visible(&summary), style.width.map(|width| width.min(LONGEST))).join("\n");
@@ -37,10 +34,10 @@ pub fn report(
     }
     let listed = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
     others(&mut text, listed, all, style);
-    if let Some(job) = job {
+    if let Some(job) = &document.job_summary {
         text += &super::summary::text(job, style);
     }
-    let totals = summary(report, style);
+    let totals = summary(report, style) + &limits(document.coverage.as_ref(), style);
     match terminal::height().filter(|_| style.width.is_some()) {
         Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
         _ => text + &totals,
@@ -51,6 +48,7 @@ pub fn report(
 /// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
 pub fn overview(report: &AuditReport, open_problems: Option<&str>, style: &Style) -> String {
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), style);
+    text += &hint(report, style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
     let is_checked = report.complete && report.nothing_checked.is_none();
     let is_all_right = is_checked && report.wrong_now == 0 && report.wrong_outside_filter.is_empty();
@@ -60,6 +58,22 @@ pub fn overview(report: &AuditReport, open_problems: Option<&str>, style: &Style
         }
         Some(problems) => text += &format!("Open now: {problems}.\n{}", summary(report, style)),
         None => text += &summary(report, style),
+    }
+    text
+}
+
+fn hint(report: &AuditReport, style: &Style) -> String {
+    let Some(hint) = words::unverified_remedy(report) else { return String::new() };
+    let mut text = String::new();
+    line(&mut text, 2, &format!("Hint: {hint}"), style);
+    text + "\n"
+}
+
+/// The line that says what partial evidence has left unchecked.
+pub fn limits(limits: Option<&CoverageLimits>, style: &Style) -> String {
+    let mut text = String::new();
+    if let Some(limits) = limits.filter(|limits| !limits.text.is_empty()) {
+        line(&mut text, 0, &limits.text, style);
     }
     text
 }
@@ -103,7 +117,7 @@ pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Find
 pub fn summary(report: &AuditReport, style: &Style) -> String {
     let mut text = String::new();
     line(&mut text, 0, &words::totals(report), style);
-    if !report.complete && report.nothing_checked.is_none() {
+    if !report.complete && report.nothing_checked.is_none() && report.evidence.partial_source().is_none() {
         let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));
         let doubt = "Some entries are missing or unreadable, so a fault could hide there.";
         line(&mut text, 0, &(stopped.unwrap_or_default() + doubt), style);

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use raftscope::coverage::tables_in_words;
 use raftscope::error::Error;
+use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::questions::diff::{self, DiffSide};
 use raftscope::render::Format;
@@ -61,6 +63,7 @@ impl DiffCommand {
         if [&old, &new].iter().any(|replay| replay.state().rows(TableName::AutopilotConfig).next().is_none()) {
             tables.retain(|table| *table != TableName::AutopilotConfig);
         }
+        let has_tables = [&old, &new].map(|replay| self.keep_whole(&mut tables, replay.state(), reporter));
         let wanted = |replay| RowChoice { rows, replay, since: None }.choose(&tables);
         let changes = diff::between(
             DiffSide { tables: &wanted(&old)?, bodies: &LogBodies::of(&old.evidence) },
@@ -78,13 +81,26 @@ impl DiffCommand {
             Some(counts) => self.output.text(&counts)?,
             None => self.print_changes(changes, reporter)?,
         }
-        let judged = [old, new].map(|replay| self.query.replay.judge(replay, reporter));
+        let has_tables = has_tables == [true; 2];
+        let judged = [old, new].map(|replay| self.query.replay.judge_tables(replay, has_tables, reporter));
         // Rows that are missing from damaged evidence look like changes.
         Ok(match (judged, are_equal) {
             ([Exit::Success, Exit::Success], true) => Exit::Success,
             ([Exit::Success, Exit::Success], false) => Exit::Findings,
             _ => Exit::Incomplete,
         })
+    }
+
+    /// Removes the tables that a printed state does not have whole, because missing rows would look like changes. It
+    /// returns false if that removes the jobs, or a table that the user has named.
+    fn keep_whole(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> bool {
+        let Some(coverage) = state.coverage() else { return true };
+        if let Some(lack) = tables_in_words(coverage, tables) {
+            reporter.warn(format!("{lack}, so they are not compared"));
+        }
+        let is_whole = |table: &TableName| coverage.of(*table).is_whole();
+        tables.retain(is_whole);
+        if self.tables.is_empty() { is_whole(&TableName::Jobs) } else { self.tables.iter().all(is_whole) }
     }
 
     fn last_state(&self, path: &Path, reporter: &Reporter) -> Result<Replay, Error> {

@@ -140,6 +140,10 @@ impl DoctorCommand {
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             return Err(Error::Usage(id.complaint.clone()));
         }
+        let has_line = matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
+        if let Some(limits) = diagnosis.report.coverage.as_ref().filter(|limits| !has_line && !limits.text.is_empty()) {
+            reporter.warn(limits.text.as_str());
+        }
         if let Some(observation) = &diagnosis.metrics {
             return self.print_metrics(observation);
         }
@@ -175,7 +179,7 @@ impl ProblemListing {
         }
         let verdict = match report.problems.iter().any(Problem::is_open_error) {
             true => AuditVerdict::Findings,
-            false if report.complete && report.is_examined => AuditVerdict::Clean,
+            false if report.is_answered() && report.is_examined => AuditVerdict::Clean,
             false => AuditVerdict::Inconclusive,
         };
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::AuditReport;
 use raftscope::audit::summary::ExplainedSummary;
+use raftscope::audit::words;
+use raftscope::coverage::CoverageLimits;
 use raftscope::error::Error;
 use raftscope::evidence::Log;
 use raftscope::history::why::Explanation;
@@ -20,9 +22,21 @@ pub struct AuditDocument {
     #[serde(flatten)]
     pub report: AuditReport,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<CoverageLimits>,
+    /// This names the remedy if the evidence cannot show that it does no harm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub job_summary: Option<ExplainedSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<ReconcilePreview>,
+}
+
+impl From<AuditReport> for AuditDocument {
+    fn from(report: AuditReport) -> Self {
+        let hint = words::unverified_remedy(&report);
+        AuditDocument { report, coverage: None, hint, job_summary: None, preview: None }
+    }
 }
 
 #[derive(Serialize)]

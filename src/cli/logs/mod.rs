@@ -119,11 +119,13 @@ impl LogsCommand {
         // Opening a source reads every snapshot in full, which a plain listing does not need.
         if !self.committed_only && self.backups.paths.is_empty() {
             let evidence = replay::open(path)?;
+            super::partial::require_specifications(&evidence)?;
             self.rows.filter.check(&evidence)?;
             evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
             return Ok(evidence);
         }
         let mut source = replay::ReplaySource::open(path, reporter)?;
+        super::partial::require_specifications(&source.evidence)?;
         source.add_backups(&self.backups.paths, reporter)?;
         self.rows.filter.check(&source.evidence)?;
         if self.committed_only {

@@ -25,7 +25,7 @@ impl ReportCommand {
         // A name becomes part of the filter when the log is opened.
         source.is_filtered = !self.query.rows.filter.is_empty();
         let (audit, mortem) = self.examine(&mut replay, path, reporter)?;
-        let complete = mortem.diagnosis().complete;
+        let complete = mortem.diagnosis().is_answered();
         if !audit.evidence.altered.is_empty() {
             source.doubts.push(format!(
                 "this is not what happened: the log was altered ({})",
@@ -33,7 +33,9 @@ impl ReportCommand {
             ));
         }
         source.doubts.extend(audit.findings.iter().filter(|finding| finding.is_about_evidence()).map(words::finding));
-        if !complete {
+        if let Some(limits) = mortem.diagnosis().coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
+            source.doubts.push(limits.text.clone());
+        } else if !complete {
             source
                 .doubts
                 .push("a problem could hide in the part of the evidence that is missing or unreadable".to_owned());

@@ -56,7 +56,7 @@ impl SpecCommand {
         if jobs.iter().any(|job| job.has_secrets) {
             reporter.note("the files hold arguments, environment variables and the like, with any secrets in them");
         }
-        Ok(self.replay.judge(replay, reporter))
+        Ok(self.replay.judge_needing(replay, &[TableName::Jobs], reporter))
     }
 }
 

@@ -4,6 +4,7 @@ use std::io::Write;
 
 use raftscope::entry::json_text::{self, Object};
 use raftscope::error::Error;
+use raftscope::evidence::coverage::CoverageRow;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::jq::Reach;
 use raftscope::questions::diff::TableRows;
@@ -32,7 +33,12 @@ pub fn print_lines(output: &Output, tables: &[TableRows], printer: &mut TablePri
 }
 
 /// `--jq` holds its input in memory, so it gets only the tables that it reads, and one row at a time if that will do.
-pub fn print(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
+pub fn print(
+    output: &Output,
+    tables: &[TableRows],
+    coverage: &[CoverageRow],
+    printer: &mut TablePrinter<'_>,
+) -> Result<(), Error> {
     let reach = output.style.jq.as_ref().map_or(&Reach::Everything, |jq| &jq.reach);
     let is_read = |table: TableName| match reach {
         Reach::Rows(key) => key == table.name(),
@@ -47,24 +53,30 @@ pub fn print(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'
         printer.json(*table, rows, |row| out.document(&[start.as_bytes(), row, b"]}"].concat()))?;
         return out.flush();
     }
-    print_document(output, tables, &mut |(table, rows), take| {
+    print_document(output, tables, coverage, &mut |(table, rows), take| {
         if is_read(*table) { printer.json(*table, rows, take) } else { Ok(printer.skip(*table, rows)?) }
     })
 }
 
-pub fn print_document(output: &Output, tables: &[TableRows], each_json: &mut EachJson<'_>) -> Result<(), Error> {
+pub fn print_document(
+    output: &Output,
+    tables: &[TableRows],
+    coverage: &[CoverageRow],
+    each_json: &mut EachJson<'_>,
+) -> Result<(), Error> {
     let style = &output.style;
     if style.jq.is_none() {
-        return write_document(tables, style, each_json, &mut output.stdout());
+        return write_document(tables, coverage, style, each_json, &mut output.stdout());
     }
     let mut json = Vec::new();
-    write_document(tables, style, each_json, &mut json)?;
+    write_document(tables, coverage, style, each_json, &mut json)?;
     render::document(style, &json, output.stdout())
 }
 
 /// One object of lists of rows, written row by row: a state can be larger than the memory.
 fn write_document(
     tables: &[TableRows],
+    coverage: &[CoverageRow],
     style: &Style,
     each_json: &mut EachJson<'_>,
     out: &mut dyn Write,
@@ -94,6 +106,11 @@ fn write_document(
         let last_break = if rows.is_empty() { "" } else { table_break };
         write!(out, "{last_break}]").map_err(Error::Output)?;
         (before, end) = (",", if pretty { "\n}\n" } else { "}\n" });
+    }
+    if !coverage.is_empty() {
+        let rows = serde_json::to_string(coverage).map_err(|error| Error::Internal(error.to_string()))?;
+        write!(out, "{before}{table_break}\"{}\":{space}{rows}", CoverageRow::LIST).map_err(Error::Output)?;
+        end = if pretty { "\n}\n" } else { "}\n" };
     }
     write!(out, "{end}").and_then(|()| out.flush()).map_err(Error::Output)
 }

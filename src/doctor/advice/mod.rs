@@ -2,7 +2,8 @@
 //!
 //! 1. `situation.rs` turns a job and all its open problems into plain data, with the help of `revert.rs`,
 //!    `eligibility.rs`, `stalled.rs` and `room.rs`. These modules only observe.
-//! 2. `decision.rs` chooses the repair and the hints from that data alone.
+//! 2. `decision.rs` chooses the repair and the hints from that data alone. If the evidence lacks a table on which the
+//!    repair depends, `precautions.rs` makes a hint of it.
 //! 3. `steps.rs` words the choice as commands and sentences.
 //! 4. `withdrawal.rs` removes a repair that the other problems refute, or that an older release chose. It never adds one.
 //!
@@ -11,6 +12,7 @@
 mod decision;
 mod details;
 mod eligibility;
+mod precautions;
 mod revert;
 mod room;
 mod situation;
@@ -88,9 +90,12 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
 
 fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
     let Some(row) = cluster.state.job(key).filter(|row| !row.stop) else { return };
-    let advice = JobSymptoms::of(problems)
-        .map(|symptoms| decision::decide(&JobSituation::of(&CheckedJob::new(cluster, row), &symptoms, inputs)))
-        .unwrap_or_default();
+    let advice = JobSymptoms::of(problems).map(|symptoms| {
+        let job = CheckedJob::new(cluster, row);
+        let situation = cluster.state.trace(|| JobSituation::of(&job, &symptoms, inputs));
+        precautions::limit(decision::decide(&situation.value), &situation, &job, &symptoms)
+    });
+    let advice = advice.unwrap_or_default();
     let job = CheckedJob::new(cluster, row);
     for problem in problems.iter_mut() {
         problem.links.live_detail = details::live_detail(problem, &job, inputs).map(Box::new);

@@ -2,6 +2,7 @@
 
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::table::TableName;
 use crate::health::needs::GroupNeeds;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;
@@ -32,7 +33,7 @@ impl<'f, 'e> Footprint<'f, 'e> {
         }
         let cluster = self.job.cluster;
         let mut held = Vec::new();
-        for alloc in cluster.health.allocs_on(&node.row.id).filter_map(|id| cluster.alloc(id)) {
+        for alloc in cluster.allocs_on(&node.row.id) {
             let is_own = alloc.row.job_key == self.job.row.key && *alloc.row.task_group == *self.needs.name;
             if !is_own && !alloc.row.is_terminal() {
                 held.push(cluster.demand_of(alloc.row));
@@ -51,7 +52,7 @@ impl<'f, 'e> Footprint<'f, 'e> {
         room
     }
 
-    /// Returns true if the nodes that take work can hold `count` allocations.
+    /// Returns true if the nodes that take work can hold `count` allocations. Unknown nodes may have room.
     pub fn fits(&self, count: i64) -> bool {
         let mut missing = count;
         for node in self.job.cluster.nodes().filter(CheckedNode::takes_work) {
@@ -60,6 +61,6 @@ impl<'f, 'e> Footprint<'f, 'e> {
             }
             missing = missing.saturating_sub(self.room_on(node));
         }
-        missing <= 0
+        missing <= 0 || !self.job.cluster.state.has_all(TableName::Nodes)
     }
 }

@@ -1,5 +1,7 @@
 //! The steps that a person can take, as commands and sentences.
 
+use std::collections::BTreeSet;
+
 use super::eligibility::IneligibleNode;
 use super::revert::Revert;
 use crate::acts::job_name;
@@ -30,6 +32,11 @@ pub enum RepairStep {
 #[derive(Debug, PartialEq)]
 pub enum Hint {
     GivenUp(NoRetry),
+    /// The step would be the repair, but the evidence cannot show that it is safe.
+    Unverified {
+        step: RepairStep,
+        precautions: BTreeSet<Precaution>,
+    },
     /// The step would continue a deployment whose version has only just become healthy.
     AfterTrial(RepairStep),
     CostlyRevert {
@@ -40,6 +47,30 @@ pub enum Hint {
         short_id: String,
         working_tasks: Vec<String>,
     },
+}
+
+/// What a person must look at before a step, because the evidence does not show it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Precaution {
+    Scheduler,
+    Nodes,
+    OtherJobs,
+    Variables,
+    Volumes,
+    Versions,
+}
+
+impl Precaution {
+    fn words(self) -> &'static str {
+        match self {
+            Precaution::Scheduler => "that the scheduler is not paused",
+            Precaution::Nodes => "that the job's nodes are healthy, have not changed and have room",
+            Precaution::OtherJobs => "that other jobs leave it room and do not fail in the same way",
+            Precaution::Variables => "that the variables which it reads have not changed",
+            Precaution::Volumes => "that its volumes can be used",
+            Precaution::Versions => "that its current version works",
+        }
+    }
 }
 
 #[derive(Debug, PartialEq)]
@@ -159,6 +190,11 @@ impl Hint {
         let job = job_name(scope.job);
         match self {
             Hint::GivenUp(reason) => given_up_words(*reason, scope),
+            Hint::Unverified { step, precautions } => {
+                let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
+                let note = step.note().map(|note| format!(" {note}")).unwrap_or_default();
+                format!("`{}` may repair {job}.{note} First check {checks}.", step.command(scope))
+            }
             Hint::AfterTrial(step) => format!(
                 "The new version of {job} has only just started, and may yet crash. If it keeps working, `{}` lets it \
                  replace the old allocations.",

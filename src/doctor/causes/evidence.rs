@@ -73,6 +73,7 @@ evidence! {
     CameBefore: Possible, "it concerns the job, and came before the symptom";
     StartedAgain: Neutral, "it made the job start a new allocation";
     UnseenActs: Limits, "the evidence does not show every act of that time";
+    UnseenRows: Limits, "the evidence lacks tables that could show another cause";
     RanAtFirst: Limits, "the task ran for some seconds after that restart before it failed";
     EarlierTrouble: Limits, "the job already had trouble before it";
     NodeChanged: Limits, "the node of the failing task has changed too";

@@ -12,6 +12,7 @@ use super::evidence::CauseEvidence;
 use super::room::FreeRoom;
 use super::{finders, hindsight};
 use crate::acts::operations::Operation;
+use crate::coverage::{TableSet, Traced};
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::view::ClusterView;
@@ -29,13 +30,16 @@ pub struct CauseExplanation {
     /// How full the nodes were, if the symptom is a lack of room.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub room: Option<FreeRoom>,
+    /// The tables that the search needed, and that the evidence does not have whole. No ledger is made of such evidence.
+    #[serde(skip)]
+    pub(crate) gaps: TableSet,
 }
 
 impl CauseExplanation {
     pub fn of(mut candidates: Vec<Candidate>) -> Self {
         let cause = decide(&mut candidates);
         candidates.truncate(MAX_CANDIDATES);
-        CauseExplanation { cause, candidates, room: None }
+        CauseExplanation { cause, candidates, ..CauseExplanation::default() }
     }
 
     /// Wraps a cause that an earlier release stored without candidates.
@@ -46,7 +50,16 @@ impl CauseExplanation {
     /// Looks for the cause of a symptom that began at `since`.
     pub fn find<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
         let room = if let Inquiry::Job(job, JobInquiry::Placement) = inquiry { FreeRoom::of(job) } else { None };
-        CauseExplanation { room, ..CauseExplanation::of(finders::candidates(inquiry, since, cluster)) }
+        CauseExplanation { room, ..CauseExplanation::search(cluster, || finders::candidates(inquiry, since, cluster)) }
+    }
+
+    /// Decides among the candidates that `propose` returns. None is proven if an unknown row could add a rival.
+    fn search(cluster: &ClusterView<'_>, propose: impl FnOnce() -> Vec<Candidate>) -> Self {
+        let Traced { value: mut candidates, gaps } = cluster.state.trace(propose);
+        if !gaps.is_empty() {
+            candidates.iter_mut().for_each(|candidate| candidate.add(CauseEvidence::UnseenRows));
+        }
+        CauseExplanation { gaps, ..CauseExplanation::of(candidates) }
     }
 
     /// Adds what the job has shown since the search. It returns `None` if that changes nothing.
@@ -58,11 +71,14 @@ impl CauseExplanation {
             Inquiry::Job(job, JobInquiry::Placement)
                 if self.cause().is_some_and(|cause| hindsight::is_undone(job, cause)) =>
             {
-                let mut candidates = finders::placement::as_of_now(job);
                 let undone = self.candidates().first()?.clone().with(CauseEvidence::Undone);
-                candidates.retain(|other| !other.act.is_same(&undone.act));
-                candidates.push(undone);
-                Some(CauseExplanation { room: FreeRoom::of(job), ..CauseExplanation::of(candidates) })
+                let revised = CauseExplanation::search(job.cluster, || {
+                    let mut candidates = finders::placement::as_of_now(job);
+                    candidates.retain(|other| !other.act.is_same(&undone.act));
+                    candidates.push(undone);
+                    candidates
+                });
+                Some(CauseExplanation { room: FreeRoom::of(job), ..revised })
             }
             Inquiry::Job(job, JobInquiry::Placement) if self.room.as_ref()?.is_outdated(job) => {
                 Some(CauseExplanation { room: FreeRoom::of(job), ..self.clone() })
@@ -98,8 +114,11 @@ impl CauseExplanation {
         let before = self.candidates();
         let mut candidates = before.to_vec();
         change(&mut candidates);
-        (candidates != *before)
-            .then(|| CauseExplanation { room: self.room.clone(), ..CauseExplanation::of(candidates) })
+        (candidates != *before).then(|| CauseExplanation {
+            room: self.room.clone(),
+            gaps: self.gaps,
+            ..CauseExplanation::of(candidates)
+        })
     }
 
     /// Adds the acts that a later search has found for a symptom that began at `since`. For the acts that both searches

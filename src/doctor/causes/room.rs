@@ -43,8 +43,13 @@ struct RoomHolder {
 }
 
 impl FreeRoom {
-    /// Returns `None` unless the scheduler found too little of a resource that the nodes report.
+    /// Returns `None` unless the scheduler found too little of a resource that the nodes report, and all that they hold
+    /// is known.
     pub fn of<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
+        job.cluster.state.known(|| FreeRoom::measure(job))?
+    }
+
+    fn measure<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
         let cluster = job.cluster;
         let group = first_refused_group(job)?;
         let resource = scarce_resource(job, &group)?;

@@ -35,8 +35,8 @@ impl Check for DrainUnfinished {
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, drain) = (node.cluster, node.row.drain?);
         found(move || {
-            let mut left: Vec<&Alloc> =
-                cluster.health.allocs_on(&node.row.id).filter_map(|id| Some(&**cluster.state.alloc(id)?)).collect();
+            let allocs = cluster.state.as_far_as_known(|| cluster.allocs_on(&node.row.id));
+            let mut left = Vec::from_iter(allocs.map(|alloc| alloc.row));
             // System jobs are stopped last, so they hold up nothing.
             left.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
             let holders = NameList::of(left.iter().map(|alloc| holder(cluster, alloc)));
@@ -72,7 +72,7 @@ fn holder(cluster: &ClusterView<'_>, alloc: &Alloc) -> DrainHolder {
     DrainHolder {
         job: job_name(&alloc.job_key),
         is_unplaceable: unplaced.is_some_and(|unplaced| !unplaced.is_superseded),
-        is_batch: cluster.state.job(&alloc.job_key).is_some_and(|job| job.kind == "batch"),
+        is_batch: cluster.state.untraced().job(&alloc.job_key).is_some_and(|job| job.kind == "batch"),
     }
 }
 

@@ -91,8 +91,8 @@ impl Check for DriverUnhealthy {
 
 fn is_in_use(node: CheckedNode<'_>, driver: &str) -> bool {
     let cluster = node.cluster;
-    cluster.health.allocs_on(&node.row.id).filter_map(|id| cluster.state.alloc(id)).any(|alloc| {
-        let group = cluster.health.job(&alloc.job_key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group));
+    cluster.state.as_far_as_known(|| cluster.allocs_on(&node.row.id)).any(|CheckedAlloc { row, .. }| {
+        let group = cluster.health.job(&row.job_key).needs.as_ref().and_then(|needs| needs.group(&row.task_group));
         group.is_some_and(|group| group.tasks.iter().any(|task| task.driver == driver))
     })
 }

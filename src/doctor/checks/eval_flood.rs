@@ -2,6 +2,7 @@
 
 use super::support::commands::NextCommand;
 use super::*;
+use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -41,6 +42,7 @@ impl Check for EvalFlood {
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let scheduler = &cluster.tracker.scheduler;
         let since = scheduler.backlog_since?;
+        cluster.state.depend_on(TableName::Evals);
         found(move || {
             Diagnosis::new(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
                 .effect(SymptomEffect::delay(since))

@@ -2,6 +2,7 @@
 
 use super::support::unfit_node::UnfitNode;
 use super::*;
+use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Misplaced {
@@ -16,6 +17,9 @@ impl Check for Misplaced {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);
+        if !job.tracked.allocs.working_on.is_empty() {
+            cluster.state.depend_on(TableName::Nodes);
+        }
         let (id, &since) = misplaced.iter().min_by_key(|(_, since)| (since.time, since.index))?;
         // A rollout takes its time to replace the allocations that a new version excludes.
         let is_rolled_out = since.index == job.row.job_modify_index && job.tracked.allocs.outdated.contains(id);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::doctor::cluster::acts::KnownAct;
+use crate::fsm::table::TableName;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -34,8 +35,9 @@ impl Check for NodeDown {
                     && other.row.indexes.create > node.row.indexes.create
             };
             let has_successor = node.cluster.nodes().any(is_successor);
-            let is_harmless = !has_successor && is_harmless(node);
-            let is_missed = !has_successor && !is_harmless;
+            let is_harmful = node.cluster.state.known(|| !is_harmless(node));
+            let is_harmless = !has_successor && is_harmful == Some(false);
+            let is_missed = !has_successor && is_harmful == Some(true);
             Diagnosis::new(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
                 .effect_if(
                     is_missed && !(node.cluster.has_passed(FAIL_AFTER, since) && is_work_replaced(node)),
@@ -80,8 +82,8 @@ fn is_harmless(node: CheckedNode<'_>) -> bool {
             && !alloc.row.is_server_terminal()
             && alloc.row.job.as_ref().is_none_or(|job| !job.system)
     };
-    !cluster.health.allocs_on(id).filter_map(|alloc| cluster.alloc(alloc)).any(is_unanswered)
-        && cluster.health.jobs_hurt_by(id).next().is_none()
+    cluster.state.depend_on(TableName::Jobs);
+    !cluster.allocs_on(id).any(is_unanswered) && cluster.health.jobs_hurt_by(id).next().is_none()
 }
 
 /// Returns true if the jobs that lost allocations with this node have replaced them, and are short for other reasons.

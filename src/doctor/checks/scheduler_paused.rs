@@ -1,12 +1,16 @@
 //! The evaluation broker is paused, so nothing is placed, replaced or stopped.
 
 use super::*;
+use crate::fsm::table::TableName;
 
 pub const SETTING: &str = "PauseEvalBroker";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SchedulerPaused {
     pub pending_evals: usize,
+    /// The evidence may lack some evaluations. No ledger is made of such evidence.
+    #[serde(skip)]
+    is_count_unknown: bool,
 }
 
 impl Check for SchedulerPaused {
@@ -17,13 +21,17 @@ impl Check for SchedulerPaused {
         let pause = cluster.tracker.scheduler.paused.as_ref()?;
         found(move || {
             let pending_evals = cluster.tracker.scheduler.pending_evals;
-            Diagnosis::new(pause.at, SchedulerPaused { pending_evals })
+            let is_count_unknown = !cluster.state.has_all(TableName::Evals);
+            Diagnosis::new(pause.at, SchedulerPaused { pending_evals, is_count_unknown })
                 .extent(pending_evals)
                 .set_by(|| Some(cluster.switch(pause, SETTING)))
         })
     }
 
     fn words(&self, tense: Tense) -> String {
+        if self.is_count_unknown {
+            return format!("{} paused", tense.is());
+        }
         format!("{} paused, with {}", tense.is(), counted(self.pending_evals, "pending evaluation"))
     }
 }

@@ -55,10 +55,9 @@ impl Check for TemplateWaiting {
                 NameList::of(missing.split(", ").map(|value| match job.cluster.error(value).variables.first() {
                     Some(variable) => {
                         let key = variable_key(variable, &job.row.key);
-                        let row = job
-                            .cluster
-                            .state
-                            .row(TableName::Variables, &key)
+                        let state = &job.cluster.state;
+                        let row = state
+                            .as_far_as_known(|| state.row(TableName::Variables, &key))
                             .filter(|row| row.indexes.create < alloc.row.indexes.create);
                         MissingValue::Variable { path: key.id.to_string(), exists: row.is_some() }
                     }

@@ -64,7 +64,7 @@ impl Check for Unplaceable {
             let since = unplaced.since;
             let effect = if is_queued {
                 SymptomEffect::Queued { since }
-            } else if groups.iter().any(|group| is_hopeless(job, &group.name)) {
+            } else if groups.iter().any(|group| cluster.state.known(|| is_hopeless(job, &group.name)) == Some(true)) {
                 SymptomEffect::Stuck
             } else {
                 SymptomEffect::Unplaced { since }

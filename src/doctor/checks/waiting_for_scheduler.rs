@@ -16,7 +16,9 @@ impl Check for WaitingForScheduler {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let pause = job.cluster.tracker.scheduler.paused.as_ref()?;
+        if job.cluster.tracker.scheduler.paused.is_none() && !job.cluster.may_be_paused() {
+            return None;
+        }
         let is_short = job.is_short();
         // A healthy job can have these too.
         let routine =
@@ -24,6 +26,7 @@ impl Check for WaitingForScheduler {
         let is_due = |eval: &Eval| job.cluster.delay_of(eval).is_none_or(|due| job.cluster.has_come(due));
         let matters = move |eval: &&Eval| (is_short || !routine.contains(&eval.triggered_by.as_str())) && is_due(eval);
         let any = job.pending_evals().find(matters)?;
+        let pause = job.cluster.pause()?;
         found(move || {
             let oldest =
                 job.pending_evals().filter(matters).min_by_key(|eval| (eval.indexes.create, &eval.id)).unwrap_or(any);

@@ -6,6 +6,7 @@ use super::view::{CheckedNode, ClusterView};
 use crate::acts::node_changes::{DriverState, NodeChange, NodeValue};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
+use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::needs::{GroupNeeds, Objection, property_name};
@@ -29,13 +30,15 @@ impl<'e> From<CheckedNode<'e>> for KnownNode<'e> {
 
 impl<'e> ClusterView<'e> {
     pub fn known_nodes(&'e self) -> impl Iterator<Item = KnownNode<'e>> {
+        self.state.depend_on(TableName::Nodes);
         let removed = self.health.removed_nodes.iter().map(|(id, node)| (id, &node.tracked));
         self.health.nodes.iter().chain(removed).map(|(id, tracked)| KnownNode { cluster: self, id, tracked })
     }
 
     pub fn known_node(&'e self, id: &'e Id) -> Option<KnownNode<'e>> {
         let removed = || self.health.removed_nodes.get(id).map(|node| &node.tracked);
-        Some(KnownNode { cluster: self, id, tracked: self.health.nodes.get(id).or_else(removed)? })
+        let current = self.state.node(id).and(self.health.nodes.get(id));
+        Some(KnownNode { cluster: self, id, tracked: current.or_else(removed)? })
     }
 }
 

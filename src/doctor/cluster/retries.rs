@@ -58,7 +58,8 @@ impl<'e> CheckedJob<'e> {
             let is_abandoned = alloc.row.is_terminal() && self.is_in_collected_deployment(alloc);
             return if is_abandoned { Retry::Never(NoRetry::DeploymentCollected) } else { Retry::Soon };
         };
-        if due.is_within(LONG_RETRY_DELAY, failing.run.latest) || cluster.has_come(due) {
+        let may_be_held = alloc.row.is_terminal() && cluster.may_be_paused();
+        if due.is_within(LONG_RETRY_DELAY, failing.run.latest) || cluster.has_come(due) || may_be_held {
             Retry::Soon
         } else if self.is_given_up_by(due, alloc) {
             Retry::Never(NoRetry::DeadlineComesFirst)

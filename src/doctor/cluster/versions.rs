@@ -36,10 +36,11 @@ pub struct JobVersion<'v> {
 
 impl<'e> VersionHistory<'e> {
     pub fn of(cluster: &'e ClusterView<'e>, job: &JobKey) -> Self {
-        VersionHistory {
-            cluster,
-            kept: KeptVersion::all(job, cluster.state, cluster.stored, &cluster.stored.variables),
-        }
+        let kept = match cluster.state.versions(&fold(job)) {
+            [] => Vec::new(),
+            _ => KeptVersion::all(job, cluster.state.untraced(), cluster.stored, &cluster.stored.variables),
+        };
+        VersionHistory { cluster, kept }
     }
 
     /// The versions up to an entry, the newest first. They end with the last one whose changes are known.

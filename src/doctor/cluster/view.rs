@@ -6,14 +6,16 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::job::{CheckedAlloc, CheckedJob};
 use super::tracker::Tracker;
+use super::tracker::scheduler::SwitchedOn;
 use super::tracker::tokens::TrackedToken;
 use crate::acts::senders::Senders;
 use crate::acts::short;
+use crate::coverage::KnownState;
 use crate::entry::body::details::{AllocDetails, EvalDetails};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Node};
 use crate::fsm::state::State;
-use crate::fsm::table::{RowKey, TableRow};
+use crate::fsm::table::{RowKey, TableName, TableRow};
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
 use crate::health::resources::{Resource, ResourceAmounts};
@@ -32,7 +34,7 @@ pub(crate) enum Occasion {
 }
 
 pub(crate) struct ClusterView<'e> {
-    pub state: &'e State,
+    pub state: KnownState<'e>,
     pub health: &'e HealthRecord,
     pub tracker: &'e Tracker,
     pub stored: &'e StoredValues<'e>,
@@ -73,7 +75,7 @@ impl<'e> ClusterView<'e> {
         occasion: Occasion,
     ) -> Self {
         ClusterView {
-            state,
+            state: KnownState::new(state),
             health: &tracker.health,
             tracker,
             stored,
@@ -146,7 +148,7 @@ impl<'e> ClusterView<'e> {
 
     /// Reads the cluster's region from one of its jobs. The result is empty if the cluster has no jobs.
     pub fn region(&self) -> String {
-        let job = self.state.jobs().next().and_then(|job| self.stored.job(job.origin));
+        let job = self.state.untraced().jobs().next().and_then(|job| self.stored.job(job.origin));
         job.map(|job| job.text("Region").to_owned()).unwrap_or_default()
     }
 
@@ -165,6 +167,26 @@ impl<'e> ClusterView<'e> {
 
     pub fn nodes(&'e self) -> impl Iterator<Item = CheckedNode<'e>> {
         self.state.nodes().filter_map(|node| self.node(&node.id))
+    }
+
+    /// Returns the allocations that have not ended on a node, from all namespaces.
+    pub fn allocs_on(&self, node: &Id) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'e> {
+        self.state.depend_on(TableName::Allocs);
+        let (state, health) = (self.state.untraced(), self.health);
+        health
+            .allocs_on(node)
+            .filter_map(move |id| Some(CheckedAlloc { row: state.alloc(id)?, tracked: health.alloc(id) }))
+    }
+
+    /// Returns the pause of the scheduler, if it is paused.
+    pub fn pause(&self) -> Option<&'e SwitchedOn> {
+        self.state.depend_on(TableName::SchedulerConfig);
+        self.tracker.scheduler.paused.as_ref()
+    }
+
+    /// Returns true if the scheduler's settings are unknown, and evaluations wait as they would during a pause.
+    pub fn may_be_paused(&self) -> bool {
+        !self.state.has_all(TableName::SchedulerConfig) && self.tracker.scheduler.pending_evals > 0
     }
 
     /// When the client of an allocation was last back after its node had been down or disconnected.
@@ -191,8 +213,7 @@ impl<'e> ClusterView<'e> {
 impl<'e> CheckedNode<'e> {
     /// Returns the allocations that take up room on the node.
     pub fn live_allocs(self) -> impl Iterator<Item = &'e Alloc> {
-        let allocs = self.cluster.health.allocs_on(&self.row.id).filter_map(move |id| self.cluster.state.alloc(id));
-        allocs.map(|alloc| &**alloc).filter(|alloc| !alloc.is_terminal())
+        self.cluster.allocs_on(&self.row.id).map(|alloc| alloc.row).filter(|alloc| !alloc.is_terminal())
     }
 
     /// The result is negative if the node has become too small for its allocations.

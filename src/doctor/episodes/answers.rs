@@ -28,8 +28,7 @@ pub(crate) enum DescriptionSource {
 fn dependencies(episode: &Episode, cluster: &ClusterView<'_>) -> Vec<CheckTarget> {
     match &episode.example {
         Some(CheckTarget::Node(id)) if episode.checks().any(|check| check.info().quotes_jobs_on_node) => {
-            let allocs = cluster.health.allocs_on(id).filter_map(|alloc| cluster.state.alloc(alloc));
-            allocs.map(|alloc| CheckTarget::Job(alloc.job_key.clone())).collect()
+            cluster.allocs_on(id).map(|alloc| CheckTarget::Job(alloc.row.job_key.clone())).collect()
         }
         _ => Vec::new(),
     }
@@ -99,6 +98,7 @@ impl Episodes {
             correctable: self.correctable.clone(),
             collected_nodes: BTreeSet::new(),
             unjudged: Vec::new(),
+            gaps: BTreeMap::new(),
             resolved: self.resolved.clone(),
             revisions: Some(Revisions::default()),
         };

@@ -48,6 +48,7 @@ pub(crate) use answers::DescriptionSource;
 use description::Description;
 use ended::EndedEpisode;
 use episode::Episode;
+pub(super) use results::CheckGap;
 use results::{CheckResult, run_checks};
 use revisions::Revisions;
 use starts::may_have_begun_unseen;
@@ -71,6 +72,9 @@ pub(super) struct Episodes {
     unjudged: Vec<CheckTarget>,
     #[serde(skip)]
     resolved: Vec<Problem>,
+    /// The targets about which partial evidence has left something unknown.
+    #[serde(skip)]
+    pub gaps: BTreeMap<CheckTarget, CheckGap>,
     /// Only for a ledger.
     revisions: Option<Revisions>,
 }
@@ -168,11 +172,14 @@ impl Episodes {
         let before = self.of_target.remove(target).unwrap_or_default();
         let mut found: BTreeMap<EpisodeKey, Vec<Description>> = BTreeMap::new();
         let open = OpenProblems { is_looking_back, ..self.open_problems(target, &before, cluster) };
-        run_checks(target, cluster, open, &mut |result| {
+        let gap = run_checks(target, cluster, open, &mut |result| {
             let key = EpisodeKey { topic: result.topic(), object: result.object() };
             let description = self.describe_if_needed(&key, target, result);
             found.entry(key).or_default().extend(description);
         });
+        if gap != CheckGap::None {
+            self.gaps.insert(target.clone(), gap);
+        }
         if found.values().flatten().all(|one| one.symptom.check() != CheckId::CrashLoop) {
             for key in &before {
                 if let Some(episode) = self.open.get_mut(key) {

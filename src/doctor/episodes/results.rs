@@ -4,6 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::description::Description;
 use crate::acts::{job_name, short};
+use crate::coverage::{TableSet, Traced, topics};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
 use crate::doctor::checks::support::inquiry::Inquiry;
@@ -30,12 +31,35 @@ pub(crate) struct CheckResult<'e> {
     diagnosis: LazyDiagnosis<'e>,
 }
 
+/// What partial evidence has kept the checks from saying about one target.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum CheckGap {
+    #[default]
+    None,
+    /// A symptom that only another object would show could hide, such as a node that no longer fits.
+    OtherObjects,
+    /// A symptom of the target itself could hide, or was found but could not be trusted.
+    OwnSymptoms,
+}
+
+impl CheckGap {
+    /// Returns the gap of a check that has found nothing, although these tables are not whole.
+    fn of(tables: TableSet) -> Self {
+        match tables.without(TableName::Nodes).without(TableName::SchedulerConfig) {
+            _ if tables.is_empty() => CheckGap::None,
+            own if own.is_empty() => CheckGap::OtherObjects,
+            _ => CheckGap::OwnSymptoms,
+        }
+    }
+}
+
+/// Hands each symptom to `take`, unless a row that the evidence may lack could refute it.
 pub(crate) fn run_checks(
     target: &CheckTarget,
     cluster: &ClusterView<'_>,
     open: OpenProblems,
     take: &mut dyn FnMut(CheckResult<'_>),
-) {
+) -> CheckGap {
     static IN_ORDER: LazyLock<Vec<CheckId>> = LazyLock::new(|| {
         let mut checks = CheckId::ALL.to_vec();
         checks.sort_by_key(|check| check.info().role);
@@ -53,13 +77,17 @@ pub(crate) fn run_checks(
         CheckTarget::Token(accessor) => cluster.tracker.tokens.get(accessor).map(CheckedObject::Token),
         CheckTarget::Servers => Some(CheckedObject::Servers),
     };
-    let Some(object) = object else { return };
-    let mut is_explained = open.is_explained;
+    let Some(object) = object else { return CheckGap::None };
+    if !can_be_judged(object, cluster) {
+        return CheckGap::OwnSymptoms;
+    }
+    let (mut is_explained, mut gap) = (open.is_explained, CheckGap::None);
     for &check in IN_ORDER.iter() {
         if let Some(job) = &job {
             job.is_explained.set(is_explained);
         }
-        if let Some(diagnosis) = check.run(object, cluster) {
+        let Traced { value: found, gaps } = cluster.state.trace(|| {
+            let diagnosis = check.run(object, cluster)?;
             let is_about_allocations = match check.info().role {
                 CheckRole::Deployment => job.as_ref().is_some_and(CheckedJob::has_failed_deployment_in_outage),
                 CheckRole::MayExplainShortfall => {
@@ -67,9 +95,39 @@ pub(crate) fn run_checks(
                 }
                 role => role.is_about_allocations(),
             };
-            take(CheckResult { check, is_about_allocations, target, cluster, job: job.as_ref(), diagnosis });
-            is_explained |= is_about_allocations;
+            let diagnosis = if cluster.state.is_partial() { gathered(diagnosis) } else { diagnosis };
+            Some(CheckResult { check, is_about_allocations, target, cluster, job: job.as_ref(), diagnosis })
+        });
+        let Some(result) = found else {
+            gap = gap.max(CheckGap::of(gaps));
+            // A vague symptom would say that no other check explains the shortfall.
+            is_explained |= check.info().role != CheckRole::Other && CheckGap::of(gaps) == CheckGap::OwnSymptoms;
+            continue;
+        };
+        is_explained |= result.is_about_allocations;
+        if gaps.is_empty() {
+            take(result);
+        } else {
+            gap = CheckGap::OwnSymptoms;
         }
+    }
+    gap
+}
+
+/// Gathers the facts of a symptom now, because they too can rest on a row that the evidence lacks.
+fn gathered(diagnosis: LazyDiagnosis<'_>) -> LazyDiagnosis<'_> {
+    let facts = diagnosis();
+    Box::new(|| facts)
+}
+
+/// The tracker reads the state without tracing it, so what it has recorded of an object needs whole tables.
+fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
+    match object {
+        CheckedObject::Job(job) => topics::can_judge_health(job.row, cluster.state.untraced().coverage()),
+        CheckedObject::Row(key, row) if row.volume().is_some() || row.service().is_some() => {
+            cluster.state.has_all_in(TableName::Allocs, &key.namespace)
+        }
+        _ => true,
     }
 }
 
@@ -164,7 +222,8 @@ impl<'e> CheckResult<'e> {
             reason = error.as_ref().map(|error| error.pattern.clone());
         }
         let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
-        let never_worked = is_about_work && self.job.is_some_and(has_never_worked);
+        let never_worked =
+            is_about_work && self.cluster.state.known(|| self.job.is_some_and(has_never_worked)) == Some(true);
         // A job that has never worked may ask for something that never existed.
         let external = error_kind
             .filter(|kind| kind.reason == FailureReason::Unreachable || !never_worked)

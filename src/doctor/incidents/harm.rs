@@ -56,7 +56,7 @@ impl<'m> JobHarm<'m> {
             others.retain(|job| !self.down.contains(job));
             let affected = format!("{} affected", are(others.len(), tense));
             let clauses = [(&self.down, nothing), (&others, affected)].into_iter().filter(|(jobs, _)| !jobs.is_empty());
-            return clauses.map(|(jobs, state)| format!("{} {state}", joined(jobs))).collect();
+            return clauses.map(|(jobs, state)| format!("{} {state}", crate::words::joined(jobs))).collect();
         }
         let affected = format!("{} {}", subject(self.jobs.len()), state(&self.jobs, tense));
         vec![match self.down.len() {
@@ -176,14 +176,6 @@ pub(super) fn counted_objects(members: &[&IncidentMember<'_>]) -> String {
 pub(super) fn names(members: &[&IncidentMember<'_>]) -> Vec<String> {
     let objects = members.iter().map(|member| (member.problem.object_kind, member.problem.object_name()));
     BTreeSet::from_iter(objects).into_iter().map(|(_, name)| name).collect()
-}
-
-/// `a, b and c`.
-fn joined(names: &[String]) -> String {
-    match names.split_last() {
-        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
-    }
 }
 
 pub(super) fn are(number: usize, tense: Tense) -> &'static str {

@@ -24,7 +24,7 @@ impl RunningCounts {
         let others = problem.links.facts.as_ref().and_then(|facts| facts.others.as_ref());
         let backlog = problem.stage_facts().find_map(|stage| match stage.symptom {
             Symptom::EvalFlood(EvalFlood::Backlog(pending))
-            | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending }) => Some(pending),
+            | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending, .. }) => Some(pending),
             _ => None,
         });
         RunningCounts { others: others.map(|others| others.count), backlog }
@@ -39,7 +39,7 @@ impl RunningCounts {
         for stage in &mut facts.stages {
             if let (
                 Symptom::EvalFlood(EvalFlood::Backlog(pending))
-                | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending }),
+                | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending, .. }),
                 Some(count),
             ) = (&mut stage.symptom, self.backlog)
             {

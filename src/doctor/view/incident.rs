@@ -148,8 +148,12 @@ impl DoctorReport {
 
     /// The sentence that follows the totals if the evidence is incomplete.
     #[doc(hidden)]
-    pub fn doubt_words(&self) -> Option<&'static str> {
-        (!self.complete).then_some("Part of the evidence is missing or unreadable, so a problem could hide there.")
+    pub fn doubt_words(&self) -> Option<&str> {
+        match &self.coverage {
+            Some(limits) if !limits.text.is_empty() => Some(&limits.text),
+            _ if self.complete => None,
+            _ => Some("Part of the evidence is missing or unreadable, so a problem could hide there."),
+        }
     }
 
     /// The clock for an output that gives the date and the zone of the moment that was diagnosed.

@@ -11,6 +11,7 @@ use super::verdict::stops::JobStop;
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
+use crate::coverage::CoverageLimits;
 use crate::doctor::advice::cross_check;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NextCommand;
@@ -30,8 +31,11 @@ use crate::types::{JobKey, Term};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DoctorReport {
-    /// No problem can hide in missing or unreadable entries.
+    /// No problem can hide in missing or unreadable entries, or in missing tables.
     pub complete: bool,
+    /// What a printed state has left unchecked.
+    #[doc(hidden)]
+    pub coverage: Option<CoverageLimits>,
     /// The moment that was diagnosed.
     pub at: Mark,
     /// Open ones first: outages, other errors, errors of jobs that have never worked, and warnings. Within each of these
@@ -65,6 +69,8 @@ impl Serialize for DoctorReport {
         #[derive(Serialize)]
         struct Document<'r, I> {
             complete: bool,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            coverage: Option<&'r CoverageLimits>,
             at: Mark,
             #[serde(skip_serializing_if = "Option::is_none")]
             summary: Option<&'r str>,
@@ -79,7 +85,8 @@ impl Serialize for DoctorReport {
         }
         let DoctorReport { complete, at, condition, standing, healthy_since, ref problems, .. } = *self;
         let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
-        Document { complete, at, summary, condition, standing, healthy_since, problems, incidents }
+        let coverage = self.coverage.as_ref();
+        Document { complete, coverage, at, summary, condition, standing, healthy_since, problems, incidents }
             .serialize(serializer)
     }
 }
@@ -103,6 +110,7 @@ impl DoctorReport {
         let (summary, condition, standing, healthy_since) = (None, None, None, None);
         DoctorReport {
             complete,
+            coverage: None,
             at,
             problems,
             summary,
@@ -114,6 +122,12 @@ impl DoctorReport {
             incidents,
             local_arguments: [format!(" {}", shell::quote(&path)), String::new()],
         }
+    }
+
+    /// Returns true if the lack of an error answers the question, even if other objects could not be checked.
+    #[doc(hidden)]
+    pub fn is_answered(&self) -> bool {
+        self.coverage.as_ref().map_or(self.complete, |limits| limits.answered)
     }
 
     /// Suggests the commands that need this log, and adds its backups to the commands that replay it.

@@ -37,7 +37,9 @@ pub fn of_problems(page: &ReportPage, mortem: &PostMortem, title: &str) -> Marku
     let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
     html! {
         @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem, title)) }
-        @if report.complete && !doctor.complete {
+        @if let Some(limits) = doctor.coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
+            p.warn { (visible(&limits.text)) }
+        } @else if report.complete && !doctor.complete {
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }
         @if let Some(omission) = mortem.omission() { p.warn { (omission) } }
@@ -95,7 +97,9 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
         p.quiet { (super::TITLE) }
         h1.(class) { span { (sign) } " " (visible(answer.trim_end_matches('.'))) }
         p { (more) }
-        @if !report.complete && report.nothing_checked.is_none() { (incomplete(page)) }
+        @if !report.complete && report.nothing_checked.is_none() && report.evidence.partial_source().is_none() {
+            (incomplete(page))
+        }
         @if !report.evidence.altered.is_empty() {
             p.warn {
                 strong { "Not evidence." } " The log was altered: "

@@ -65,6 +65,16 @@ impl Marker {
     }
 }
 
+/// Returns true if the text has a marker in it. That is so where raftscope reads its own output, and the value is then
+/// unknown.
+#[doc(hidden)]
+pub fn holds_marker(text: &str) -> bool {
+    text.split('[').skip(1).filter_map(|rest| rest.split_once(']')?.0.split_once('#')).any(|(name, number)| {
+        let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        is_name && number.parse::<u32>().is_ok()
+    })
+}
+
 /// Hides the secrets of one output, and numbers them.
 #[derive(Debug)]
 pub struct Redactor {
@@ -331,6 +341,12 @@ mod tests {
         assert_eq!(r.hide(token, b""), None);
         assert_eq!(r.hide(Secrecy::ROW, b"one"), None);
         assert_eq!(Redactor::showing().hide(token, b"one"), None);
+    }
+
+    #[test]
+    fn markers_are_recognised_in_any_text() {
+        assert!(["[Meta#1]", "https://[Credential#12]@host", "[a] [api_key#3]"].into_iter().all(holds_marker));
+        assert!(!["", "r1", "web.api[0]", "[#1]", "[Meta#]", "[a b#1]", "Meta#1"].into_iter().any(holds_marker));
     }
 
     #[test]

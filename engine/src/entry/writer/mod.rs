@@ -113,7 +113,11 @@ impl WriterSigns {
     pub fn read_record(&mut self, kind: u8, value: &[u8]) {
         let Some(part) = Part::of_record(kind) else { return };
         self.read_whole(part, value);
-        if part == Part::Node {
+        self.read_record_values(kind, value);
+    }
+
+    pub(crate) fn read_record_values(&mut self, kind: u8, value: &[u8]) {
+        if Part::of_record(kind) == Some(Part::Node) {
             self.read_client(value);
         }
     }

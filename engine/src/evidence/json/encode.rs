@@ -1,50 +1,74 @@
-//! From the JSON of an entry's body back to the msgpack that Nomad wrote, so that all that follows
-//! reads both alike (storage.md 3.3, 4.2).
+//! Turns JSON back into the msgpack that Nomad writes, so that all later code reads both alike (storage.md 3.3, 4.2).
 //!
-//! What JSON has lost stays lost: bytes that were no text. The order of keys never mattered.
+//! JSON has neither times nor bytes, so the table of Nomad's structs says what each string stands for. Bytes that
+//! `nomad operator raft logs` has printed as text stay lost. The order of keys does not matter.
 
+use std::borrow::Cow;
 use std::fmt;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use jiff::SignedDuration;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 use crate::evidence::time::GoTime;
-
-/// Fields that are Go times in Nomad's structs; there, and only there, text that reads as a time is one.
-const TIMES: [&str; 14] = [
-    "AccessTime",
-    "CreateTime",
-    "ExpirationTime",
-    "ExpiresAt",
-    "FinishedAt",
-    "ForceDeadline",
-    "LastRestart",
-    "LastTransition",
-    "RequireProgressBy",
-    "StartedAt",
-    "Time",
-    "Timestamp",
-    "UpdateTime",
-    "UpdatedAt",
-];
+use crate::types::shapes::{self, FieldKind};
 
 /// Where a value stands, as far as its encoding depends on that.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 enum Place<'k> {
     /// The body of a batch deregister.
     BatchBody,
-    /// Its `Jobs`, whose keys are maps on the wire and `namespace.id` in JSON.
+    /// The `Jobs` of a batch deregister, whose keys are maps on the wire and `namespace.id` in JSON.
     BatchJobs,
-    /// Under a key, or in a list there.
-    Key(&'k str),
-    Elsewhere,
+    Known(&'k FieldKind),
+    /// The table lacks the value's struct, so the names of its fields decide.
+    Unknown,
 }
 
-/// Appends the msgpack of one JSON text. `batch_deregister` marks the body whose job map has maps as keys.
+impl<'k> Place<'k> {
+    fn of(kind: &'k FieldKind) -> Self {
+        if let FieldKind::Nullable(inner) = kind { Place::Known(inner) } else { Place::Known(kind) }
+    }
+
+    fn of_item(self) -> Self {
+        match self {
+            Place::Known(FieldKind::List(inner)) => Place::of(inner),
+            Place::Known(FieldKind::Any) => self,
+            _ => Place::Unknown,
+        }
+    }
+
+    fn of_field(self, key: &str) -> Self {
+        let declared = match self {
+            Place::BatchBody if key == "Jobs" => return Place::BatchJobs,
+            Place::Known(FieldKind::Any) => return self,
+            Place::Known(FieldKind::Map(inner)) => return Place::of(inner),
+            Place::Known(FieldKind::Struct(position)) => {
+                shapes::at(*position).and_then(|shape| shape.fields.get(shape.position(key.as_bytes())?))
+            }
+            _ => None,
+        };
+        match declared {
+            Some(field) => Place::of(&field.kind),
+            None => shapes::kind_by_field_name(key).map_or(Place::Unknown, Place::of),
+        }
+    }
+}
+
+/// Appends the msgpack of the body of a log entry. `batch_deregister` marks the body whose job map has maps as keys.
 pub fn encode(json: &[u8], batch_deregister: bool, out: &mut Vec<u8>) -> serde_json::Result<()> {
-    let place = if batch_deregister { Place::BatchBody } else { Place::Elsewhere };
+    let place = if batch_deregister { Place::BatchBody } else { Place::Unknown };
     let mut json = serde_json::Deserializer::from_slice(json);
     Encoder { out, place }.deserialize(&mut json)?;
     json.end()
+}
+
+/// Appends the msgpack of a row. `shape` is the name of its struct, or empty if the table of structs lacks it.
+pub(crate) fn encode_row<'de, D: Deserializer<'de>>(row: D, shape: &str, out: &mut Vec<u8>) -> Result<(), D::Error> {
+    let kind = shapes::kind_of(shape);
+    let place = if kind == FieldKind::Any { Place::Unknown } else { Place::Known(&kind) };
+    Encoder { out, place }.deserialize(row)
 }
 
 struct Encoder<'o, 'k> {
@@ -150,17 +174,24 @@ impl<'de> Visitor<'de> for Encoder<'_, '_> {
 
     fn visit_str<E: Error>(self, value: &str) -> Result<(), E> {
         match self.place {
-            Place::Key(key) if TIMES.contains(&key) => match GoTime::parse(value) {
+            Place::Known(FieldKind::Time) => match GoTime::parse(value) {
                 Some(time) => raw(&time.to_binary(), self.out),
                 None => raw(value.as_bytes(), self.out),
             },
+            Place::Known(FieldKind::Bytes) => {
+                raw(STANDARD.decode(value).as_deref().unwrap_or(value.as_bytes()), self.out);
+            }
+            Place::Known(FieldKind::Duration) => {
+                let duration = value.parse::<SignedDuration>().unwrap_or_default();
+                int(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX), self.out);
+            }
             _ => raw(value.as_bytes(), self.out),
         }
         Ok(())
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        let place = if let Place::Key(key) = self.place { Place::Key(key) } else { Place::Elsewhere };
+        let place = self.place.of_item();
         let behind = open(0xdd, self.out);
         let mut count = 0;
         while items.next_element_seed(Encoder { out: self.out, place })?.is_some() {
@@ -173,17 +204,13 @@ impl<'de> Visitor<'de> for Encoder<'_, '_> {
     fn visit_map<A: MapAccess<'de>>(self, mut pairs: A) -> Result<(), A::Error> {
         let behind = open(0xdf, self.out);
         let mut count = 0;
-        while let Some(key) = pairs.next_key::<std::borrow::Cow<'_, str>>()? {
-            if self.place == Place::BatchJobs {
+        while let Some(key) = pairs.next_key::<Cow<'_, str>>()? {
+            if matches!(self.place, Place::BatchJobs) {
                 job_key(&key, self.out);
             } else {
                 raw(key.as_bytes(), self.out);
             }
-            let place = match (self.place, &*key) {
-                (Place::BatchBody, "Jobs") => Place::BatchJobs,
-                (_, key) => Place::Key(key),
-            };
-            pairs.next_value_seed(Encoder { out: self.out, place })?;
+            pairs.next_value_seed(Encoder { out: self.out, place: self.place.of_field(&key) })?;
             count += 1;
         }
         set_count(behind, count, self.out);
@@ -213,7 +240,19 @@ mod tests {
         assert!(holds(r#"{"Jobs":{"default.web.old":{"Purge":true}}}"#, key));
         let time = "2021-01-18T14:05:00.000000123+01:00";
         let binary = GoTime::parse(time).unwrap().to_binary();
-        assert!(holds(&format!(r#"{{"StartedAt":"{time}"}}"#), &binary));
-        assert!(!holds(&format!(r#"{{"Meta":{{"day":"{time}"}}}}"#), &binary));
+        for field in ["StartedAt", "WaitUntil", "ExpiresAt"] {
+            assert!(holds(&format!(r#"{{"Evals":[{{"{field}":"{time}"}}]}}"#), &binary), "{field}");
+        }
+        for map in ["Meta", "Env", "Config", "VariableFlags"] {
+            assert!(!holds(&format!(r#"{{"{map}":{{"StartedAt":"{time}"}}}}"#), &binary), "{map}");
+        }
+    }
+
+    #[test]
+    fn bytes_and_durations_of_a_row_become_what_nomad_writes() {
+        let mut out = Vec::new();
+        encode_row(serde_json::json!({"ExpirationTTL": "1.5µs", "Hash": "//8="}), "ACLToken", &mut out).unwrap();
+        let holds = |part: &[u8]| out.windows(part.len()).any(|window| window == part);
+        assert!(holds(&1500_i64.to_be_bytes()) && holds(b"\xa2\xff\xff"), "{out:?}");
     }
 }

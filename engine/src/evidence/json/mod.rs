@@ -99,7 +99,12 @@ impl NameOrNumber {
 /// Whether a file that begins with `head` may be a JSON log. Stray lines, such as a warning of sudo, can come first.
 pub(super) fn looks_like(head: &[u8]) -> bool {
     let text = head.split(|byte| *byte == 0).next().unwrap_or_default();
-    begins_with_bracket(text) || memchr::memmem::find(text, split::FIRST_KEY).is_some()
+    begins_with_bracket(text) || has_entry(text)
+}
+
+/// Returns true if the text has the key with which a log entry begins.
+pub(super) fn has_entry(text: &[u8]) -> bool {
+    memchr::memmem::find(text, split::FIRST_KEY).is_some()
 }
 
 /// A stricter test for files that nobody named: it passes over a manual or script that quotes an entry.
@@ -143,7 +148,7 @@ impl JsonLog {
                 }
                 Ok((text, Err(error))) => {
                     let detail = format!("the object at byte {offset} is damaged: {error}");
-                    if log.entries.is_empty() && memchr::memmem::find(text, split::FIRST_KEY).is_some() {
+                    if log.entries.is_empty() && has_entry(text) {
                         bad_start.get_or_insert_with(|| detail.clone());
                     }
                     detail

@@ -1,15 +1,16 @@
 //! Finds the files of snapshots and reads their descriptions (storage.md 6.1, 6.2).
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
 use super::super::EvidenceError;
+use super::super::coverage::StateCoverage;
 use super::super::file::File;
 use super::super::place::{Dir, DirEntry};
-use super::{Promise, Snapshot, SnapshotInfo, highest_index};
+use super::{Integrity, Promise, Snapshot, SnapshotInfo, highest_index};
 use crate::evidence::configuration::Server;
 use crate::types::{Index, Term};
 
@@ -24,7 +25,7 @@ const LONGEST_TEXT: u64 = 4 << 20;
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Meta {
+pub(in crate::evidence) struct Meta {
     #[serde(rename = "ID")]
     id: String,
     index: u64,
@@ -113,7 +114,7 @@ pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
     };
     let is_leftover = name.ends_with(UNFINISHED);
     let info = info(path, meta, &state, problems);
-    Some(Snapshot { info, state, promise, is_leftover, verdict: OnceLock::new(), backup_source: None })
+    Some(Snapshot { info, state, promise, is_leftover, verdict: OnceLock::new(), backup_source: None, coverage: None })
 }
 
 /// A `state.bin` alone: what is before it in the log cannot be told, so the index is that of its tables.
@@ -121,6 +122,21 @@ pub fn bare(state: File) -> Result<Snapshot, EvidenceError> {
     let path = state.path().to_string();
     let index = highest_index(&state).map_err(|source| EvidenceError::Io { path: path.clone(), source })?;
     Ok(without_meta(path, index, state, Vec::new()))
+}
+
+/// A snapshot whose records were made from a print or a debug bundle. Without `meta`, it gets `highest_index`.
+pub(in crate::evidence) fn converted(
+    state: File,
+    meta: Option<Meta>,
+    highest_index: u64,
+    coverage: StateCoverage,
+) -> Snapshot {
+    let path = state.path().to_owned();
+    let mut snapshot = without_meta(path.clone(), highest_index.max(1), state, Vec::new());
+    if let Some(meta) = meta.filter(|meta| meta.index > 0) {
+        snapshot.info = info(path, meta, &snapshot.state, Vec::new());
+    }
+    Snapshot { verdict: OnceLock::from(Integrity::NoChecksum), coverage: Some(Arc::new(coverage)), ..snapshot }
 }
 
 fn without_meta(path: String, index: u64, state: File, problems: Vec<String>) -> Snapshot {
@@ -133,6 +149,7 @@ fn without_meta(path: String, index: u64, state: File, problems: Vec<String>) ->
         is_leftover: false,
         verdict: OnceLock::new(),
         backup_source: None,
+        coverage: None,
     }
 }
 

@@ -10,17 +10,19 @@ pub mod stream;
 use std::io::{self, Read};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 
 use super::EvidenceError;
+use super::coverage::StateCoverage;
 use super::file::File;
 use crate::evidence::configuration::Server;
 use crate::evidence::msgpack::Reader;
 use crate::types::{Index, Term};
 use stream::{RecordDamage, StateRecord};
 
+pub(super) use files::{Meta, converted};
 pub use files::{bare, beside, in_dir, list};
 
 /// What is known of a snapshot without reading its state.
@@ -58,6 +60,7 @@ pub struct Snapshot {
     is_leftover: bool,
     verdict: OnceLock<Integrity>,
     backup_source: Option<PathBuf>,
+    coverage: Option<Arc<StateCoverage>>,
 }
 
 /// What comparing the state with its checksum came to.
@@ -78,6 +81,13 @@ impl Snapshot {
     #[doc(hidden)]
     pub fn backup_source(&self) -> Option<&Path> {
         self.backup_source.as_deref()
+    }
+
+    /// What a print or a debug bundle says that it holds. It is `None` for a snapshot that a server wrote. A state that
+    /// was restored from it can turn out to hold less.
+    #[doc(hidden)]
+    pub fn coverage(&self) -> Option<&Arc<StateCoverage>> {
+        self.coverage.as_ref()
     }
 
     pub(crate) fn into_backup(self, source: &Path) -> Self {

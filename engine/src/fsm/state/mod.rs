@@ -4,10 +4,12 @@
 //! is used to undo refused transactions, and to tell subscribers what an entry changed.
 //!
 //! `write` has the functions that change rows. `differences` and `mismatch` compare two states, and `rescheduling`
-//! keeps the facts about rescheduling that lie outside the journal.
+//! keeps the facts about rescheduling that lie outside the journal. `references` finds the tables of a print that were
+//! filtered.
 
 mod differences;
 mod mismatch;
+mod references;
 mod rescheduling;
 mod write;
 
@@ -21,6 +23,7 @@ use super::id::Id;
 use super::outcome::{CountMove, RowChange};
 use super::row::{Alloc, Deployment, Eval, Indexes, Job, Node, Scaling, Summary};
 use super::table::{RowKey, TableName, TableRow, global};
+use crate::evidence::coverage::StateCoverage;
 use crate::types::{Index, JobKey};
 
 pub use differences::differences;
@@ -85,6 +88,8 @@ pub struct State {
     pub(super) nodes_with_volume_gc: Set<Id>,
     rescheduling: rescheduling::Rescheduling,
     table_indexes: Map<Cow<'static, str>, Index>,
+    /// `None` if every table is whole.
+    coverage: Option<Arc<StateCoverage>>,
     journal: Vec<RowChange>,
     pub(super) moves: Vec<CountMove>,
 }
@@ -110,7 +115,7 @@ macro_rules! rows_with_ids {
                 self.$all.values()
             }
 
-            $(pub fn $of_job(&self, key: &JobKey) -> impl Iterator<Item = &Arc<$Row>> {
+            $(pub fn $of_job<'s>(&'s self, key: &JobKey) -> impl Iterator<Item = &'s Arc<$Row>> + use<'s> {
                 self.jobs.get(key).into_iter().flat_map(|slot| &slot.$all.ids).filter_map(|id| self.$all.get(id))
             })?
         )*}
@@ -165,7 +170,7 @@ impl State {
     }
 
     /// The existing jobs in the same namespace whose ParentID is this job.
-    pub fn children(&self, parent: &JobKey) -> impl Iterator<Item = &Arc<Job>> {
+    pub fn children<'s>(&'s self, parent: &JobKey) -> impl Iterator<Item = &'s Arc<Job>> + use<'s> {
         self.jobs.get(parent).into_iter().flat_map(|slot| &slot.children).filter_map(|key| self.job(key))
     }
 
@@ -186,6 +191,12 @@ impl State {
     /// Sorted.
     pub(crate) fn blocked_evals(&self, folded: &JobKey) -> Vec<Id> {
         self.blocked.get(folded).into_iter().flatten().cloned().collect()
+    }
+
+    /// What a state from a print or a debug bundle holds of each table. It is `None` if every table is whole.
+    #[doc(hidden)]
+    pub fn coverage(&self) -> Option<&StateCoverage> {
+        self.coverage.as_deref()
     }
 
     pub fn table_indexes(&self) -> &Map<Cow<'static, str>, Index> {

@@ -20,6 +20,10 @@ impl ReplaySource {
     /// Adds the backups in these files and folders. Call it before the log is altered.
     #[doc(hidden)]
     pub fn add_backups(&mut self, paths: &[PathBuf], notes: impl Notes) -> Result<(), Error> {
+        if let Some(coverage) = self.evidence.coverage().filter(|_| !paths.is_empty()) {
+            let (path, source) = (&self.evidence.window.path, coverage.source);
+            return Err(Error::Usage(format!("--backup needs a log to replay, and {path} is a {source}")));
+        }
         let backups = fitting(&self.evidence, paths, notes)?;
         self.evidence.snapshots.extend(backups);
         self.evidence.snapshots.sort_by_key(|snapshot| snapshot.info().index);
@@ -85,7 +89,7 @@ pub(super) fn fitting(evidence: &Evidence, paths: &[PathBuf], mut notes: impl No
 /// Judges the backups in one file or folder. A refusal is an error, unless the folder also has a backup that fits.
 fn fitting_in(path: &Path, outline: &LogOutline<'_>, mut notes: impl Notes) -> Result<Vec<Snapshot>, Error> {
     let refuse = |why: String| Error::Usage(format!("--backup {why}"));
-    let BackupSearch { backups, ignored } = BackupSearch::of(path).map_err(|error| refuse(error.to_string()))?;
+    let BackupSearch { backups, ignored, .. } = BackupSearch::of(path).map_err(|error| refuse(error.to_string()))?;
     if !ignored.is_empty() {
         notes.note(format!("--backup {}: ignoring {}", path.display(), listed(&ignored)));
     }

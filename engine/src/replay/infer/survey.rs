@@ -113,6 +113,11 @@ impl Survey {
 fn signs_of(snapshot: &Snapshot) -> Result<WriterSigns, EvidenceError> {
     let mut signs = WriterSigns::default();
     snapshot.records(&mut |record| {
+        // The keys of a print or a bundle are those of the command that wrote it, and not those of the server.
+        if snapshot.coverage().is_some() {
+            signs.read_record_values(record.kind, record.value);
+            return ControlFlow::Continue(());
+        }
         signs.read_record(record.kind, record.value);
         if signs.include_a_job() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     })?;

@@ -135,7 +135,7 @@ pub fn add_new_versions<'e>(
 
 /// Returns true if the allocation's node has started another job since this entry, apart from system jobs.
 fn has_started_other_work(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, since: Index) -> bool {
-    job.cluster.health.allocs_on(&alloc.row.node_id).filter_map(|id| job.cluster.alloc(id)).any(|other| {
+    job.cluster.allocs_on(&alloc.row.node_id).any(|other| {
         other.row.indexes.create > since
             && other.row.job.as_ref().is_some_and(|job| !job.system)
             && other.row.job_key != job.row.key

@@ -36,8 +36,7 @@ pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) 
     let purges = cluster.health.acts.on(&ActTarget::Job(job.row.key.clone())).iter().filter(|act| act.is_deletion);
     let has_existed_since = purges.map(|act| act.at.index).next_back().unwrap_or(job.row.indexes.create);
     let is_after_placement = |first: CheckedAlloc<'_>| first.row.indexes.create > job.tracked.allocs.last_placed;
-    let allocs =
-        nodes.iter().flat_map(|node| cluster.health.allocs_on(&node.row.id)).filter_map(|id| cluster.alloc(id));
+    let allocs = nodes.iter().flat_map(|node| cluster.allocs_on(&node.row.id));
     let holders = allocs.filter(|alloc| alloc.row.job_key != job.row.key && holds_port(alloc));
     let recent = holders.filter_map(|alloc| Some((alloc, first_in_line(alloc)?))).filter(|(_, first)| {
         (has_existed_since..=since.index).contains(&first.row.indexes.create)

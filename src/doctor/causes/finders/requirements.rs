@@ -20,6 +20,7 @@ use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
+use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
 use crate::health::nodes::TrackedNode;
@@ -158,7 +159,8 @@ impl RequirementChange<'_, '_> {
         let [before, after] = self.version.needs_before_and_after()?;
         let after = after.group(&self.group.name)?;
         let nodes = Vec::from_iter(self.job.cluster.nodes().filter(CheckedNode::takes_work).map(|node| node.tracked));
-        let has_node = nodes.iter().any(|node| after.may_fit(node));
+        let has_node =
+            nodes.iter().any(|node| after.may_fit(node)) || !self.job.cluster.state.has_all(TableName::Nodes);
         let Some(before) = before.group(&self.group.name) else {
             // A group that is new or renamed is at fault only if the groups before it would still find nodes.
             let did_others_fit = before.groups().iter().all(|other| nodes.iter().any(|node| other.may_fit(node)));

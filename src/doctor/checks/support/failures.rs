@@ -101,7 +101,7 @@ impl<'e> CheckedJob<'e> {
         tasks: &[FailingTask<'e>],
         symptom: impl Into<Symptom>,
     ) -> Diagnosis<'e> {
-        let node = self.cluster.node(&first.alloc.row.node_id);
+        let node = self.cluster.state.as_far_as_known(|| self.cluster.node(&first.alloc.row.node_id));
         Diagnosis::new(first.run.first, symptom)
             .effect(self.effect_of(first, tasks))
             .with_client_error(first.error(self.cluster))

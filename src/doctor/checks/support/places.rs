@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::id::Id;
+use crate::fsm::table::TableName;
 use crate::health::counts::AllocPhase;
 use crate::health::nodes::TrackedNode;
 
@@ -49,6 +50,9 @@ pub(crate) struct NodeTrait {
 
 impl ClusterView<'_> {
     pub(crate) fn place_of_node(&self, node: &TrackedNode) -> Place {
+        if !self.state.has_all(TableName::Nodes) {
+            return Place::default();
+        }
         let mut place = self.place_with_all_traits(node);
         place.traits.retain(|shared| shared.nodes > 1);
         place
@@ -70,7 +74,7 @@ impl ClusterView<'_> {
 
     fn is_failing(&self, node: &Id) -> bool {
         let (mut working, mut failing) = (0, 0);
-        for alloc in self.health.allocs_on(node).map(|id| self.health.alloc(id)) {
+        for alloc in self.allocs_on(node).map(|alloc| alloc.tracked) {
             let is_fine =
                 alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_trouble(self.now));
             *(if is_fine { &mut working } else { &mut failing }) += 1;
@@ -82,6 +86,9 @@ impl ClusterView<'_> {
 impl CheckedJob<'_> {
     /// `nodes` are those of the allocations that do not work.
     pub(crate) fn place(&self, nodes: &BTreeSet<&Id>) -> Option<Place> {
+        if !self.cluster.state.has_all(TableName::Nodes) {
+            return None;
+        }
         let known = &self.cluster.health.nodes;
         let first = *nodes.first()?;
         let mut place = self.cluster.place_with_all_traits(known.get(first)?);
@@ -113,7 +120,7 @@ impl CheckedJob<'_> {
         let working_here = self.tracked.allocs.working_on.get(first);
         if nodes.len() == 1 && working_here.is_none_or(|count| unsteady.get(first) >= Some(count)) {
             place.node = known.get(first).map(|node| node.name.clone());
-            place.is_node_failing = self.cluster.is_failing(first);
+            place.is_node_failing = self.cluster.state.known(|| self.cluster.is_failing(first)) == Some(true);
         }
         if !place.traits.is_empty() {
             place.nodes = nodes.iter().map(ToString::to_string).collect();

@@ -54,7 +54,7 @@ impl OutageReading {
         self.seen = Some(timeline.position());
         self.with_trials = None;
         if until == cluster.now.index
-            && let Some(depth) = cluster.health.depth_with_trials(job, since.index, cluster.state)
+            && let Some(depth) = cluster.health.depth_with_trials(job, since.index, cluster.state.untraced())
         {
             self.with_trials = depth.measure.map(Box::new);
         }

@@ -336,7 +336,7 @@ impl StandingLog {
         };
         let availability = timeline.and_then(JobAvailability::of);
         let corrected = timeline.and_then(|own| Some(own.states_from(own.corrected_by(cluster.now.index)?)));
-        let exists = exists(target, cluster.state);
+        let exists = exists(target, cluster.state.untraced());
         let earlier = self.latest.remove(target);
         // The evaluations of a job can outlive it.
         if !exists && earlier.is_none() && !is_snapshot {
@@ -390,9 +390,10 @@ impl Verdict {
         cluster: &ClusterView<'_>,
     ) -> Option<Self> {
         let finding = match (&subject, standing) {
-            (Subject::Node(id, _), Some(standing)) => {
-                VerdictFinding::HealthStanding { standing, allocs: Some(cluster.health.allocs_on(id).count()) }
-            }
+            (Subject::Node(id, _), Some(standing)) => VerdictFinding::HealthStanding {
+                standing,
+                allocs: cluster.state.known(|| cluster.allocs_on(id).count()),
+            },
             (Subject::Object(object), standing) => match standing::holders(object, cluster) {
                 Some(holders) => VerdictFinding::Volume(holders),
                 None => return Verdict::new(subject, standing),

@@ -63,7 +63,7 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
 /// The act is the one that made the first of the job's last versions that all run nothing for the same reason.
 fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let is_alike = |job: &Job| job.stop == row.stop && (row.stop || has_only_zeros(job));
-    let mut older = KeptVersion::all(&row.key, cluster.state, cluster.stored, &cluster.stored.variables);
+    let mut older = KeptVersion::all(&row.key, cluster.state.untraced(), cluster.stored, &cluster.stored.variables);
     let idle = older.split_off(older.iter().rposition(|version| !is_alike(&version.job)).map_or(0, |last| last + 1));
     let first = idle.first().filter(|first| first.job.version == 0 || first.previous(&older).is_some());
     let reason = match first {
@@ -189,7 +189,8 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let is_stopping = || cluster.health.stopping(&row.key).next().is_some();
     if row.status == "dead" && !is_stopping() {
         let tracked = cluster.health.job(&row.key);
-        let mut end = tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state).map(Box::new));
+        let mut end =
+            tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state.untraced()).map(Box::new));
         if let Some(end) = &mut end
             && tracked.rollout.resubmitted > end.at.index.max(row.job_modify_index)
             && CheckedJob::new(cluster, row).unfinished_evals().next().is_none()
@@ -246,8 +247,10 @@ pub(super) fn holders(volume: &ClusterObject, cluster: &ClusterView<'_>) -> Opti
         }
         ObjectKind::HostVolume => {
             let own = row.host_volume()?;
-            let allocs = cluster.health.allocs_on(&own.node_id).filter_map(|id| cluster.state.alloc(id));
-            allocs.filter_map(|alloc| cluster.host_volume_holder(alloc, &own.name)).collect()
+            cluster
+                .allocs_on(&own.node_id)
+                .filter_map(|alloc| cluster.host_volume_holder(alloc.row, &own.name))
+                .collect()
         }
         _ => return None,
     };

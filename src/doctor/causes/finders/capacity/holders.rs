@@ -42,7 +42,7 @@ impl<'e> CapacitySearch<'_, 'e> {
     pub(super) fn holders(&self) -> Vec<CapacityHolder<'e>> {
         let (cluster, mut holders) = (self.job.cluster, BTreeMap::new());
         let nodes = self.nodes.iter().filter(|node| self.is_usable(**node));
-        let allocs = nodes.flat_map(|node| cluster.health.allocs_on(node.id)).filter_map(|id| cluster.alloc(id));
+        let allocs = nodes.flat_map(|node| cluster.allocs_on(node.id));
         for alloc in allocs.filter(|alloc| !alloc.row.is_terminal() && alloc.row.indexes.create <= self.since.index) {
             let Some(job) = cluster.state.job(&alloc.row.job_key).filter(|job| job.key != self.job.row.key) else {
                 continue;

@@ -11,6 +11,7 @@ use super::unfit_node::Unfitness;
 use super::wording::Wording;
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::doctor::cluster::job::CheckedJob;
+use crate::fsm::row::Origin;
 use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
@@ -103,11 +104,17 @@ enum Detail {
 
 impl Obstacles {
     pub fn of<'e>(job: &'e CheckedJob<'e>, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
-        let cluster = job.cluster;
         // The scheduler may not have seen the newest version yet.
-        let mut versions = cluster.state.versions(&fold(&job.row.key)).iter();
+        let is_outdated = job.row.job_modify_index >= evaluated.index;
+        let mut versions = if is_outdated { job.cluster.state.versions(&fold(&job.row.key)) } else { &[] }.iter();
         let tried = versions.rfind(|version| version.key == job.row.key && version.job_modify_index < evaluated.index);
         let origin = tried.map_or(job.row.origin, |version| version.origin);
+        job.cluster.state.as_far_as_known(|| Obstacles::of_version(job, origin, groups, evaluated))
+    }
+
+    /// Adds the nodes, jobs and volumes that are in the way of the version at `origin`.
+    fn of_version<'e>(job: &'e CheckedJob<'e>, origin: Origin, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
+        let cluster = job.cluster;
         let all_needs = if origin == job.row.origin { job.needs() } else { cluster.stored.needs(origin) };
         let (spec, unknown) = (cluster.stored.job(origin).unwrap_or_default(), GroupNeeds::default());
         let (mut found, mut needed, mut later_acts) = (Vec::new(), None, Vec::new());

@@ -48,9 +48,7 @@ impl<'e> ClusterSearch<'_, 'e> {
     fn neighbours(&self) -> impl Iterator<Item = (CheckedNode<'e>, &'e Alloc)> {
         let cluster = self.job.cluster;
         let nodes = cluster.nodes().filter(|node| node.takes_work() && self.needs.may_fit(node.tracked));
-        nodes.flat_map(move |node| {
-            cluster.health.allocs_on(&node.row.id).filter_map(move |id| Some((node, &**cluster.state.alloc(id)?)))
-        })
+        nodes.flat_map(move |node| cluster.allocs_on(&node.row.id).map(move |alloc| (node, alloc.row)))
     }
 
     pub fn detail(&self, obstacle: &Obstacle) -> Detail {
@@ -88,7 +86,8 @@ impl<'e> ClusterSearch<'_, 'e> {
             Obstacle::Exhausted { resource, .. } => self.demand(resource).map_or(Detail::Nothing, Detail::Demand),
             Obstacle::NoNodes
                 if !["", "all", "default"].contains(&&*self.needs.pool)
-                    && !cluster.nodes().any(|node| *node.tracked.pool == *self.needs.pool) =>
+                    && cluster.state.known(|| cluster.nodes().any(|node| *node.tracked.pool == *self.needs.pool))
+                        == Some(false) =>
             {
                 Detail::EmptyPool(self.needs.pool.clone())
             }

@@ -1,0 +1,163 @@
+//! Says how much of each table a printed state or a debug bundle holds.
+//!
+//! A log or a backup has every table whole, and needs no coverage. In other evidence, a row that is not there can still
+//! exist in the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::listed::RecordFormat;
+use crate::types::JobKey;
+use crate::types::table::TableName;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PartialSource {
+    /// The output of `nomad operator snapshot state`, `nomad operator raft state` or `raftscope state`.
+    Print,
+    /// The output of `nomad operator debug`.
+    Bundle,
+}
+
+impl PartialSource {
+    pub const ALL: [PartialSource; 2] = [PartialSource::Print, PartialSource::Bundle];
+
+    /// The name in JSON.
+    pub fn name(self) -> &'static str {
+        match self {
+            PartialSource::Print => "print",
+            PartialSource::Bundle => "bundle",
+        }
+    }
+}
+
+impl fmt::Display for PartialSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            PartialSource::Print => "printed state",
+            PartialSource::Bundle => "debug bundle",
+        })
+    }
+}
+
+/// Which rows of a table the evidence holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "rows", content = "namespaces", rename_all = "snake_case")]
+pub enum CoveredRows {
+    All,
+    /// The evidence has every row of these namespaces.
+    Namespaces(BTreeSet<String>),
+    /// The evidence has some rows, and any other row may exist.
+    Filtered,
+    Missing,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TableCoverage {
+    #[serde(flatten)]
+    pub rows: CoveredRows,
+    /// The rows have only some of their fields, as in the lists of Nomad's API.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stubs: bool,
+    /// The rows of these jobs may be from another moment than the other tables.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub changed_jobs: BTreeSet<JobKey>,
+}
+
+impl TableCoverage {
+    pub const fn of(rows: CoveredRows) -> Self {
+        TableCoverage { rows, stubs: false, changed_jobs: BTreeSet::new() }
+    }
+
+    /// Returns true if the evidence has every row of the table, even if only as a stub.
+    pub fn has_all_rows(&self) -> bool {
+        self.rows == CoveredRows::All
+    }
+
+    /// Returns true if the evidence has the table as a backup would.
+    pub fn is_whole(&self) -> bool {
+        self.has_all_rows() && !self.stubs && self.changed_jobs.is_empty()
+    }
+
+    pub fn is_missing(&self) -> bool {
+        self.rows == CoveredRows::Missing
+    }
+
+    /// Returns true if the evidence has every row of this namespace, even if only as a stub.
+    pub fn covers(&self, namespace: &str) -> bool {
+        match &self.rows {
+            CoveredRows::All => true,
+            CoveredRows::Namespaces(covered) => covered.contains(namespace),
+            CoveredRows::Filtered | CoveredRows::Missing => false,
+        }
+    }
+}
+
+/// A row of the list `Coverage`, with which `raftscope state` says that a table is not whole.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CoverageRow {
+    pub table: String,
+    #[serde(flatten)]
+    pub coverage: TableCoverage,
+}
+
+impl CoverageRow {
+    /// The key of the list in a printed state.
+    pub const LIST: &str = "Coverage";
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StateCoverage {
+    pub source: PartialSource,
+    tables: BTreeMap<TableName, TableCoverage>,
+}
+
+impl TableName {
+    /// Returns false for a table that only a replay of the log can fill.
+    #[doc(hidden)]
+    pub fn is_in_snapshots(self) -> bool {
+        RecordFormat::of(self).is_some()
+    }
+}
+
+impl StateCoverage {
+    /// Returns a coverage in which every table of a snapshot is missing. The other tables count as whole, as they do in
+    /// a backup.
+    pub(crate) fn new(source: PartialSource) -> Self {
+        let others = TableName::ALL.iter().filter(|table| !table.is_in_snapshots());
+        StateCoverage { source, tables: others.map(|table| (*table, TableCoverage::of(CoveredRows::All))).collect() }
+    }
+
+    pub fn of(&self, table: TableName) -> &TableCoverage {
+        static MISSING: TableCoverage = TableCoverage::of(CoveredRows::Missing);
+        self.tables.get(&table).unwrap_or(&MISSING)
+    }
+
+    pub(crate) fn set(&mut self, table: TableName, coverage: TableCoverage) {
+        self.tables.insert(table, coverage);
+    }
+
+    /// Notes that the table lacks rows which it seemed to have.
+    pub(crate) fn mark_filtered(&mut self, table: TableName) {
+        if let Some(coverage) = self.tables.get_mut(&table).filter(|coverage| !coverage.is_missing()) {
+            coverage.rows = CoveredRows::Filtered;
+        }
+    }
+
+    /// Notes that the rows of any other namespace may have been removed, and with them all rows that have no namespace.
+    pub(crate) fn limit_to_namespaces(&mut self, namespaces: BTreeSet<String>) {
+        for (table, coverage) in &mut self.tables {
+            if table.is_in_snapshots() && coverage.has_all_rows() {
+                let has_namespaces = table.columns().contains("Namespace");
+                coverage.rows =
+                    if has_namespaces { CoveredRows::Namespaces(namespaces.clone()) } else { CoveredRows::Missing };
+            }
+        }
+    }
+
+    pub fn row(&self, table: TableName) -> CoverageRow {
+        CoverageRow { table: table.name().to_owned(), coverage: self.of(table).clone() }
+    }
+}

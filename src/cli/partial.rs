@@ -1,0 +1,58 @@
+//! What commands say of a printed state or a debug bundle, apart from the line that `audit` and `doctor` print.
+
+use raftscope::coverage::{self, QuestionScope};
+use raftscope::error::Error;
+use raftscope::evidence::Evidence;
+use raftscope::evidence::coverage::PartialSource;
+use raftscope::fsm::state::State;
+use raftscope::fsm::table::TableName;
+use raftscope::shell::quote;
+
+use super::terminal::Reporter;
+
+/// Fails if the evidence has only stubs of jobs, from which a command would read empty specifications.
+pub fn require_specifications(evidence: &Evidence) -> Result<(), Error> {
+    let Some(coverage) = evidence.coverage() else { return Ok(()) };
+    if coverage.source != PartialSource::Bundle && !coverage.of(TableName::Jobs).stubs {
+        return Ok(());
+    }
+    Err(Error::Usage(format!(
+        "{}: this {} has no job specifications, so only `raftscope audit`, `state` and `info` can read it; for other \
+         commands, take a backup with `nomad operator snapshot save`, or give a server's data directory",
+        quote(&evidence.window.path),
+        coverage.source
+    )))
+}
+
+/// Fails if the evidence lacks one of these tables, which `asker` would otherwise take for empty.
+pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Result<(), Error> {
+    let Some(coverage) = state.coverage() else { return Ok(()) };
+    let missing = Vec::from_iter(tables.iter().copied().filter(|table| coverage.of(*table).is_missing()));
+    coverage::tables_in_words(coverage, &missing)
+        .map_or(Ok(()), |lack| Err(Error::OutOfEvidence(format!("{asker}: {lack}"))))
+}
+
+pub fn note_missing_tables(state: &State, reporter: &Reporter) {
+    if let Some(lack) = state.coverage().and_then(coverage::main_lack_in_words) {
+        reporter.note(format!("{lack}, so the answer may leave something out"));
+    }
+}
+
+/// Says which of the `tables` are not whole. It returns false if the user has `named` one that lacks rows, or if a
+/// namespace of the question is missing.
+pub fn check_tables(
+    state: &State,
+    tables: &[TableName],
+    named: &[TableName],
+    scope: QuestionScope<'_>,
+    reporter: &Reporter,
+) -> bool {
+    let Some(coverage) = state.coverage() else { return true };
+    let is_answered = coverage::has_rows(state, named, scope);
+    match coverage::tables_in_words(coverage, tables) {
+        Some(lack) if is_answered => reporter.note(lack),
+        Some(lack) => reporter.warn(lack),
+        None => {}
+    }
+    is_answered
+}

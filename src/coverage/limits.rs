@@ -1,0 +1,289 @@
+//! Says what an answer could not check, as one line and as data.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::topics::{self, CheckTopic};
+use crate::error::Error;
+use crate::evidence::coverage::{CoverageRow, CoveredRows, PartialSource, StateCoverage, TableCoverage};
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::types::JobKey;
+use crate::words::{counted, joined};
+
+/// The part of the cluster that a question is about.
+#[derive(Clone, Copy)]
+pub enum QuestionScope<'q> {
+    Cluster,
+    Namespace(&'q str),
+    Job(&'q JobKey),
+}
+
+impl<'q> QuestionScope<'q> {
+    fn namespace(self) -> Option<&'q str> {
+        match self {
+            QuestionScope::Cluster => None,
+            QuestionScope::Namespace(namespace) => Some(namespace),
+            QuestionScope::Job(key) => Some(&key.namespace),
+        }
+    }
+
+    pub(crate) fn includes(self, job: &JobKey) -> bool {
+        match self {
+            QuestionScope::Job(key) => key == job,
+            other => other.namespace().is_none_or(|namespace| *job.namespace == *namespace),
+        }
+    }
+}
+
+/// What an answer from a printed state or a debug bundle leaves out. JSON has it under the key `coverage`.
+#[derive(Clone, Debug, Serialize)]
+pub struct CoverageLimits {
+    pub source: PartialSource,
+    /// False if the evidence lacks what the question itself needs, and not only what a cause or another object needs.
+    pub answered: bool,
+    /// The tables that the checks need, and that are not whole.
+    tables: Vec<CoverageRow>,
+    /// The names of the topics that could not be checked in any namespace.
+    unchecked: Vec<&'static str>,
+    /// The namespaces that the evidence names, but does not cover.
+    other_namespaces: BTreeSet<String>,
+    /// The answer assumes that the tables which seem whole were not filtered.
+    assumes_unfiltered: bool,
+    /// The line for people. It is empty if there is nothing to say.
+    pub text: String,
+    /// Nothing that the question is about was left out.
+    #[serde(skip)]
+    pub(crate) is_complete: bool,
+    /// The question is about a namespace that exists or may exist, and that the evidence does not cover.
+    #[serde(skip)]
+    pub(crate) lacks_namespace: bool,
+}
+
+impl CoverageLimits {
+    /// Returns `None` for a whole state.
+    pub fn of_audit(state: &State, scope: QuestionScope<'_>) -> Option<Self> {
+        let topics = match scope {
+            QuestionScope::Job(key) if state.job(key).is_some_and(|job| job.is_parent()) => &[&topics::CHILD_COUNTS],
+            QuestionScope::Job(_) => &[&topics::GROUP_COUNTS],
+            _ => topics::OF_AUDIT,
+        };
+        CoverageLimits::new(state, topics, scope)
+    }
+
+    /// Returns `None` for a whole state.
+    pub(crate) fn new(state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) -> Option<Self> {
+        let coverage = state.coverage()?;
+        let needed = BTreeSet::from_iter(topics.iter().flat_map(|topic| topic.needs).copied());
+        let gaps = TopicGaps::of(coverage, topics);
+        let namespaces = NamespaceGap::of(state, coverage, &needed, scope);
+        let changed = needed.iter().flat_map(|table| &coverage.of(*table).changed_jobs);
+        let changed = changed.filter(|job| scope.includes(job) && needed.contains(&TableName::Allocs)).count();
+        let torn = (changed > 0).then(|| {
+            let jobs = counted(changed, "job");
+            format!("was taken while {jobs} changed, so the counts of those allocations were not checked")
+        });
+        let clauses = [gaps.clause(coverage), namespaces.as_ref().map(|gap| gap.clause(coverage.source)), torn];
+        let mut text = String::new();
+        for clause in clauses.into_iter().flatten() {
+            text +=
+                &if text.is_empty() { format!("This {} {clause}.", coverage.source) } else { format!(" It {clause}.") };
+        }
+        let assumes_unfiltered = coverage.source == PartialSource::Print;
+        if assumes_unfiltered {
+            text += if text.is_empty() {
+                "This answer assumes that the printed state was not filtered."
+            } else {
+                " This answer assumes that its other tables were not filtered."
+            };
+        }
+        let lacks_namespace = namespaces.as_ref().is_some_and(NamespaceGap::hides_answer);
+        let is_asked_job_torn = changed > 0 && matches!(scope, QuestionScope::Job(_));
+        let answered = gaps.topics.is_empty() && !lacks_namespace && !is_asked_job_torn;
+        Some(CoverageLimits {
+            source: coverage.source,
+            answered,
+            tables: needed
+                .into_iter()
+                .filter(|table| !coverage.of(*table).is_whole())
+                .map(|t| coverage.row(t))
+                .collect(),
+            unchecked: gaps.topics.iter().map(|topic| topic.name).collect(),
+            is_complete: answered && changed == 0 && namespaces.as_ref().is_none_or(|gap| gap.list.has_all_rows()),
+            other_namespaces: namespaces.map(|gap| gap.others).unwrap_or_default(),
+            assumes_unfiltered,
+            text,
+            lacks_namespace,
+        })
+    }
+
+    pub(crate) fn is_unchecked(&self, topic: &CheckTopic) -> bool {
+        self.unchecked.contains(&topic.name)
+    }
+}
+
+/// The topics that cannot be checked, and the tables that are to blame.
+struct TopicGaps<'t> {
+    topics: Vec<&'t CheckTopic>,
+    tables: Vec<TableName>,
+}
+
+impl<'t> TopicGaps<'t> {
+    fn of(coverage: &StateCoverage, topics: &[&'t CheckTopic]) -> Self {
+        let mut gaps = TopicGaps { topics: Vec::new(), tables: Vec::new() };
+        for topic in topics {
+            let unusable = Vec::from_iter(topic.needs.iter().filter(|table| topic.cannot_use(coverage.of(**table))));
+            if !unusable.is_empty() {
+                gaps.topics.push(topic);
+            }
+            for table in unusable {
+                if !gaps.tables.contains(table) {
+                    gaps.tables.push(*table);
+                }
+            }
+        }
+        gaps
+    }
+
+    /// `lacks nodes and variables, so they were not checked. That also leaves out system jobs`.
+    fn clause(&self, coverage: &StateCoverage) -> Option<String> {
+        let lack = lack_in_words(coverage, &self.tables, topics::noun)?;
+        let is_named = |topic: &&&CheckTopic| self.tables.iter().any(|table| topics::noun(*table) == topic.words);
+        let others = Vec::from_iter(self.topics.iter().filter(|topic| !is_named(topic)).map(|topic| topic.words));
+        Some(match others.len() {
+            0 => format!("{lack}, so they were not checked"),
+            count if count == self.topics.len() => format!("{lack}, so {} were not checked", joined(&others)),
+            _ => format!("{lack}, so they were not checked. That also leaves out {}", joined(&others)),
+        })
+    }
+}
+
+/// The namespaces that some of the needed tables are limited to, and what is known of the others.
+struct NamespaceGap<'c> {
+    covered: BTreeSet<String>,
+    others: BTreeSet<String>,
+    /// The coverage of the list of namespaces.
+    list: &'c TableCoverage,
+}
+
+impl<'c> NamespaceGap<'c> {
+    /// Returns `None` if the tables cover all that the question is about.
+    fn of(
+        state: &State,
+        coverage: &'c StateCoverage,
+        needed: &BTreeSet<TableName>,
+        scope: QuestionScope<'_>,
+    ) -> Option<Self> {
+        let limits = needed.iter().filter_map(|table| match &coverage.of(*table).rows {
+            CoveredRows::Namespaces(covered) => Some(covered.clone()),
+            _ => None,
+        });
+        let covered = limits.reduce(|one, other| &one & &other)?;
+        let mut others = match scope.namespace() {
+            Some(asked) if covered.contains(asked) => return None,
+            Some(asked) => BTreeSet::from([asked.to_owned()]),
+            None => {
+                let listed = state.rows(TableName::Namespaces).map(|(key, _)| key.id.to_string());
+                listed.chain(state.jobs().map(|job| job.key.namespace.to_string())).collect()
+            }
+        };
+        others.retain(|namespace| !covered.contains(namespace));
+        Some(NamespaceGap { covered, others, list: coverage.of(TableName::Namespaces) })
+    }
+
+    fn hides_answer(&self) -> bool {
+        !self.others.is_empty() || self.list.is_missing()
+    }
+
+    fn clause(&self, source: PartialSource) -> String {
+        let covered = match self.covered.len() {
+            0 => "covers no namespace in full".to_owned(),
+            _ => format!("covers only {}", namespaces_in_words(&self.covered)),
+        };
+        let others = match self.others.len() {
+            0 if self.list.has_all_rows() => return format!("{covered}, and the cluster has no other"),
+            0 => "any others were".to_owned(),
+            1 => format!("{} was", namespaces_in_words(&self.others)),
+            _ => format!("{} were", namespaces_in_words(&self.others)),
+        };
+        let advice = match source {
+            PartialSource::Bundle => "; to include all, take it with `-namespace='*'` and a token that may read them",
+            PartialSource::Print => "",
+        };
+        format!("{covered}, so {others} not checked{advice}")
+    }
+}
+
+fn namespaces_in_words(names: &BTreeSet<String>) -> String {
+    const SHOWN: usize = 6;
+    let more = format!("{} more", names.len().saturating_sub(SHOWN));
+    let mut shown = Vec::from_iter(names.iter().take(SHOWN).map(String::as_str));
+    shown.extend((names.len() > SHOWN).then_some(&*more));
+    format!("the {} {}", if names.len() == 1 { "namespace" } else { "namespaces" }, joined(&shown))
+}
+
+/// Returns a clause that says which of these tables are not whole, by their names in `state`.
+pub fn tables_in_words(coverage: &StateCoverage, tables: &[TableName]) -> Option<String> {
+    let lack = lack_in_words(coverage, tables, TableName::name)?;
+    Some(format!("this {} {lack}", coverage.source))
+}
+
+/// Returns a clause that says which of the tables that `doctor` reads are not whole.
+pub fn main_lack_in_words(coverage: &StateCoverage) -> Option<String> {
+    let mut tables = Vec::new();
+    for table in topics::OF_DOCTOR.iter().flat_map(|topic| topic.needs) {
+        if !tables.contains(table) {
+            tables.push(*table);
+        }
+    }
+    Some(format!("this {} {}", coverage.source, lack_in_words(coverage, &tables, topics::noun)?))
+}
+
+/// Returns the error for a name that the evidence does not have. It is a wrong name only if the `tables` that could hold
+/// it are whole.
+pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage: &StateCoverage) -> Error {
+    let lacking = Vec::from_iter(tables.iter().copied().filter(|table| !coverage.of(*table).has_all_rows()));
+    match lack_in_words(coverage, &lacking, topics::noun) {
+        Some(lack) => Error::OutOfEvidence(format!("{complaint}; this {} {lack}", coverage.source)),
+        None => Error::Usage(complaint),
+    }
+}
+
+/// Returns true if the state has every row of these tables that the question is about, and no namespace with jobs is
+/// left out. Stubs count as rows.
+pub fn has_rows(state: &State, tables: &[TableName], scope: QuestionScope<'_>) -> bool {
+    let Some(coverage) = state.coverage() else { return true };
+    let needed = BTreeSet::from_iter(tables.iter().copied().chain([TableName::Jobs]));
+    let lacks_rows =
+        |table: &TableName| matches!(coverage.of(*table).rows, CoveredRows::Missing | CoveredRows::Filtered);
+    !tables.iter().any(lacks_rows)
+        && NamespaceGap::of(state, coverage, &needed, scope).is_none_or(|gap| !gap.hides_answer())
+}
+
+/// `lacks nodes, and has only some of the jobs`. It returns `None` if the tables have all their rows and fields.
+fn lack_in_words(
+    coverage: &StateCoverage,
+    tables: &[TableName],
+    noun: fn(TableName) -> &'static str,
+) -> Option<String> {
+    let mut clauses: Vec<(String, Vec<&str>)> = Vec::new();
+    for table in tables {
+        let verb = match coverage.of(*table) {
+            TableCoverage { rows: CoveredRows::Missing, .. } => "lacks".to_owned(),
+            TableCoverage { rows: CoveredRows::Filtered, .. } => "has only some of the".to_owned(),
+            TableCoverage { rows: CoveredRows::Namespaces(covered), .. } if !covered.is_empty() => {
+                format!("is limited to {} for", namespaces_in_words(covered))
+            }
+            TableCoverage { rows: CoveredRows::Namespaces(_), .. } => "lacks".to_owned(),
+            TableCoverage { stubs: true, .. } => "has only some fields of the".to_owned(),
+            _ => continue,
+        };
+        match clauses.iter_mut().find(|(known, _)| *known == verb) {
+            Some((_, nouns)) => nouns.push(noun(*table)),
+            None => clauses.push((verb, vec![noun(*table)])),
+        }
+    }
+    let clauses = Vec::from_iter(clauses.iter().map(|(verb, nouns)| format!("{verb} {}", joined(nouns))));
+    (!clauses.is_empty()).then(|| clauses.join(", and "))
+}

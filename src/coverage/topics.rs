@@ -1,0 +1,102 @@
+//! What `audit` and `doctor` check, and the tables that each part needs.
+
+use crate::evidence::coverage::{CoveredRows, StateCoverage, TableCoverage};
+use crate::fsm::row::Job;
+use crate::fsm::table::TableName::{self, *};
+use crate::types::JobKey;
+
+/// A part of the checks that an answer can name as left out.
+pub(crate) struct CheckTopic {
+    /// JSON has this name, so it must stay.
+    pub name: &'static str,
+    /// A plural noun.
+    pub words: &'static str,
+    pub needs: &'static [TableName],
+    /// The lists of Nomad's API have all fields that these checks read.
+    pub takes_stubs: bool,
+}
+
+impl CheckTopic {
+    const fn new(name: &'static str, words: &'static str, needs: &'static [TableName]) -> Self {
+        CheckTopic { name, words, needs, takes_stubs: false }
+    }
+
+    /// Returns true if the table is of no use to these checks, whatever the namespace.
+    pub fn cannot_use(&self, table: &TableCoverage) -> bool {
+        matches!(table.rows, CoveredRows::Missing | CoveredRows::Filtered) || (table.stubs && !self.takes_stubs)
+    }
+
+    /// Returns true if the evidence has all that these checks need to judge a job. `None` stands for a whole state.
+    pub fn can_judge(&self, job: &JobKey, coverage: Option<&StateCoverage>) -> bool {
+        let Some(coverage) = coverage else { return true };
+        self.needs.iter().map(|table| coverage.of(*table)).all(|table| {
+            let is_torn = self.needs.contains(&Allocs) && table.changed_jobs.contains(job);
+            !self.cannot_use(table) && table.covers(&job.namespace) && !is_torn
+        })
+    }
+}
+
+pub(crate) const CHILD_COUNTS: CheckTopic =
+    CheckTopic { takes_stubs: true, ..CheckTopic::new("child_counts", "child counts", &[Jobs, JobSummaries]) };
+
+pub(crate) const GROUP_COUNTS: CheckTopic =
+    CheckTopic { takes_stubs: true, ..CheckTopic::new("group_counts", "allocation counts", &[JobSummaries, Allocs]) };
+
+pub(crate) const JOBS: CheckTopic = CheckTopic::new("jobs", "jobs", &[Jobs, Allocs]);
+
+const SYSTEM_JOBS: CheckTopic = CheckTopic::new("system_jobs", "system jobs", &[Nodes]);
+
+const PLACEMENTS: CheckTopic = CheckTopic::new("placements", "placements", &[Evals]);
+
+const DEPLOYMENTS: CheckTopic = CheckTopic::new("deployments", "deployments", &[Deployments]);
+
+/// A job without a known problem is fine only if all of these could be checked.
+pub(crate) const OF_EVERY_JOB: &[&CheckTopic] = &[&JOBS, &PLACEMENTS, &DEPLOYMENTS];
+
+pub(crate) const OF_AUDIT: &[&CheckTopic] = &[&CHILD_COUNTS, &GROUP_COUNTS];
+
+pub(crate) const OF_DOCTOR: &[&CheckTopic] = &[
+    &JOBS,
+    &PLACEMENTS,
+    &DEPLOYMENTS,
+    &CheckTopic::new("job_versions", "versions of jobs", &[JobVersions]),
+    &CheckTopic::new("periodic_launches", "periodic launches", &[PeriodicLaunches]),
+    &CHILD_COUNTS,
+    &GROUP_COUNTS,
+    &CheckTopic::new("nodes", "nodes", &[Nodes]),
+    &SYSTEM_JOBS,
+    &CheckTopic::new("scheduler", "scheduler settings", &[SchedulerConfig]),
+    &CheckTopic::new("services", "service registrations", &[ServiceRegistrations, Allocs]),
+    &CheckTopic::new("variables", "variables", &[Variables, RootKeys]),
+    &CheckTopic::new("host_volumes", "dynamic host volumes", &[HostVolumes, Nodes]),
+    &CheckTopic::new("csi_volumes", "CSI volumes", &[CsiVolumes, Allocs]),
+    &CheckTopic::new("csi_plugins", "CSI plugins", &[CsiPlugins, CsiVolumes]),
+];
+
+/// Returns true if the evidence has the tables without which the record of the job's health would be wrong.
+pub(crate) fn can_judge_health(job: &Job, coverage: Option<&StateCoverage>) -> bool {
+    let is_on_every_node = job.kind == "system" || job.kind == "sysbatch";
+    JOBS.can_judge(&job.key, coverage) && (!is_on_every_node || SYSTEM_JOBS.can_judge(&job.key, coverage))
+}
+
+/// Returns the plural noun for the rows of a table.
+pub(super) fn noun(table: TableName) -> &'static str {
+    match table {
+        Allocs => "allocations",
+        CsiPlugins => "CSI plugins",
+        CsiVolumes => "CSI volumes",
+        Deployments => "deployments",
+        Evals => "evaluations",
+        HostVolumes => "dynamic host volumes",
+        JobSummaries => "job summaries",
+        JobVersions => "versions of jobs",
+        Jobs => "jobs",
+        Nodes => "nodes",
+        PeriodicLaunches => "periodic launches",
+        RootKeys => "root keys",
+        SchedulerConfig => "scheduler settings",
+        ServiceRegistrations => "service registrations",
+        Variables => "variables",
+        other => other.name(),
+    }
+}

@@ -1,0 +1,76 @@
+//! Turns a repair into a hint if its safety depends on a table that the evidence lacks.
+
+use std::collections::BTreeSet;
+
+use super::decision::Advice;
+use super::revert::RevertCandidate;
+use super::situation::JobSituation;
+use super::steps::{Hint, Precaution, RepairStep};
+use super::symptoms::JobSymptoms;
+use crate::coverage::{TableSet, Traced};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::fsm::table::TableName;
+
+pub fn limit(
+    mut advice: Advice,
+    situation: &Traced<JobSituation>,
+    job: &CheckedJob<'_>,
+    symptoms: &JobSymptoms<'_>,
+) -> Advice {
+    // Every step and every hint depends on what the job's evaluations and its deployment are doing.
+    if situation.gaps.has_any(&[TableName::Evals, TableName::Deployments]) {
+        return Advice::default();
+    }
+    let mut gaps = situation.gaps;
+    if job.cluster.may_be_paused() {
+        gaps = gaps | TableSet::of(&[TableName::SchedulerConfig]);
+    }
+    if let (Some(RepairStep::Revert(_)), Some(candidate)) = (&advice.repair, &situation.value.revert) {
+        gaps = gaps | other_suspects(candidate, job, symptoms);
+    }
+    if let Some(step) = advice.repair.take_if(|_| !gaps.is_empty()) {
+        let precautions = BTreeSet::from_iter(gaps.iter().map(precaution));
+        advice.hints.insert(0, Hint::Unverified { step, precautions });
+    }
+    advice
+}
+
+/// Returns the unknown tables that could show that the update is innocent.
+fn other_suspects(candidate: &RevertCandidate, job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> TableSet {
+    if candidate.is_change_named {
+        return TableSet::default();
+    }
+    let mut gaps = symptoms.stages().fold(TableSet::default(), |gaps, stage| gaps | stage.explanation.gaps);
+    if has_run_on_failing_nodes(job, candidate.revert.version) {
+        gaps = gaps.without(TableName::Nodes);
+    }
+    // The same message in other jobs would clear the update, whereas an exit code alone hardly does.
+    let has_message = symptoms.problems.iter().filter_map(|one| one.links.error.as_ref()).any(|one| one.is_distinctive);
+    if has_message && !job.cluster.state.has_all(TableName::Allocs) {
+        gaps = gaps | TableSet::of(&[TableName::Allocs]);
+    }
+    gaps
+}
+
+/// Returns true if tasks fail, and one of their nodes has run the old version until the update.
+fn has_run_on_failing_nodes(job: &CheckedJob<'_>, old_version: u64) -> bool {
+    let failing = job.allocs().filter(|alloc| alloc.version() > old_version && alloc.failures().next().is_some());
+    let nodes = BTreeSet::from_iter(failing.map(|alloc| &alloc.row.node_id));
+    job.allocs().any(|alloc| {
+        alloc.version() == old_version
+            && alloc.tracked.has_run
+            && alloc.failures().next().is_none()
+            && nodes.contains(&alloc.row.node_id)
+    })
+}
+
+fn precaution(unknown: TableName) -> Precaution {
+    match unknown {
+        TableName::SchedulerConfig => Precaution::Scheduler,
+        TableName::Nodes => Precaution::Nodes,
+        TableName::Variables => Precaution::Variables,
+        TableName::JobVersions => Precaution::Versions,
+        TableName::CsiVolumes | TableName::CsiPlugins | TableName::HostVolumes => Precaution::Volumes,
+        _ => Precaution::OtherJobs,
+    }
+}

@@ -1,0 +1,107 @@
+//! Makes the report of a replay, with what a printed state or a debug bundle has left unchecked.
+
+use std::path::Path;
+
+use super::cluster::targets::CheckTarget;
+use super::episodes::CheckGap;
+use super::{Doctor, DoctorReport};
+use crate::acts::Subject;
+use crate::audit::report::AuditReport;
+use crate::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::replay::Replay;
+use crate::types::JobKey;
+
+/// What somebody has asked the doctor about.
+#[derive(Clone, Copy)]
+pub(crate) struct DoctorQuestion<'q> {
+    pub scope: QuestionScope<'q>,
+    pub subject: Option<&'q Subject>,
+}
+
+impl DoctorQuestion<'_> {
+    pub const CLUSTER: Self = DoctorQuestion { scope: QuestionScope::Cluster, subject: None };
+}
+
+impl Doctor<'_> {
+    /// Returns the report on a replay that has run. Its suggested commands get `path`.
+    pub(crate) fn report(
+        &self,
+        replay: &Replay,
+        audit: &AuditReport,
+        question: DoctorQuestion<'_>,
+        path: &Path,
+    ) -> DoctorReport {
+        let (state, complete) = (replay.state(), audit.complete && self.is_complete());
+        let mut report = DoctorReport::new(self.problems(state), &audit.faults, self.now, complete, path);
+        let scope = match question.subject {
+            Some(Subject::Job(key)) => QuestionScope::Job(key),
+            _ => question.scope,
+        };
+        if let Some(mut limits) = CoverageLimits::new(state, topics::OF_DOCTOR, scope) {
+            let gap = match question.subject {
+                Some(subject) => self.gap_of(subject, state),
+                None => self.gap_of_jobs(&limits, scope),
+            };
+            let is_readable = replay.reached.is_sure() && self.stored.was_all_readable();
+            limits.answered = is_readable && audit.nothing_checked.is_none() && gap < CheckGap::OwnSymptoms;
+            report.complete = limits.answered && gap == CheckGap::None;
+            report.coverage = Some(limits);
+        }
+        report.suggesting_backups(&replay.evidence)
+    }
+
+    fn worst_gap(&self, is_asked: impl Fn(&CheckTarget) -> bool) -> CheckGap {
+        self.episodes.gaps.iter().filter(|(target, _)| is_asked(target)).map(|(_, gap)| *gap).max().unwrap_or_default()
+    }
+
+    /// A question without a name is answered if every job could be checked.
+    fn gap_of_jobs(&self, limits: &CoverageLimits, scope: QuestionScope<'_>) -> CheckGap {
+        if limits.lacks_namespace || topics::OF_EVERY_JOB.iter().any(|topic| limits.is_unchecked(topic)) {
+            return CheckGap::OwnSymptoms;
+        }
+        let of_others = if limits.is_complete { CheckGap::None } else { CheckGap::OtherObjects };
+        self.worst_gap(|target| matches!(target, CheckTarget::Job(job) if scope.includes(job))).max(of_others)
+    }
+
+    pub(super) fn gap_of(&self, subject: &Subject, state: &State) -> CheckGap {
+        let known = KnownState::new(state);
+        match subject {
+            _ if !known.is_partial() => CheckGap::None,
+            Subject::Job(key) => self.gap_of_job(key, state),
+            Subject::Node(id, _) if known.node(id).is_none() => CheckGap::OwnSymptoms,
+            Subject::Node(id, _) => self.worst_gap(|target| matches!(target, CheckTarget::Node(own) if own == id)),
+            Subject::Object(object) if object.kind.table() == TableName::Namespaces => {
+                let scope = QuestionScope::Namespace(&object.key.id);
+                let limits = CoverageLimits::new(state, topics::OF_DOCTOR, scope);
+                limits.map(|limits| self.gap_of_jobs(&limits, scope)).unwrap_or_default()
+            }
+            Subject::Object(object) if !known.has_all_in(object.kind.table(), &object.key.namespace) => {
+                CheckGap::OwnSymptoms
+            }
+            Subject::Object(object) => {
+                self.worst_gap(|target| matches!(target, CheckTarget::Row(table, _) if *table == object.kind.table()))
+            }
+            Subject::Token(..) => CheckGap::None,
+            Subject::Alloc(id) => self.gap_of_owner(state.alloc(id).map(|alloc| &alloc.job_key), state),
+            Subject::Eval(id) => self.gap_of_owner(state.eval(id).map(|eval| &eval.job), state),
+            Subject::Deployment(id) => self.gap_of_owner(state.deployment(id).map(|own| &own.job), state),
+        }
+    }
+
+    fn gap_of_owner(&self, job: Option<&JobKey>, state: &State) -> CheckGap {
+        job.map_or(CheckGap::OwnSymptoms, |job| self.gap_of_job(job, state))
+    }
+
+    /// The problems of a job include those of its runs, and its wrong counts.
+    fn gap_of_job(&self, key: &JobKey, state: &State) -> CheckGap {
+        if !topics::OF_EVERY_JOB.iter().all(|topic| topic.can_judge(key, state.coverage())) {
+            return CheckGap::OwnSymptoms;
+        }
+        let is_own = |job: &JobKey| job == key || state.job(job).and_then(|job| job.parent()).as_ref() == Some(key);
+        let has_counts = topics::OF_AUDIT.iter().all(|topic| topic.can_judge(key, state.coverage()));
+        let of_counts = if has_counts { CheckGap::None } else { CheckGap::OtherObjects };
+        self.worst_gap(|target| matches!(target, CheckTarget::Job(job) if is_own(job))).max(of_counts)
+    }
+}
