@@ -7,7 +7,7 @@ mod synth;
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Write;
+use std::io::{BufReader, Write};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
@@ -15,6 +15,7 @@ use anyhow::{Context, Result};
 use raftscope::evidence::{Evidence, LogType, Scanned};
 use raftscope::replay;
 use raftscope::types::Index;
+use serde_json::{Map, Value, json};
 use synth::bolt::{Layout, Order};
 use synth::history::{Entry, History, LogType as Kind, Plot};
 use synth::tar::{sparse, tarred};
@@ -46,6 +47,8 @@ fn main() -> Result<()> {
     wal(&seeds)?;
     snapshots(&seeds, &fixtures)?;
     json(&seeds, &fixtures)?;
+    prints(&seeds, &fixtures)?;
+    bundles(&seeds, &fixtures)?;
     archives(&seeds, &fixtures)?;
     expressions(&seeds)
 }
@@ -242,6 +245,41 @@ fn json(seeds: &Seeds, fixtures: &Path) -> Result<()> {
     seeds.put("json", "array", format!("[{}]", lines.join(",\n")).as_bytes())?;
     lines.reverse();
     seeds.put("json", "lines", lines.join("\n").as_bytes())
+}
+
+/// Each seed is a print with one row of one table.
+fn prints(seeds: &Seeds, fixtures: &Path) -> Result<()> {
+    let packed = fs::File::open(fixtures.join("servers/prints-and-bundles/1.11.3/snapshot-state.json.xz"))?;
+    let print: Map<String, Value> = serde_json::from_reader(BufReader::new(lzma_rust2::XzReader::new(packed, true)))?;
+    let coverage = json!([{"table": "Jobs", "rows": "namespaces", "namespaces": ["shop"], "stubs": true}]);
+    for (table, rows) in print.iter().filter(|(_, rows)| !rows[0].is_null()) {
+        seeds.put("listed", table, format!("\0{}", json!({table: [rows[0]], "Coverage": coverage})).as_bytes())?;
+    }
+    Ok(())
+}
+
+/// Each seed is a bundle whose lists have their first two rows.
+fn bundles(seeds: &Seeds, fixtures: &Path) -> Result<()> {
+    for release in ["1.3.14", "1.11.3"] {
+        let dir = tempfile::tempdir()?;
+        let packed = fs::File::open(fixtures.join(format!("servers/prints-and-bundles/{release}/debug-all.tgz")))?;
+        tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(&dir)?;
+        let bundle = fs::read_dir(&dir)?.next().context("the bundle is empty")??.path();
+        let mut seed = vec![1];
+        for name in include_str!("../fuzz/src/bundle_files.txt").lines() {
+            let text = fs::read(bundle.join(name)).unwrap_or_default();
+            for value in serde_json::Deserializer::from_slice(&text).into_iter::<Value>().take(2) {
+                let mut value = value?;
+                if let Some(rows) = value.as_array_mut() {
+                    rows.truncate(2);
+                }
+                writeln!(seed, "{value}")?;
+            }
+            seed.push(0);
+        }
+        seeds.put("listed", &format!("bundle-{release}"), &seed)?;
+    }
+    Ok(())
 }
 
 fn archives(seeds: &Seeds, fixtures: &Path) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use super::look;
 
-const BLOCK: usize = 512;
+pub const BLOCK: usize = 512;
 const SUM: std::ops::Range<usize> = 148..156;
 
 /// The first byte says what is put right before the archive is read: bit 0, the sums in the headers of a tar. The archive

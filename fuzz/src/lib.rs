@@ -12,6 +12,7 @@ pub mod bolt;
 pub mod filter;
 pub mod jq;
 pub mod json;
+pub mod listed;
 pub mod msgpack;
 pub mod snapshot;
 pub mod wal;
@@ -28,6 +29,7 @@ pub const TARGETS: &[Target] = &[
     ("filter", filter::run),
     ("jq", jq::run),
     ("json", json::run),
+    ("listed", listed::run),
     ("msgpack", msgpack::run),
     ("snapshot", snapshot::run),
     ("wal", wal::run),

@@ -16,6 +16,7 @@ use raftscope::fsm::rules::Rules;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::replay::replay;
+use raftscope::replay::snapshots::restored_coverage;
 use raftscope::rows::{self, LogBodies};
 use raftscope::types::{Index, Term, Version};
 
@@ -45,6 +46,7 @@ pub fn at_file(name: &str, bytes: Vec<u8>) {
 pub fn at_evidence(evidence: &Evidence, carver: Option<&Carver>) {
     at_log(&*evidence.log, carver);
     evidence.snapshots.iter().for_each(at_snapshot);
+    let _ = restored_coverage(evidence);
     let rules = Rules::for_version(Version::NEWEST);
     let mut fsm = Fsm::new(rules);
     let mut audit = Audit::new(MessageTypes::new());

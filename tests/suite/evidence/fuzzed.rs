@@ -130,6 +130,7 @@ bounded! {
     no_filter_breaks_the_parser: filter 60_000,
     no_expression_breaks_jq: jq 3_000,
     no_json_breaks_its_reader: json 15_000,
+    no_print_or_bundle_breaks_its_reader: listed 6_000,
     no_payload_breaks_its_decoder: msgpack 60_000,
     no_state_of_a_snapshot_breaks_its_reader: snapshot 12_000,
     no_segment_breaks_its_reader: wal 24_000,

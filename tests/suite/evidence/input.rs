@@ -130,7 +130,6 @@ fn stray_first_lines_are_skipped() {
 
 #[test]
 fn other_files_are_called_what_they_are() {
-    refused(&["audit", &fixture("servers/production/snapshot-state.json")], &["printed state", ".snap"]);
     let dir = tempdir().unwrap();
     refused(&["audit", &put(&dir, "a", b"7z\xbc\xaf\x27\x1c\0\x04")], &["7z", "unpack"]);
     refused(&["audit", &put(&dir, "b", br#"{"Job": {}}"#)], &["without JSON log entries"]);

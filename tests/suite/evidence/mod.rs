@@ -3,6 +3,7 @@
 mod all_clear;
 mod archives;
 mod bombs;
+mod bundles;
 mod committed;
 mod forms;
 mod fuzzed;
@@ -13,6 +14,7 @@ mod input;
 mod memory;
 mod never_clean;
 mod open;
+mod prints;
 mod raftdb;
 mod raftdb_damage;
 mod salvage;

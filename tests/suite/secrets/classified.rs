@@ -165,7 +165,7 @@ fn check_shape(shapes: &Shapes<'_>, name: &str, secrecy: Secrecy, fields: &mut U
 #[test]
 fn every_field_of_the_printed_structs_has_a_class() {
     let structs =
-        include_str!("../../../engine/src/rows/shapes.txt").split("\n\n").filter(|text| !text.starts_with('#'));
+        include_str!("../../../engine/src/types/shapes.txt").split("\n\n").filter(|text| !text.starts_with('#'));
     let field = |text: &'static str| text.trim().split_once(char::is_whitespace).map(|(key, kind)| (key, kind.trim()));
     let shape = |(name, fields): (_, &'static str)| (name, fields.split(',').filter_map(field).collect());
     let shapes: Shapes<'_> = structs.filter_map(|text| text.split_once(':')).map(shape).collect();

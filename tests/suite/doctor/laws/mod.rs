@@ -8,5 +8,6 @@ mod innocent_acts;
 mod less_evidence;
 mod names;
 mod outputs;
+mod partial_evidence;
 mod predictions;
 mod support;

@@ -115,7 +115,7 @@ pub struct Proof {
     pub act: u64,
 }
 
-fn program() -> PathBuf {
+pub fn program() -> PathBuf {
     std::env::var_os("RAFTSCOPE_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_raftscope").into()).into()
 }
 

@@ -6,6 +6,7 @@ pub mod insertion;
 pub mod ledger_tables;
 pub mod outcomes;
 pub mod packed;
+pub mod print;
 pub mod recording;
 pub mod renaming;
 pub mod score;

@@ -125,7 +125,7 @@ impl Recording {
 }
 
 /// Each recording has its own dice, so that a new fixture does not change what is tried on the others.
-fn dice_for(path: &Path) -> Dice {
+pub fn dice_for(path: &Path) -> Dice {
     Dice(seed(1) ^ u64::from(crc32c::crc32c(name_of(path).as_bytes())))
 }
 

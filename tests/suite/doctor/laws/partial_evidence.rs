@@ -1,0 +1,308 @@
+//! Partial evidence says less, and nothing else. Each recorded backup is printed, tables and namespaces are withheld
+//! from the print, and the answers are compared with those for the backup.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::support::answer::program;
+use super::support::print::{PrintedBackup, Withheld};
+use super::support::recording::{Effort, chosen_folder, dice_for};
+use super::support::score::{Rule, Score};
+use crate::support::cases::fixtures;
+use crate::support::run::run_build;
+
+const SAME: Rule = Rule { text: "a print of every table gives the answer of its backup", minimum: 50 };
+const PROBLEM: Rule = Rule { text: "the backup has the problem, and it is no milder there", minimum: 1000 };
+const PROOF: Rule = Rule { text: "the backup proves a proven cause", minimum: 200 };
+const REPAIR: Rule = Rule { text: "the backup has the same repair", minimum: 50 };
+const FIGURE: Rule = Rule { text: "the backup has every figure", minimum: 1000 };
+const ALL_CLEAR: Rule = Rule { text: "the backup confirms an all-clear", minimum: 200 };
+
+/// The tables that `nomad operator snapshot state` prints.
+const OF_PRINT: &[&str] = &[
+    "ACLPolicies",
+    "ACLTokens",
+    "Allocs",
+    "CSIPlugins",
+    "CSIVolumes",
+    "Deployments",
+    "Evals",
+    "Indexes",
+    "JobSummaries",
+    "JobVersions",
+    "Jobs",
+    "Nodes",
+    "PeriodicLaunches",
+    "RootKeys",
+    "ScalingEvents",
+    "ScalingPolicies",
+];
+
+/// The tables that a token with the policy `read` can list in its namespace.
+const OF_READ_TOKEN: &[&str] = &[
+    "Allocs",
+    "CSIVolumes",
+    "Deployments",
+    "Evals",
+    "HostVolumes",
+    "JobSummaries",
+    "JobVersions",
+    "Jobs",
+    "ScalingEvents",
+    "ScalingPolicies",
+    "ServiceRegistrations",
+];
+
+/// These errors of a job show only in other tables, whose lack gives a note and no exit code.
+const SHOWN_BY_OTHER_OBJECTS: [&str; 2] = ["wrong_count", "waiting_for_scheduler"];
+
+struct Reply {
+    json: Value,
+    code: i32,
+}
+
+impl Reply {
+    fn of(arguments: &[&str], path: &Path) -> Self {
+        let output = run_build(&program(), arguments.iter().copied().chain(["--json"]).chain(path.to_str()));
+        Reply { json: serde_json::from_str(&output.stdout).unwrap_or_default(), code: output.code }
+    }
+
+    fn list(&self, key: &str) -> &[Value] {
+        self.json[key].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    fn of_jobs(&self) -> impl Iterator<Item = &Value> {
+        self.list("problems").iter().filter(|problem| problem["object_kind"] == "job")
+    }
+
+    fn like<'r>(&'r self, problem: &'r Value) -> impl Iterator<Item = &'r Value> {
+        let has_object =
+            move |other: &&Value| ["object_kind", "namespace", "object"].iter().all(|key| other[key] == problem[key]);
+        self.list("problems").iter().filter(has_object)
+    }
+}
+
+fn symptoms(problem: &Value) -> impl Iterator<Item = &Value> {
+    problem["stages"].as_array().into_iter().flatten().chain([problem])
+}
+
+fn has_symptom(problem: &Value, check: &Value) -> bool {
+    symptoms(problem).any(|stage| stage["check"] == *check)
+}
+
+fn proofs(problem: &Value) -> impl Iterator<Item = &Value> {
+    symptoms(problem).filter(|stage| stage["cause"]["basis"] == "proven").map(|stage| &stage["cause"]["index"])
+}
+
+/// The scheduler names a constraint for only some of the nodes that it excludes. Only the nodes show which of its counts
+/// belong together, so their sum is one figure.
+fn figures(problem: &Value) -> BTreeSet<i64> {
+    let words = Vec::from_iter(problem["text"].as_str().unwrap().split([' ', ',', ';', ':', '(', ')']));
+    let (mut figures, mut excluded_nodes) = (BTreeSet::new(), 0);
+    for pair in words.windows(2) {
+        match pair[1].parse::<i64>() {
+            Ok(nodes) if pair[0] == "excludes" => excluded_nodes += nodes,
+            number => figures.extend(number),
+        }
+    }
+    figures.extend((excluded_nodes > 0).then_some(excluded_nodes));
+    figures
+}
+
+fn backups_in(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let (folders, mut files): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_dir());
+    files.retain(|path| path.extension().is_some_and(|extension| extension == "snap"));
+    files.into_iter().chain(folders.iter().flat_map(|folder| backups_in(folder))).collect()
+}
+
+fn chosen_backups() -> Vec<PathBuf> {
+    let mut backups = backups_in(&chosen_folder().unwrap_or_else(fixtures));
+    backups.sort_by_cached_key(|path| dice_for(path).next());
+    if Effort::of_run() == Effort::Sample {
+        backups.retain(|path| fs::metadata(path).unwrap().len() < 30_000);
+        backups.truncate(4);
+    }
+    backups
+}
+
+/// A backup, its print, and the answers that the parts of the print are compared with.
+struct Trial<'t> {
+    backup: &'t Path,
+    print: PrintedBackup,
+    doctor: Reply,
+    audit: Reply,
+    /// A job with a problem, and what the backup says of it alone.
+    job: Option<(String, Reply)>,
+    file: &'t Path,
+}
+
+impl<'t> Trial<'t> {
+    /// Returns `None` for a backup that is damaged.
+    fn of(backup: &'t Path, file: &'t Path) -> Option<Self> {
+        let doctor = Reply::of(&["doctor"], backup);
+        if doctor.json["complete"] != true {
+            return None;
+        }
+        let troubled = Vec::from_iter(doctor.of_jobs());
+        let chosen = troubled.get(dice_for(backup).next() as usize % troubled.len().max(1));
+        let name =
+            chosen.map(|one| format!("job:{}/{}", one["namespace"].as_str().unwrap(), one["object"].as_str().unwrap()));
+        let job = name.map(|name| (name.clone(), Reply::of(&["doctor", &name], backup)));
+        Some(Trial {
+            backup,
+            print: PrintedBackup::of(backup),
+            audit: Reply::of(&["audit"], backup),
+            doctor,
+            job,
+            file,
+        })
+    }
+
+    /// Withholds each table, each namespace, and seeded combinations of them.
+    fn variants(&self) -> Vec<Withheld> {
+        let (tables, namespaces) = (self.print.tables(), self.print.namespaces());
+        let mut variants =
+            Vec::from_iter(tables.iter().map(|one| Withheld { tables: [one.clone()].into(), ..Withheld::default() }));
+        variants
+            .extend(namespaces.iter().map(|one| Withheld { namespaces: [one.clone()].into(), ..Withheld::default() }));
+        let mut dice = dice_for(self.backup);
+        for _ in 0..3 {
+            let mut is_drawn = |_: &&String| dice.next().is_multiple_of(5);
+            let tables = tables.iter().filter(&mut is_drawn).cloned().collect();
+            variants.push(Withheld { tables, namespaces: namespaces.iter().filter(is_drawn).cloned().collect() });
+        }
+        variants
+    }
+
+    /// Returns false if the print seems to be filtered, as it does after an operator has deleted most evaluations.
+    fn compare_whole(&self, score: &mut Score) -> bool {
+        fs::write(self.file, self.print.without(&Withheld::default())).unwrap();
+        let printed = Reply::of(&["doctor"], self.file);
+        if printed.json["coverage"]["tables"] != json!([]) {
+            println!("{}: {}", self.backup.display(), printed.json["coverage"]["text"]);
+            return false;
+        }
+        let said = |reply: &Reply| {
+            let keys = ["text", "severity", "since", "cause", "repair", "hints", "room"];
+            Vec::from_iter(reply.list("problems").iter().map(|problem| keys.map(|key| problem[key].clone())))
+        };
+        score.check(SAME, said(&printed) == said(&self.doctor) && printed.json["complete"] == true, || {
+            let (own, whole) = (said(&printed), said(&self.doctor));
+            let difference = own.iter().zip(&whole).find(|(own, whole)| own != whole);
+            format!("{}: {} {difference:?}", self.backup.display(), printed.json["coverage"]["text"])
+        });
+        true
+    }
+
+    /// Returns how many problems of jobs remain.
+    fn compare(&self, withheld: &Withheld, score: &mut Score) -> usize {
+        fs::write(self.file, self.print.without(withheld)).unwrap();
+        let context = format!("{} {withheld}", self.backup.display());
+        let less = Reply::of(&["doctor"], self.file);
+        assert!(matches!(less.code, 0 | 1 | 3), "{context}");
+        for problem in less.list("problems") {
+            self.compare_problem(problem, &context, score);
+        }
+        let is_hidden_error = |problem: &&Value| {
+            problem["severity"] == "error"
+                && !SHOWN_BY_OTHER_OBJECTS.iter().any(|check| problem["check"] == *check)
+                && less.like(problem).next().is_none()
+        };
+        let hidden = self.doctor.of_jobs().find(is_hidden_error).filter(|_| less.json["coverage"]["answered"] == true);
+        let is_all = less.list("problems").len() == self.doctor.list("problems").len();
+        score.check(ALL_CLEAR, hidden.is_none() && (is_all || less.json["complete"] == false), || {
+            format!("{context}: {}", hidden.map_or(&Value::Null, |problem| &problem["text"]))
+        });
+        self.compare_verdict(&context, score);
+        if !withheld.namespaces.is_empty()
+            || ["Jobs", "JobSummaries", "Allocs"].iter().any(|one| withheld.tables.contains(*one))
+        {
+            self.compare_audit(&context, score);
+        }
+        let remains = |problem: &&Value| less.like(problem).any(|own| has_symptom(problem, &own["check"]));
+        self.doctor.of_jobs().filter(remains).count()
+    }
+
+    fn compare_problem(&self, problem: &Value, context: &str, score: &mut Score) {
+        let describe = || {
+            let whole = self.doctor.like(problem).map(|own| format!("\n{} {}", own["severity"], own["text"]));
+            format!("{context}\n{} {}{}", problem["severity"], problem["text"], String::from_iter(whole))
+        };
+        let is_as_bad = |whole: &Value| {
+            (problem["severity"] != "error" || whole["severity"] == "error")
+                && ["outage", "never_worked"].iter().all(|key| problem[key] != true || whole[key] == true)
+        };
+        let same = Vec::from_iter(self.doctor.like(problem).filter(|whole| has_symptom(whole, &problem["check"])));
+        score.check(PROBLEM, same.iter().any(|whole| is_as_bad(whole)), describe);
+        for act in proofs(problem) {
+            score.check(PROOF, self.doctor.like(problem).flat_map(proofs).any(|proven| proven == act), describe);
+        }
+        if !problem["repair"].is_null() {
+            score.check(REPAIR, self.doctor.like(problem).any(|whole| whole["repair"] == problem["repair"]), describe);
+        }
+        let has_figures = |whole: &&Value| {
+            figures(problem).is_subset(&figures(whole))
+                && ["room", "next_attempt"].iter().all(|key| problem[key].is_null() || problem[key] == whole[key])
+        };
+        score.check(FIGURE, same.is_empty() || same.iter().any(has_figures), describe);
+    }
+
+    fn compare_verdict(&self, context: &str, score: &mut Score) {
+        let Some((job, whole)) = &self.job else { return };
+        let less = Reply::of(&["doctor", job], self.file);
+        let is_clear = less.list("problems").is_empty();
+        let agrees = |key: &&str| less.json[key].is_null() || less.json[key] == whole.json[key];
+        score.check(ALL_CLEAR, !is_clear || ["summary", "condition"].iter().all(agrees), || {
+            format!("{context}: {} but {}", less.json["summary"], whole.json["problems"][0]["text"])
+        });
+    }
+
+    fn compare_audit(&self, context: &str, score: &mut Score) {
+        let less = Reply::of(&["audit"], self.file);
+        let is_part =
+            |own: &Value, whole: &Value| own.as_object().into_iter().flatten().all(|(key, value)| whole[key] == *value);
+        for fault in less.list("faults") {
+            let mut all = self.audit.list("faults").iter();
+            let same = all.find(|whole| ["namespace", "parent"].iter().all(|key| fault[key] == whole[key]));
+            let has_counts = |whole: &Value| ["counters", "groups"].iter().all(|key| is_part(&fault[key], &whole[key]));
+            score.check(FIGURE, same.is_some_and(has_counts), || format!("{context}: {fault}"));
+            let has_remedy = fault["remedy"].is_null() || same.is_some_and(|whole| whole["remedy"] == fault["remedy"]);
+            score.check(REPAIR, has_remedy, || format!("{context}: {fault}"));
+        }
+        score.check(ALL_CLEAR, less.code != 0 || self.audit.code == 0, || format!("{context}: audit exits with 0"));
+    }
+}
+
+#[test]
+fn withheld_tables_and_namespaces_add_no_claim() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("state.json");
+    let mut score = Score::new(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR]);
+    let (mut all, mut in_prints, mut for_tokens) = (0, 0, 0);
+    let (mut backups, mut doubted) = (0, 0);
+    for backup in chosen_backups() {
+        let Some(trial) = Trial::of(&backup, &file) else { continue };
+        backups += 1;
+        doubted += usize::from(!trial.compare_whole(&mut score));
+        for withheld in trial.variants() {
+            trial.compare(&withheld, &mut score);
+        }
+        all += trial.doctor.of_jobs().count();
+        in_prints += trial.compare(&Withheld::all_but(OF_PRINT), &mut score);
+        for own in trial.print.namespaces() {
+            let namespaces = trial.print.namespaces().into_iter().chain(["other".to_owned()]).filter(|one| *one != own);
+            let withheld = Withheld { namespaces: namespaces.collect(), ..Withheld::all_but(OF_READ_TOKEN) };
+            for_tokens += trial.compare(&withheld, &mut score);
+        }
+    }
+    println!("of {all} problems of jobs, {in_prints} remain in prints, and {for_tokens} with read tokens");
+    score.finish();
+    if Effort::of_run() != Effort::Sample {
+        assert!(100 * in_prints >= 97 * all && 100 * for_tokens >= 90 * all, "too few problems remain");
+        assert!(20 * doubted <= backups, "{doubted} of {backups} whole prints seem to be filtered");
+    }
+}
