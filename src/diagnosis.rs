@@ -1,10 +1,13 @@
 //! Answers "what is wrong?" from a log or a ledger, in one call and in one form.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::acts::Subject;
 use crate::audit::report::{AuditPlan, AuditReport};
-use crate::doctor::{Doctor, DoctorQuestion, DoctorReport, IdPrefix, ProblemObject, StopLog, Verdict, page_id};
+use crate::doctor::{
+    Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, Verdict, page_id,
+};
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::fsm::id::Id;
@@ -40,6 +43,8 @@ pub struct DiagnosisQuestion<'q> {
     pub id: Option<&'q IdPrefix>,
     /// Whether the ID of a page also stands for the object's earlier incidents.
     pub wants_earlier_pages: bool,
+    /// The results of health checks, if the evidence is that of a running cluster.
+    pub checks: Option<&'q Arc<LiveChecks>>,
 }
 
 pub struct ClusterDiagnosis {
@@ -75,6 +80,7 @@ pub fn diagnose(
             let evidence = replay.evidence.clone();
             let bodies = LogBodies::of(&evidence);
             let mut doctor = Doctor::new(replay, &bodies);
+            doctor.know_checks(question.checks.cloned());
             doctor.stops = question.wants_stops.then(StopLog::default);
             let subject = question.subject(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)));
             let paged = question.paged_object(|| jobs_and_nodes(replay, &bodies))?;
@@ -143,6 +149,7 @@ impl<'q> DiagnosisQuestion<'q> {
             wants_stops: false,
             id: None,
             wants_earlier_pages: false,
+            checks: None,
         }
     }
 

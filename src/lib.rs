@@ -59,6 +59,9 @@ mod health;
 pub mod history;
 pub mod jq;
 pub mod ledger;
+#[cfg(feature = "live")]
+#[doc(hidden)]
+pub mod live;
 #[doc(hidden)]
 pub mod metrics;
 mod moved;

@@ -1,9 +1,8 @@
 //! Reads check results from Consul, with the same environment variables as the `consul` command.
 
 use std::collections::{BTreeSet, HashMap};
-use std::fs;
 
-use crate::connect::{Tls, switch, variable};
+use crate::connect::variable;
 use crate::http::{Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{ConsulCheck, Group};
 
@@ -19,23 +18,7 @@ impl Consul {
     }
 
     pub fn from_environment() -> Result<Consul, Error> {
-        let mut address = variable("CONSUL_HTTP_ADDR").ok_or_else(|| Error::Other("set CONSUL_HTTP_ADDR".into()))?;
-        if switch("CONSUL_HTTP_SSL") == Some(true) && !address.contains("://") {
-            address.insert_str(0, "https://");
-        }
-        let tls = Tls {
-            ca_cert: variable("CONSUL_CACERT"),
-            ca_path: variable("CONSUL_CAPATH"),
-            client_cert: variable("CONSUL_CLIENT_CERT"),
-            client_key: variable("CONSUL_CLIENT_KEY"),
-            tls_server_name: variable("CONSUL_TLS_SERVER_NAME"),
-            tls_skip_verify: switch("CONSUL_HTTP_SSL_VERIFY") == Some(false),
-        };
-        let read = |file: String| fs::read_to_string(&file).map_err(|e| Error::Other(format!("{file}: {e}")));
-        let from_file = variable("CONSUL_HTTP_TOKEN_FILE").map(read).transpose()?;
-        let token = from_file.map(|token| token.trim().to_owned()).or_else(|| variable("CONSUL_HTTP_TOKEN"));
-        let client = Client::new(&address, &tls, variable("CONSUL_HTTP_AUTH"))?;
-        Ok(Consul { client: client.with_token("X-Consul-Token", token, "CONSUL_HTTP_TOKEN")?, answers: HashMap::new() })
+        Ok(Consul { client: Client::of_consul()?, answers: HashMap::new() })
     }
 
     pub fn forget(&mut self) {

@@ -15,6 +15,7 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::Parser;
+use raftscope_client::{connect, http};
 
 use crate::api::Api;
 use crate::args::Args;
@@ -29,12 +30,10 @@ mod api;
 mod args;
 mod attach;
 mod checks;
-mod connect;
 mod consul;
 mod delay;
 mod drain;
 mod health;
-mod http;
 mod lease;
 mod lookup;
 mod member;
@@ -42,7 +41,6 @@ mod model;
 mod observe;
 mod overlap;
 mod plan;
-mod proxy;
 mod record;
 mod registration;
 mod risk;

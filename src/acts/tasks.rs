@@ -122,18 +122,23 @@ impl ClientMessage {
     pub fn without_secrets_of(&self, job: &Row) -> String {
         // The telling part of an error is its end, so only an error that is far longer than usual is cut.
         const LONGEST: usize = 1000;
-        let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
-        collect_quotable(job, Secrecy::ROW, &mut secrets);
-        redactor.enter_record(secrets.finish());
-        let line = redactor.without_credentials(&self.text).split_whitespace().collect::<Vec<_>>().join(" ");
+        let line = Vec::from_iter(hiding_secrets_of(job).without_credentials(&self.text).split_whitespace()).join(" ");
         cut(&line, LONGEST).into_owned()
     }
+}
+
+/// Returns a redactor for texts that a client or a task of this job has written.
+pub(crate) fn hiding_secrets_of(job: &Row) -> Redactor {
+    let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
+    collect_quotable(job, Secrecy::ROW, &mut secrets);
+    redactor.enter_record(secrets.finish());
+    redactor
 }
 
 /// Each line of each secret, since an error about a template quotes a line.
 fn collect_quotable(value: &Row, secrecy: Secrecy, secrets: &mut SecretCollector) {
     match value {
-        Row::Text(text) => text.lines().for_each(|line| secrets.add(secrecy, line.trim().as_bytes())),
+        Row::Text(text) => text.lines().for_each(|line| secrets.add_with_parts(secrecy, line.trim())),
         Row::List(items) => items.iter().for_each(|item| collect_quotable(item, secrecy.item(), secrets)),
         Row::Object(fields) => {
             for (key, field) in fields.iter().filter(|(_, field)| !field.is_empty() && field.as_int().is_none()) {
@@ -456,5 +461,16 @@ mod tests {
         };
         let hidden = "[Config#1]/serve [args#2]: '[EmbeddedTmpl#3]' https://[Credential#4]@host/a";
         assert_eq!(message.without_secrets_of(&job), hidden);
+    }
+
+    #[test]
+    fn a_password_is_hidden_without_the_rest_of_its_secret() {
+        let task = json!({
+            "Env": {"DATABASE": "postgres://shop:opensesame@db.internal/shop"},
+            "Templates": [{"EmbeddedTmpl": "API_PASSWORD=correcthorse\n"}],
+        });
+        let mut redactor = hiding_secrets_of(&Row::from(json!({"TaskGroups": [{"Tasks": [task]}]})));
+        let shown = redactor.without_credentials("db.internal rejects opensesame and correcthorse");
+        assert_eq!(shown, "db.internal rejects [Credential#1] and [Credential#2]");
     }
 }

@@ -11,6 +11,7 @@ use super::removal::is_collection;
 use super::report::{AuditReport, NothingChecked};
 use super::restore;
 use crate::entry::message_type::short;
+use crate::evidence::coverage::PartialSource;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::types::{JobKey, Version};
@@ -454,9 +455,10 @@ pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
         entries => format!("{} entries", number(entries as usize)),
     };
     let (upgrade, version) = (upgrade.unwrap_or_default(), &report.version_words);
-    format!("{known}{outside}{healed}{restored}{upgrade} {checked}, replayed as Nomad {version}.")
-        .trim_start()
-        .to_owned()
+    // The lists of a running cluster do not show which release its servers run.
+    let is_live = evidence.partial_source() == Some(PartialSource::Live);
+    let rules = if is_live { " was checked".to_owned() } else { format!(", replayed as Nomad {version}") };
+    format!("{known}{outside}{healed}{restored}{upgrade} {checked}{rules}.").trim_start().to_owned()
 }
 
 /// `3,045`

@@ -15,6 +15,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Purpose};
 
 use super::flags::{Query, Selection, one_path};
+use super::live::{LiveFlag, LiveNeed};
 use super::terminal::Reporter;
 
 #[derive(Args, Debug)]
@@ -127,13 +128,32 @@ impl AskFlags {
         Ok(Wanted { subject, by, ..Wanted::default() })
     }
 
+    fn add_options_to(&self, filter: &mut Filter) {
+        self.one_namespace().into_iter().for_each(|namespace| filter.require_namespace(namespace));
+        self.by.iter().for_each(|by| filter.require_sender(by, self.by_token().is_some()));
+    }
+
+    /// Does what [`AskFlags::narrow`] does, but with `--live` it reads the cluster for a diagnosis.
+    pub fn narrow_or_read(
+        &self,
+        live: &LiveFlag,
+        query: &mut Query,
+        command: &str,
+        reporter: &Reporter,
+    ) -> Result<PathBuf, Error> {
+        if !live.is_set {
+            return self.narrow(query, command);
+        }
+        self.add_options_to(&mut query.rows.filter);
+        query.read_cluster(command, &self.operands, self.namespace.as_deref(), LiveNeed::Diagnosis, reporter)
+    }
+
     /// For commands that print rows: makes the question part of the query's filter, and returns the path. The names in
     /// a ledger are looked up now, and those in a log when the query opens it.
     pub fn narrow(&self, query: &mut Query, command: &str) -> Result<PathBuf, Error> {
         let (name, path) = self.name_and_path(command)?;
         let filter = &mut query.rows.filter;
-        self.one_namespace().into_iter().for_each(|namespace| filter.require_namespace(namespace));
-        self.by.iter().for_each(|by| filter.require_sender(by, self.by_token().is_some()));
+        self.add_options_to(filter);
         let has_names = name.is_some() || self.by_token().is_some() || !filter.node_names().is_empty();
         let Some(ledger) = has_names.then(|| LedgerFile::open(&path)).transpose()?.flatten() else {
             query.rows.name = name;

@@ -38,6 +38,7 @@ use super::commitment;
 use super::exit::Exit;
 use super::json_out::JsonOut;
 use super::legacy::{self, append::AppendFlag, range::FromIndexFlag};
+use super::live::LiveAnswer;
 use super::pager::{self, Out};
 use super::partial;
 use super::progress::ProgressWhen;
@@ -396,6 +397,8 @@ pub struct Query {
     pub range: RangeFlags,
     #[command(flatten)]
     pub rows: Selection,
+    #[arg(skip)]
+    pub live: LiveAnswer,
 }
 
 impl Query {
@@ -408,7 +411,10 @@ impl Query {
     /// Opens the logs of several servers, and brings a replay of the most up-to-date one to its base. Checks that the
     /// objects in the filter exist, and returns `None` for an empty range.
     pub fn open_one(&self, paths: &[PathBuf], purpose: Purpose, reporter: &Reporter) -> Result<Option<Replay>, Error> {
-        let source = self.replay.source(paths, &self.rows.types, reporter)?;
+        let source = match self.live.take_evidence() {
+            Some(evidence) => ReplaySource { evidence, proven: Index(0), altered: Vec::new() },
+            None => self.replay.source(paths, &self.rows.types, reporter)?,
+        };
         self.rows.filter.check(&source.evidence)?;
         let mut replay = source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)?;
         if let Some(replay) = &mut replay {

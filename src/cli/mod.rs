@@ -41,6 +41,7 @@ mod job_operand;
 mod json_out;
 mod ledger;
 mod legacy;
+mod live;
 mod logs;
 mod man;
 mod operands;
@@ -74,7 +75,8 @@ Three examples:
 
 const CLOSING: &str = "\
 PATH is a server's data directory, a copy of its server/raft, a backup, a printed state, or a ledger that `record` wrote. \
-It defaults to the current directory, and `-` is standard input. `raftscope COMMAND --help` explains a command.
+It defaults to the current directory, and `-` is standard input. With --live in its place, `doctor`, `audit`, \
+`state` and `report` read a running cluster. `raftscope COMMAND --help` explains a command.
 
 `doctor` exits with 1 if an error is open. `audit` exits with 1 if Nomad's own state has a fault, such as a wrong \
 count. `raftscope PATH` prints a summary and exits as `audit` does, so it can exit with 0 while errors are open. Code 2 \
@@ -192,7 +194,12 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     }
     operands::undash_durations(&mut args, &command);
     args.extend_from_slice(rest);
-    let matches = command.clone().try_get_matches_from(&args).and_then(salvage::check).and_then(backup::check);
+    let matches = command
+        .clone()
+        .try_get_matches_from(&args)
+        .and_then(salvage::check)
+        .and_then(backup::check)
+        .and_then(live::check);
     let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
         Ok(cli) => {
@@ -203,7 +210,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             });
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
-                _ => ledger::explain_refusal(error),
+                _ => live::suggest(ledger::explain_refusal(error), &args),
             });
             finished(&reporter, result)
         }
@@ -226,7 +233,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             eprint!("{}", help::introduction(&command));
             Exit::Failure
         }
-        Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
+        Err(e) => ended(&reporter, Err(live::suggest(Error::Usage(usage::message(&e, &command, &args)), &args))),
     }
 }
 

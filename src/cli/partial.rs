@@ -49,7 +49,14 @@ pub fn check_tables(
 ) -> bool {
     let Some(coverage) = state.coverage() else { return true };
     let is_answered = coverage::has_rows(state, named, scope);
-    match coverage::tables_in_words(coverage, tables) {
+    let is_whole_for_job = |table: &TableName| {
+        let own = coverage.of(*table);
+        !own.stubs && scope.job().is_some_and(|job| own.covers_job(job))
+    };
+    match coverage::tables_in_words(
+        coverage,
+        &Vec::from_iter(tables.iter().copied().filter(|table| !is_whole_for_job(table))),
+    ) {
         Some(lack) if is_answered => reporter.note(lack),
         Some(lack) => reporter.warn(lack),
         None => {}

@@ -57,6 +57,32 @@ impl Progress {
     }
 }
 
+/// Returns the listener that shows what is being read from a cluster. The line moves even while no answer comes.
+#[cfg(feature = "live")]
+pub fn of_cluster(when: ProgressWhen) -> raftscope::live::ProgressListener {
+    use std::sync::{Mutex, PoisonError};
+
+    use indicatif::ProgressFinish;
+    use raftscope::live::LiveProgress;
+
+    let shown = Mutex::new(None);
+    let start = || {
+        let spinner = ProgressBar::new_spinner().with_finish(ProgressFinish::AndClear);
+        spinner.enable_steady_tick(Duration::from_millis(200));
+        spinner
+    };
+    Box::new(move |progress| {
+        let mut shown = shown.lock().unwrap_or_else(PoisonError::into_inner);
+        match progress {
+            LiveProgress::Reading { what, done, total } if when == ProgressWhen::Auto => {
+                let count = if total > 1 { format!(": {done} of {total}") } else { String::new() };
+                shown.get_or_insert_with(start).set_message(format!("reading {what}{count}"));
+            }
+            _ => shown.take().iter().for_each(ProgressBar::finish_and_clear),
+        }
+    })
+}
+
 /// Writes whole entries per second, because indicatif's own `per_sec` has four decimals.
 fn write_rate(state: &ProgressState, out: &mut dyn fmt::Write) {
     let _ = write!(out, "{}/s", HumanCount(state.per_sec() as u64));

@@ -98,7 +98,7 @@ impl RecordCommand {
             ..ReplayFlags::default()
         };
         let rows = Selection::everything(self.types.0);
-        let query = Query { replay, range: RangeFlags::default(), rows };
+        let query = Query { replay, range: RangeFlags::default(), rows, live: Default::default() };
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         let audit = AuditCommand::following(path, Default::default(), query, self.output.0);
         audit.recording(self.ledger, options, self.min_running, self.metrics).run_on_paths(reporter)

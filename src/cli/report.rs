@@ -39,6 +39,7 @@ use super::export::cannot_write;
 use super::flags::{Query, Selection};
 use super::legacy::db::LedgerFlag;
 use super::legacy::report::ChartFlags;
+use super::live::LiveFlag;
 use super::terminal::Reporter;
 use super::{audit, print};
 
@@ -83,6 +84,8 @@ pub struct ReportCommand {
     #[command(flatten)]
     db: LedgerFlag,
     #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
     query: Query,
     /// Show tokens, keys, environments and other secrets.
     #[arg(long)]
@@ -113,7 +116,7 @@ fn fitted(draw: impl Fn(usize) -> String) -> String {
 
 impl ReportCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.ask.narrow(&mut self.query, "report")?;
+        let path = self.ask.narrow_or_read(&self.live, &mut self.query, "report", reporter)?;
         let marks = [markdown::MARK, html::MARK];
         let is_report = |report: File| {
             let mut first = Vec::new();
@@ -180,8 +183,9 @@ impl ReportCommand {
         let run =
             &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run_with(replay, own, &mut history);
         let source = DiagnosisSource::Log { replay, plan: &plan, prove: self.prove, run };
-        let ClusterDiagnosis { report: mut diagnosis, unlisted, audit, .. } =
-            diagnose(source, &DiagnosisQuestion::for_report(filter, path), reporter)?;
+        let question =
+            DiagnosisQuestion { checks: self.query.live.checks(), ..DiagnosisQuestion::for_report(filter, path) };
+        let ClusterDiagnosis { report: mut diagnosis, unlisted, audit, .. } = diagnose(source, &question, reporter)?;
         let mut report = audit.map_or_else(|| audit::of_nothing(path), Ok)?;
         let open = |diagnosis: &DoctorReport| diagnosis.problems.iter().filter(|problem| problem.open).count();
         let all_open = unlisted + open(&diagnosis) + report.wrong_outside_filter.len();

@@ -27,6 +27,7 @@ use super::exit::Exit;
 use super::flags::{Output, Query};
 use super::job_operand::JobOperands;
 use super::legacy::db::LedgerFlag;
+use super::live::{LiveFlag, LiveNeed};
 use super::partial;
 use super::terminal::Reporter;
 
@@ -52,6 +53,8 @@ pub struct StateCommand {
     #[command(flatten)]
     db: LedgerFlag,
     #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
     query: Query,
     #[command(flatten)]
     output: Output,
@@ -73,17 +76,22 @@ impl StateCommand {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
         }
-        let path = self.query.rows.take_job("state", &self.operands.operands)?;
-        self.query.replay.takes_stubs = true;
-        if self.claims {
-            return self.print_claims(&path, reporter);
-        }
         let mut tables = tables(&self.tables);
         if self.tables.is_empty() {
             tables.retain(|table| table.printed() != Printed::OnRequest || self.jq_can_reach(*table));
         }
-        if self.output.style.format == Format::Csv && tables.len() != 1 {
+        if self.output.style.format == Format::Csv && tables.len() != 1 && !self.claims {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
+        }
+        let path = if self.live.is_set {
+            let need = LiveNeed::Tables(self.tables_to_read(&tables));
+            self.query.read_cluster("state", &self.operands.operands, None, need, reporter)?
+        } else {
+            self.query.rows.take_job("state", &self.operands.operands)?
+        };
+        self.query.replay.takes_stubs = true;
+        if self.claims {
+            return self.print_claims(&path, reporter);
         }
         let Some(mut replay) = self.db.open(&self.query, &path, Purpose::State, reporter)? else {
             self.print_empty(&tables)?;
@@ -112,6 +120,14 @@ impl StateCommand {
         Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
     }
 
+    /// Returns the tables that a cluster must be asked for, if these are to be printed.
+    fn tables_to_read(&self, printed: &[TableName]) -> Vec<TableName> {
+        if self.claims || !self.query.rows.filter.is_empty() {
+            return TableName::ALL.to_vec();
+        }
+        printed.iter().copied().filter(|table| self.output.style.jq.is_none() || self.jq_can_reach(*table)).collect()
+    }
+
     /// Removes the tables that the evidence lacks, so that none is printed as empty. It returns false if rows that the
     /// user has asked for are missing.
     fn keep_known(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> Result<bool, Error> {
@@ -122,8 +138,13 @@ impl StateCommand {
         }
         let named = Vec::from_iter(tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)));
         let scope = self.query.rows.filter.scope();
+        // A token that may not read the jobs gets hardly any state.
+        let denied = [TableName::Jobs, TableName::Allocs].into_iter().filter(|table| {
+            named.is_empty() && coverage.of(*table).is_missing() && coverage.of(*table).missing_right.is_some()
+        });
+        let needed = Vec::from_iter(named.iter().copied().chain(denied));
         let has_tables =
-            partial::check_tables(state, if named.is_empty() { tables } else { &named }, &named, scope, reporter);
+            partial::check_tables(state, if named.is_empty() { tables } else { &named }, &needed, scope, reporter);
         tables.retain(|table| !coverage.of(*table).is_missing());
         Ok(has_tables)
     }

@@ -142,6 +142,11 @@ impl Reporter {
         Progress::new(self.progress, what, first, last)
     }
 
+    #[cfg(feature = "live")]
+    pub fn live_progress(&self) -> raftscope::live::ProgressListener {
+        super::progress::of_cluster(self.progress)
+    }
+
     /// Replays to the end of the range, with the progress shown.
     pub fn run(&self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);

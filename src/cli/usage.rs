@@ -118,7 +118,9 @@ fn no_such_option(typed: &str, command: &clap::Command, subcommand: Option<&clap
     let others = command.get_subcommands().filter(|c| is_current(c) && longs(c).iter().any(|long| long == typed));
     let others = others.map(clap::Command::get_name).collect::<Vec<_>>().join(", ");
     let called = called(command, subcommand);
-    if !others.is_empty() {
+    if typed == "--live" {
+        return format!("{called} needs a log or a backup; --live is an option of {others}");
+    } else if !others.is_empty() {
         hint = format!("; it is an option of {others}");
     } else if hint.is_empty() {
         hint = format!("; see `{called} --help`");

@@ -106,6 +106,11 @@ impl<'s> KnownState<'s> {
         self.has(table, |coverage| coverage.covers(namespace))
     }
 
+    /// Returns true if the evidence has every row of the table that belongs to this job, with all its fields.
+    pub fn has_all_of(&self, table: TableName, job: &JobKey) -> bool {
+        self.has(table, |coverage| coverage.covers_job(job))
+    }
+
     fn note_unless(&self, is_known: bool, table: TableName) {
         if !is_known {
             self.gaps.set(self.gaps.get() | TableSet::of(&[table]));
@@ -117,19 +122,22 @@ impl<'s> KnownState<'s> {
         self.note_unless(self.has_all(table), table);
     }
 
-    fn depend_on_namespace(&self, table: TableName, key: &JobKey) {
-        self.note_unless(self.has_all_in(table, &key.namespace), table);
+    /// Says that the caller's result depends on every row of the table that belongs to this job.
+    pub fn depend_on_job(&self, table: TableName, key: &JobKey) {
+        self.note_unless(self.has_all_of(table, key), table);
     }
 
     fn by_key<T>(&self, table: TableName, key: &JobKey, row: Option<T>) -> Option<T> {
-        self.note_unless(row.is_some() || self.has_all_in(table, &key.namespace), table);
+        self.note_unless(row.is_some() || self.has_all_of(table, key), table);
         row
     }
 
-    /// An ID comes from another row of the same namespace, so it is enough that whole namespaces are covered.
+    /// An ID comes from another row of the same job, so it is enough that whole namespaces or jobs are covered.
     fn by_id<T>(&self, table: TableName, id: &Id, row: Option<T>) -> Option<T> {
-        let has_namespaces = |own: &TableCoverage| matches!(own.rows, CoveredRows::All | CoveredRows::Namespaces(_));
-        self.note_unless(row.is_some() || id.is_empty() || self.has(table, has_namespaces), table);
+        let has_owners = |own: &TableCoverage| {
+            matches!(own.rows, CoveredRows::All | CoveredRows::Namespaces(_)) || !own.whole_jobs.is_empty()
+        };
+        self.note_unless(row.is_some() || id.is_empty() || self.has(table, has_owners), table);
         row
     }
 
@@ -138,12 +146,12 @@ impl<'s> KnownState<'s> {
     }
 
     pub fn children(&self, parent: &JobKey) -> impl Iterator<Item = &'s Arc<Job>> + use<'s> {
-        self.depend_on_namespace(TableName::Jobs, parent);
+        self.depend_on_job(TableName::Jobs, parent);
         self.state.children(parent)
     }
 
     pub fn versions(&self, folded: &JobKey) -> &'s [Arc<Job>] {
-        self.depend_on_namespace(TableName::JobVersions, folded);
+        self.depend_on_job(TableName::JobVersions, folded);
         self.state.versions(folded)
     }
 
@@ -156,7 +164,7 @@ impl<'s> KnownState<'s> {
     }
 
     pub fn allocs_of(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Alloc>> + use<'s> {
-        self.depend_on_namespace(TableName::Allocs, job);
+        self.depend_on_job(TableName::Allocs, job);
         self.state.allocs_of(job)
     }
 
@@ -165,7 +173,7 @@ impl<'s> KnownState<'s> {
     }
 
     pub fn evals_of(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Eval>> + use<'s> {
-        self.depend_on_namespace(TableName::Evals, job);
+        self.depend_on_job(TableName::Evals, job);
         self.state.evals_of(job)
     }
 
@@ -174,7 +182,7 @@ impl<'s> KnownState<'s> {
     }
 
     pub fn deployments_of(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Deployment>> + use<'s> {
-        self.depend_on_namespace(TableName::Deployments, job);
+        self.depend_on_job(TableName::Deployments, job);
         self.state.deployments_of(job)
     }
 
@@ -200,7 +208,7 @@ impl<'s> KnownState<'s> {
 
     /// Returns the keys of the table's rows in the namespace of a job.
     pub fn keys_beside(&self, table: TableName, job: &JobKey) -> Vec<&'s RowKey> {
-        self.depend_on_namespace(table, job);
+        self.depend_on_job(table, job);
         self.state.rows(table).map(|(key, _)| key).filter(|key| key.namespace == job.namespace).collect()
     }
 }

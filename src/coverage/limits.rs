@@ -6,11 +6,11 @@ use serde::Serialize;
 
 use super::topics::{self, CheckTopic};
 use crate::error::Error;
-use crate::evidence::coverage::{CoverageRow, CoveredRows, PartialSource, StateCoverage, TableCoverage};
+use crate::evidence::coverage::{CoverageRow, CoveredRows, PartialSource, StaleRead, StateCoverage, TableCoverage};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::JobKey;
-use crate::words::{counted, joined};
+use crate::words::{capitalized, counted, first_few, joined, time_span};
 
 /// The part of the cluster that a question is about.
 #[derive(Clone, Copy)]
@@ -29,6 +29,10 @@ impl<'q> QuestionScope<'q> {
         }
     }
 
+    pub fn job(self) -> Option<&'q JobKey> {
+        if let QuestionScope::Job(key) = self { Some(key) } else { None }
+    }
+
     pub(crate) fn includes(self, job: &JobKey) -> bool {
         match self {
             QuestionScope::Job(key) => key == job,
@@ -37,7 +41,7 @@ impl<'q> QuestionScope<'q> {
     }
 }
 
-/// What an answer from a printed state or a debug bundle leaves out. JSON has it under the key `coverage`.
+/// What an answer from partial evidence leaves out. JSON has it under the key `coverage`.
 #[derive(Clone, Debug, Serialize)]
 pub struct CoverageLimits {
     pub source: PartialSource,
@@ -51,6 +55,14 @@ pub struct CoverageLimits {
     other_namespaces: BTreeSet<String>,
     /// The answer assumes that the tables which seem whole were not filtered.
     assumes_unfiltered: bool,
+    /// The rights with which the token could have read more of those tables.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    missing_rights: BTreeSet<String>,
+    /// The number of allocations whose health checks are unknown, although a running cluster was asked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unread_checks: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stale: Option<StaleRead>,
     /// The line for people. It is empty if there is nothing to say.
     pub text: String,
     /// Nothing that the question is about was left out.
@@ -59,6 +71,9 @@ pub struct CoverageLimits {
     /// The question is about a namespace that exists or may exist, and that the evidence does not cover.
     #[serde(skip)]
     pub(crate) lacks_namespace: bool,
+    /// The question is about a job whose details could not be read.
+    #[serde(skip)]
+    pub(crate) lacks_jobs: bool,
 }
 
 impl CoverageLimits {
@@ -75,8 +90,9 @@ impl CoverageLimits {
     /// Returns `None` for a whole state.
     pub(crate) fn new(state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) -> Option<Self> {
         let coverage = state.coverage()?;
+        let topics = Vec::from_iter(topics.iter().copied().filter(|topic| topic.applies(state, scope.job())));
         let needed = BTreeSet::from_iter(topics.iter().flat_map(|topic| topic.needs).copied());
-        let gaps = TopicGaps::of(coverage, topics);
+        let gaps = TopicGaps::of(coverage, &topics, scope);
         let namespaces = NamespaceGap::of(state, coverage, &needed, scope);
         let changed = needed.iter().flat_map(|table| &coverage.of(*table).changed_jobs);
         let changed = changed.filter(|job| scope.includes(job) && needed.contains(&TableName::Allocs)).count();
@@ -84,7 +100,11 @@ impl CoverageLimits {
             let jobs = counted(changed, "job");
             format!("was taken while {jobs} changed, so the counts of those allocations were not checked")
         });
-        let clauses = [gaps.clause(coverage), namespaces.as_ref().map(|gap| gap.clause(coverage.source)), torn];
+        let unread = needed.iter().flat_map(|table| &coverage.of(*table).unread_jobs);
+        let unread = Vec::from_iter(unread.filter(|job| scope.includes(job)).map(ToString::to_string));
+        let of_unread = (!unread.is_empty()).then(|| format!("lacks the details of {}", first_few(&unread)));
+        let of_namespaces = namespaces.as_ref().map(|gap| gap.clause(coverage.source));
+        let clauses = [gaps.clause(coverage), of_namespaces, of_unread, torn];
         let mut text = String::new();
         for clause in clauses.into_iter().flatten() {
             text +=
@@ -98,9 +118,21 @@ impl CoverageLimits {
                 " This answer assumes that its other tables were not filtered."
             };
         }
+        let missing_rights =
+            BTreeSet::from_iter(needed.iter().filter_map(|table| coverage.of(*table).missing_right.clone()));
+        if let Some(advice) = rights_in_words(&missing_rights) {
+            text = with_sentence(text, &format!("To see more, {advice}."));
+        }
+        if let Some(stale) = coverage.stale {
+            text = with_sentence(format!("{}.", capitalized(&stale_read_in_words(stale))), &text);
+        }
         let lacks_namespace = namespaces.as_ref().is_some_and(NamespaceGap::hides_answer);
         let is_asked_job_torn = changed > 0 && matches!(scope, QuestionScope::Job(_));
-        let answered = gaps.topics.is_empty() && !lacks_namespace && !is_asked_job_torn;
+        let answered = gaps.topics.is_empty()
+            && unread.is_empty()
+            && !lacks_namespace
+            && !is_asked_job_torn
+            && coverage.stale.is_none();
         Some(CoverageLimits {
             source: coverage.source,
             answered,
@@ -113,14 +145,45 @@ impl CoverageLimits {
             is_complete: answered && changed == 0 && namespaces.as_ref().is_none_or(|gap| gap.list.has_all_rows()),
             other_namespaces: namespaces.map(|gap| gap.others).unwrap_or_default(),
             assumes_unfiltered,
+            missing_rights,
+            unread_checks: None,
+            stale: coverage.stale,
             text,
             lacks_namespace,
+            lacks_jobs: !unread.is_empty(),
         })
+    }
+
+    pub(crate) fn add_unread_checks(&mut self, allocs: usize, sentence: &str) {
+        *self.unread_checks.get_or_insert(0) += allocs;
+        self.add_sentence(sentence);
+    }
+
+    pub(crate) fn add_sentence(&mut self, sentence: &str) {
+        self.text = with_sentence(std::mem::take(&mut self.text), sentence);
     }
 
     pub(crate) fn is_unchecked(&self, topic: &CheckTopic) -> bool {
         self.unchecked.contains(&topic.name)
     }
+}
+
+fn with_sentence(text: String, sentence: &str) -> String {
+    if text.is_empty() || sentence.is_empty() { text + sentence } else { format!("{text} {sentence}") }
+}
+
+fn rights_in_words(rights: &BTreeSet<String>) -> Option<String> {
+    let names = Vec::from_iter(rights.iter().map(|right| format!("\"{right}\"")));
+    let noun = if names.len() == 1 { "right" } else { "rights" };
+    (!names.is_empty()).then(|| format!("the token needs the {noun} {}", joined(&names)))
+}
+
+pub(crate) fn stale_read_in_words(stale: StaleRead) -> String {
+    let age = match stale.age_seconds {
+        Some(seconds) => format!("{} old", time_span(i64::from(seconds) * 1_000_000_000)),
+        None => "of unknown age".to_owned(),
+    };
+    format!("the cluster has no leader, so it can change nothing, and this answer is from a stale read that is {age}")
 }
 
 /// The topics that cannot be checked, and the tables that are to blame.
@@ -130,10 +193,11 @@ struct TopicGaps<'t> {
 }
 
 impl<'t> TopicGaps<'t> {
-    fn of(coverage: &StateCoverage, topics: &[&'t CheckTopic]) -> Self {
+    fn of(coverage: &StateCoverage, topics: &[&'t CheckTopic], scope: QuestionScope<'_>) -> Self {
         let mut gaps = TopicGaps { topics: Vec::new(), tables: Vec::new() };
         for topic in topics {
-            let unusable = Vec::from_iter(topic.needs.iter().filter(|table| topic.cannot_use(coverage.of(**table))));
+            let unusable =
+                Vec::from_iter(topic.needs.iter().filter(|table| topic.cannot_use(coverage.of(**table), scope.job())));
             if !unusable.is_empty() {
                 gaps.topics.push(topic);
             }
@@ -184,7 +248,9 @@ impl<'c> NamespaceGap<'c> {
             Some(asked) if covered.contains(asked) => return None,
             Some(asked) => BTreeSet::from([asked.to_owned()]),
             None => {
-                let listed = state.rows(TableName::Namespaces).map(|(key, _)| key.id.to_string());
+                // A question to a running cluster is about the jobs that the token may list.
+                let listed = state.rows(TableName::Namespaces).filter(|_| coverage.source != PartialSource::Live);
+                let listed = listed.map(|(key, _)| key.id.to_string());
                 listed.chain(state.jobs().map(|job| job.key.namespace.to_string())).collect()
             }
         };
@@ -202,6 +268,7 @@ impl<'c> NamespaceGap<'c> {
             _ => format!("covers only {}", namespaces_in_words(&self.covered)),
         };
         let others = match self.others.len() {
+            0 if source == PartialSource::Live => "any others were".to_owned(),
             0 if self.list.has_all_rows() => return format!("{covered}, and the cluster has no other"),
             0 => "any others were".to_owned(),
             1 => format!("{} was", namespaces_in_words(&self.others)),
@@ -209,13 +276,16 @@ impl<'c> NamespaceGap<'c> {
         };
         let advice = match source {
             PartialSource::Bundle => "; to include all, take it with `-namespace='*'` and a token that may read them",
-            PartialSource::Print => "",
+            PartialSource::Live if !self.list.has_all_rows() => {
+                "; to see all, the token needs a rule for the namespace \"*\""
+            }
+            PartialSource::Print | PartialSource::Live => "",
         };
         format!("{covered}, so {others} not checked{advice}")
     }
 }
 
-fn namespaces_in_words(names: &BTreeSet<String>) -> String {
+pub(crate) fn namespaces_in_words(names: &BTreeSet<String>) -> String {
     const SHOWN: usize = 6;
     let more = format!("{} more", names.len().saturating_sub(SHOWN));
     let mut shown = Vec::from_iter(names.iter().take(SHOWN).map(String::as_str));
@@ -226,7 +296,9 @@ fn namespaces_in_words(names: &BTreeSet<String>) -> String {
 /// Returns a clause that says which of these tables are not whole, by their names in `state`.
 pub fn tables_in_words(coverage: &StateCoverage, tables: &[TableName]) -> Option<String> {
     let lack = lack_in_words(coverage, tables, TableName::name)?;
-    Some(format!("this {} {lack}", coverage.source))
+    let rights = tables.iter().filter_map(|table| coverage.of(*table).missing_right.clone());
+    let advice = rights_in_words(&rights.collect()).map(|advice| format!("; {advice}")).unwrap_or_default();
+    Some(format!("this {} {lack}{advice}", coverage.source))
 }
 
 /// Returns a clause that says which of the tables that `doctor` reads are not whole.
@@ -245,7 +317,10 @@ pub fn main_lack_in_words(coverage: &StateCoverage) -> Option<String> {
 pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage: &StateCoverage) -> Error {
     let lacking = Vec::from_iter(tables.iter().copied().filter(|table| !coverage.of(*table).has_all_rows()));
     match lack_in_words(coverage, &lacking, topics::noun) {
-        Some(lack) => Error::OutOfEvidence(format!("{complaint}; this {} {lack}", coverage.source)),
+        Some(lack) => {
+            let separator = if complaint.ends_with('?') { " Also," } else { ";" };
+            Error::OutOfEvidence(format!("{complaint}{separator} this {} {lack}", coverage.source))
+        }
         None => Error::Usage(complaint),
     }
 }
@@ -255,9 +330,8 @@ pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage:
 pub fn has_rows(state: &State, tables: &[TableName], scope: QuestionScope<'_>) -> bool {
     let Some(coverage) = state.coverage() else { return true };
     let needed = BTreeSet::from_iter(tables.iter().copied().chain([TableName::Jobs]));
-    let lacks_rows =
-        |table: &TableName| matches!(coverage.of(*table).rows, CoveredRows::Missing | CoveredRows::Filtered);
-    !tables.iter().any(lacks_rows)
+    coverage.stale.is_none()
+        && !tables.iter().any(|table| coverage.of(*table).lacks_rows(scope.job()))
         && NamespaceGap::of(state, coverage, &needed, scope).is_none_or(|gap| !gap.hides_answer())
 }
 

@@ -1,7 +1,8 @@
 //! What `audit` and `doctor` check, and the tables that each part needs.
 
-use crate::evidence::coverage::{CoveredRows, StateCoverage, TableCoverage};
+use crate::evidence::coverage::{StateCoverage, TableCoverage};
 use crate::fsm::row::Job;
+use crate::fsm::state::State;
 use crate::fsm::table::TableName::{self, *};
 use crate::types::JobKey;
 
@@ -14,16 +15,26 @@ pub(crate) struct CheckTopic {
     pub needs: &'static [TableName],
     /// The lists of Nomad's API have all fields that these checks read.
     pub takes_stubs: bool,
+    /// The table whose rows have the problems, if jobs do not.
+    objects: Option<TableName>,
 }
 
 impl CheckTopic {
     const fn new(name: &'static str, words: &'static str, needs: &'static [TableName]) -> Self {
-        CheckTopic { name, words, needs, takes_stubs: false }
+        CheckTopic { name, words, needs, takes_stubs: false, objects: None }
     }
 
-    /// Returns true if the table is of no use to these checks, whatever the namespace.
-    pub fn cannot_use(&self, table: &TableCoverage) -> bool {
-        matches!(table.rows, CoveredRows::Missing | CoveredRows::Filtered) || (table.stubs && !self.takes_stubs)
+    /// Returns false if these checks could find nothing that a question about `job`, or about the cluster, asks for.
+    pub fn applies(&self, state: &State, job: Option<&JobKey>) -> bool {
+        self.objects.is_none_or(|table| {
+            let has_all_rows = state.coverage().is_none_or(|coverage| coverage.of(table).has_all_rows());
+            job.is_none() && !(has_all_rows && state.rows(table).next().is_none())
+        })
+    }
+
+    /// Returns true if the table is of no use to these checks, whatever the namespace. `job` is the one to be judged.
+    pub fn cannot_use(&self, table: &TableCoverage, job: Option<&JobKey>) -> bool {
+        table.lacks_rows(job) || (table.stubs && !self.takes_stubs)
     }
 
     /// Returns true if the evidence has all that these checks need to judge a job. `None` stands for a whole state.
@@ -31,7 +42,7 @@ impl CheckTopic {
         let Some(coverage) = coverage else { return true };
         self.needs.iter().map(|table| coverage.of(*table)).all(|table| {
             let is_torn = self.needs.contains(&Allocs) && table.changed_jobs.contains(job);
-            !self.cannot_use(table) && table.covers(&job.namespace) && !is_torn
+            !self.cannot_use(table, Some(job)) && table.covers_job(job) && !is_torn
         })
     }
 }
@@ -67,10 +78,14 @@ pub(crate) const OF_DOCTOR: &[&CheckTopic] = &[
     &SYSTEM_JOBS,
     &CheckTopic::new("scheduler", "scheduler settings", &[SchedulerConfig]),
     &CheckTopic::new("services", "service registrations", &[ServiceRegistrations, Allocs]),
-    &CheckTopic::new("variables", "variables", &[Variables, RootKeys]),
+    &CheckTopic::new("variables", "variables", &[Variables]),
+    &CheckTopic { objects: Some(Variables), ..CheckTopic::new("root_keys", "root keys", &[RootKeys]) },
     &CheckTopic::new("host_volumes", "dynamic host volumes", &[HostVolumes, Nodes]),
     &CheckTopic::new("csi_volumes", "CSI volumes", &[CsiVolumes, Allocs]),
-    &CheckTopic::new("csi_plugins", "CSI plugins", &[CsiPlugins, CsiVolumes]),
+    &CheckTopic {
+        objects: Some(CsiVolumes),
+        ..CheckTopic::new("csi_plugins", "CSI plugins", &[CsiPlugins, CsiVolumes])
+    },
 ];
 
 /// Returns true if the evidence has the tables without which the record of the job's health would be wrong.

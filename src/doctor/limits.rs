@@ -1,17 +1,21 @@
-//! Makes the report of a replay, with what a printed state or a debug bundle has left unchecked.
+//! Makes the report of a replay, with what partial evidence has left unchecked.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
 use super::{Doctor, DoctorReport};
-use crate::acts::Subject;
+use crate::acts::{Subject, job_name};
 use crate::audit::report::AuditReport;
 use crate::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
+use crate::evidence::coverage::PartialSource;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
+use crate::health::live_checks::CheckVerdict;
 use crate::replay::Replay;
 use crate::types::JobKey;
+use crate::words::first_few;
 
 /// What somebody has asked the doctor about.
 #[derive(Clone, Copy)]
@@ -45,11 +49,50 @@ impl Doctor<'_> {
                 None => self.gap_of_jobs(&limits, scope),
             };
             let is_readable = replay.reached.is_sure() && self.stored.was_all_readable();
-            limits.answered = is_readable && audit.nothing_checked.is_none() && gap < CheckGap::OwnSymptoms;
+            limits.answered =
+                is_readable && limits.stale.is_none() && audit.nothing_checked.is_none() && gap < CheckGap::OwnSymptoms;
             report.complete = limits.answered && gap == CheckGap::None;
+            for (reason, allocs) in self.tracker.health.live_checks.iter().flat_map(|checks| checks.unread_counts()) {
+                limits.add_unread_checks(allocs, &reason.sentence(allocs));
+            }
+            if let Some(sentence) = self.checks_in_grace(state, scope) {
+                limits.add_sentence(&sentence);
+            }
+            let names_token =
+                report.problems.iter().any(|one| one.cause.as_ref().is_some_and(|cause| cause.accessor.is_some()));
+            let lacks_names = state.coverage().is_some_and(|coverage| coverage.of(TableName::AclTokens).is_missing());
+            if limits.source == PartialSource::Live && names_token && lacks_names {
+                limits.add_sentence("Only a management token can see the names of tokens.");
+            }
+            if limits.source == PartialSource::Live && !report.complete && limits.text.is_empty() {
+                limits.add_sentence("Not every check could be made, because it needs rows that were not read.");
+            }
             report.coverage = Some(limits);
         }
-        report.suggesting_backups(&replay.evidence)
+        let mut report = report.suggesting_backups(&replay.evidence);
+        if report.is_live() {
+            report.suggest_without_log(false);
+        }
+        report
+    }
+
+    /// A check that fails in a new allocation is no problem yet, but it may be the very thing that somebody looks for.
+    fn checks_in_grace(&self, state: &State, scope: QuestionScope<'_>) -> Option<String> {
+        let health = &self.tracker.health;
+        let names = health.live_checks.as_ref()?.all().filter_map(|(id, checks)| {
+            let job = &state.alloc(id)?.job_key;
+            let check = checks.unsound().find(|check| check.is_fatal())?;
+            (health.alloc(id).check_verdict == CheckVerdict::Starting && scope.includes(job))
+                .then(|| format!("\"{}\" of {}", check.name, job_name(job)))
+        });
+        let names = Vec::from_iter(BTreeSet::from_iter(names));
+        let (noun, verb) = if names.len() == 1 { ("check", "fails") } else { ("checks", "fail") };
+        (!names.is_empty()).then(|| {
+            format!(
+                "The {noun} {} {verb} in new allocations, which still have time to become healthy.",
+                first_few(&names)
+            )
+        })
     }
 
     fn worst_gap(&self, is_asked: impl Fn(&CheckTarget) -> bool) -> CheckGap {
@@ -58,7 +101,10 @@ impl Doctor<'_> {
 
     /// A question without a name is answered if every job could be checked.
     fn gap_of_jobs(&self, limits: &CoverageLimits, scope: QuestionScope<'_>) -> CheckGap {
-        if limits.lacks_namespace || topics::OF_EVERY_JOB.iter().any(|topic| limits.is_unchecked(topic)) {
+        if limits.lacks_namespace
+            || limits.lacks_jobs
+            || topics::OF_EVERY_JOB.iter().any(|topic| limits.is_unchecked(topic))
+        {
             return CheckGap::OwnSymptoms;
         }
         let of_others = if limits.is_complete { CheckGap::None } else { CheckGap::OtherObjects };

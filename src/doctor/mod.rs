@@ -46,6 +46,8 @@ use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
 pub use crate::health::Mark;
 use crate::health::TrackedRequest;
+#[doc(hidden)]
+pub use crate::health::live_checks::LiveChecks;
 use crate::health::outages::ShortfallQueue;
 use crate::health::stored::StoredValues;
 use crate::health::timeline::JobAvailability;
@@ -71,6 +73,10 @@ pub(crate) use limits::DoctorQuestion;
 #[doc(hidden)]
 pub use problems::headline::ViewHeadline;
 pub(crate) use problems::identity::ProblemKey;
+#[cfg(feature = "live")]
+pub(crate) use problems::output::OutputSource;
+#[doc(hidden)]
+pub use problems::output::{OutputOrigin, QuotedOutput};
 pub use problems::problem::{Problem, ProblemShortfall, ProblemStage};
 #[doc(hidden)]
 pub use problems::reasoning::JudgedCandidate;
@@ -198,6 +204,11 @@ impl<'b> Doctor<'b> {
     /// From now on, passes each shortfall of a service to a history, which then needs no record of its own.
     pub(crate) fn share_shortfalls(&mut self, queue: ShortfallQueue) {
         self.tracker.health.listener = Some(queue);
+    }
+
+    /// Takes the results of the health checks of a running cluster. The replay must not have run yet.
+    pub(crate) fn know_checks(&mut self, checks: Option<Arc<LiveChecks>>) {
+        self.tracker.health.live_checks = checks;
     }
 
     /// From now on, follows the standing of the subject, so that [`Doctor::verdict`] can answer.

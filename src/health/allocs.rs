@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::counts::AllocPhase;
+use super::live_checks::{AllocChecks, CheckVerdict};
 use super::needs::{GroupNeeds, TaskStage};
 use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
-use super::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
+use super::thresholds::{DEFAULT_HEALTHY_DEADLINE, STEADY_RUN, UNRELATED_FAILURES};
 use super::{HealthRecord, TrackedRequest};
 use crate::acts::job_key;
 use crate::acts::tasks::{ClientMessage, TaskWait};
@@ -39,6 +40,8 @@ pub struct TrackedAlloc {
     pub healthy: Option<Mark>,
     /// When its client called it unhealthy because of its checks, unless it has called it healthy since.
     pub failed_checks: Option<Box<Mark>>,
+    #[serde(skip)]
+    pub check_verdict: CheckVerdict,
     pub ports: Box<[HeldPort]>,
     pub has_run: bool,
     pub tasks: Vec<TrackedTask>,
@@ -63,6 +66,13 @@ pub struct HeldPort {
     pub address: Box<str>,
 }
 
+#[derive(Clone, Copy)]
+struct GraceMoment<'m> {
+    now: Mark,
+    state: &'m State,
+    stored: &'m StoredValues<'m>,
+}
+
 impl TrackedAlloc {
     /// Since when it has not worked, if it does not.
     pub fn idle_since(&self) -> Mark {
@@ -72,6 +82,31 @@ impl TrackedAlloc {
     /// Since when it has run in its current version.
     pub fn running_since(&self) -> Option<Mark> {
         self.tasks.iter().filter_map(|task| task.running_since).chain(self.updated).max_by_key(|at| at.time)
+    }
+
+    /// Since when its checks have failed, if they fail now. A result has no start, unless they have never passed.
+    pub fn failing_checks_since(&self, now: Mark) -> Mark {
+        self.failed_checks.as_ref().and(self.running_since()).unwrap_or(now.at_the_latest())
+    }
+
+    /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
+    /// Nomad's verdict, but gives time only to the checks that Consul has registered again and has yet to run.
+    fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, moment: GraceMoment<'_>) -> bool {
+        let GraceMoment { now, state, stored } = moment;
+        let needs = self.job.map(|job| stored.needs(job)).unwrap_or_default();
+        let deadline = needs.group(&row.task_group).map_or(DEFAULT_HEALTHY_DEADLINE, |group| group.healthy_deadline);
+        let is_recent = |start: Mark| now.elapsed(start).is_some_and(|age| age < deadline);
+        let updated =
+            Mark::at(row.alloc_modify_index, if row.deployment_id.is_empty() { 0 } else { needs.submit_time });
+        let was_healthy = state.deployments_of(&row.job_key).any(|earlier| {
+            earlier.status == "successful"
+                && earlier.job_version < self.version
+                && earlier.indexes.modify > row.indexes.create
+        });
+        row.health.and_then(|health| health.healthy).is_none()
+            && self.tasks.iter().all(|task| task.check_window().is_none())
+            && ((is_recent(self.placed) && !was_healthy)
+                || (is_recent(updated) && checks.unsound().all(|check| check.response.is_empty())))
     }
 
     /// When its tasks will have shown that they pass the check that stopped them; `None` if no check has stopped one.
@@ -337,6 +372,30 @@ impl HealthRecord {
         tracked.read(read_at(request.data, body.at), at, request.stored);
         if let Some(row) = row {
             tracked.note_verdict(row, at, request.stored);
+        }
+    }
+
+    /// Gives each allocation the verdict of its checks, if their results are known.
+    pub(super) fn judge_live_checks(&mut self, state: &State, stored: &StoredValues<'_>) {
+        let Some(results) = &self.live_checks else { return };
+        let checked = Vec::from_iter(results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))));
+        let (mut failing_groups, moment) = (HashSet::default(), GraceMoment { now: self.now, state, stored });
+        for (row, checks) in &checked {
+            let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
+            let is_in_grace = checks.unsound().next().is_some() && tracked.is_in_grace(row, checks, moment);
+            tracked.check_verdict = checks.verdict(is_in_grace);
+            match tracked.check_verdict {
+                CheckVerdict::Passing => tracked.failed_checks = None,
+                CheckVerdict::Failing => _ = failing_groups.insert((&row.job_key, &row.task_group)),
+                _ => {}
+            }
+        }
+        for (row, _) in checked.iter().filter(|(row, _)| failing_groups.contains(&(&row.job_key, &row.task_group))) {
+            if let Some(tracked) = self.allocs.get_mut(&row.id)
+                && matches!(tracked.check_verdict, CheckVerdict::Unseen | CheckVerdict::Starting)
+            {
+                tracked.check_verdict = CheckVerdict::Doubtful;
+            }
         }
     }
 

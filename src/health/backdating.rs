@@ -81,6 +81,9 @@ impl HealthRecord {
             Some(alloc) if row.is_terminal() => Some(alloc.stopped.unwrap_or(alloc.changed)),
             Some(alloc) if alloc.phase == Some(AllocPhase::Unknown) => Some(alloc.changed),
             Some(alloc) if alloc.phase == Some(AllocPhase::Unhealthy) => alloc.running_since(),
+            Some(alloc) if matches!(alloc.phase, Some(AllocPhase::Failing | AllocPhase::Doubtful)) => {
+                Some(alloc.failing_checks_since(now))
+            }
             Some(alloc) if alloc.phase.is_some_and(AllocPhase::is_starting) => Some(alloc.idle_since()),
             _ => None,
         };

@@ -30,6 +30,10 @@ pub enum AllocPhase {
     Working,
     /// It runs, but had not passed its health checks by the deadline. The log would not show a later success.
     Unhealthy,
+    /// It runs, and fails a health check now.
+    Failing,
+    /// It runs, but is not known to pass the health checks that another allocation of its group fails.
+    Doubtful,
     /// Its node is disconnected.
     Unknown,
     /// It was told to stop, and its client still calls it running.
@@ -53,13 +57,14 @@ impl AllocPhase {
     pub fn standing(self) -> AllocStanding {
         match self {
             AllocPhase::Working => AllocStanding::Working,
-            AllocPhase::Unhealthy | AllocPhase::Unknown => AllocStanding::Unknown,
+            AllocPhase::Unhealthy | AllocPhase::Doubtful | AllocPhase::Unknown => AllocStanding::Unknown,
             _ => AllocStanding::NotWorking,
         }
     }
 
     pub fn is_running(self) -> bool {
-        matches!(self, AllocPhase::Waiting | AllocPhase::Working | AllocPhase::Unhealthy)
+        use AllocPhase::{Doubtful, Failing, Unhealthy, Waiting, Working};
+        matches!(self, Waiting | Working | Unhealthy | Failing | Doubtful)
     }
 
     pub fn is_starting(self) -> bool {

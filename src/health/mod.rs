@@ -4,6 +4,7 @@
 //! doctor's problems and verdicts, the shortfalls in a history, the impact in a report, and the metrics.
 //!
 //! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
+//!   `live_checks.rs` adds the results of health checks, if a running cluster has given them.
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
 //! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
@@ -24,6 +25,7 @@ pub mod evals;
 mod hindsight;
 pub mod jobs;
 pub mod joint_exits;
+pub mod live_checks;
 pub mod losses;
 pub mod needs;
 pub mod nodes;
@@ -60,6 +62,7 @@ use crate::types::{Index, JobKey};
 use acts::RecentActs;
 use allocs::TrackedAlloc;
 use jobs::TrackedJob;
+use live_checks::LiveChecks;
 use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
 use services::Providers;
@@ -100,6 +103,9 @@ pub struct HealthRecord {
     /// Gets each shortfall whenever it begins, deepens or ends.
     #[serde(skip)]
     pub listener: Option<ShortfallQueue>,
+    /// Only the state of a running cluster has these.
+    #[serde(skip)]
+    pub live_checks: Option<Arc<LiveChecks>>,
     #[serde(skip)]
     coverage: RecordCoverage,
     now: Mark,
@@ -183,7 +189,9 @@ impl HealthRecord {
     /// What came before a gap or a restore says nothing of the time after it.
     fn start_over(&mut self) {
         self.interrupt_shortfalls(self.now);
-        *self = HealthRecord::new(std::mem::take(&mut self.coverage), self.listener.take());
+        let live_checks = self.live_checks.take();
+        *self =
+            HealthRecord { live_checks, ..HealthRecord::new(std::mem::take(&mut self.coverage), self.listener.take()) };
     }
 
     /// Moves on to an entry without a state.
@@ -296,6 +304,7 @@ impl HealthRecord {
         state.nodes().for_each(|node| self.set_node(&node.id, Some(TrackedNode::read(node, stored))));
         state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));
         self.load_allocs(state, stored);
+        self.judge_live_checks(state, stored);
         self.load_jobs(state, stored);
         self.changes = HealthChanges::default();
     }

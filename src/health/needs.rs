@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 
 use super::constraints::{Constraint, DistinctProperty, is_glob_match};
 use super::nodes::TrackedNode;
+use super::thresholds::DEFAULT_HEALTHY_DEADLINE;
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::entry::body::details::{GroupDetails, JobDetails, RequestedVolume};
 pub use checks::GroupChecks;
@@ -36,6 +37,7 @@ pub struct GroupNeeds {
     pub services: Vec<String>,
     /// Nanoseconds.
     pub min_healthy_time: i64,
+    pub healthy_deadline: SignedDuration,
     pub has_manual_health: bool,
     pub checks: GroupChecks,
     /// A deployment waits for its checks, and not only for its tasks.
@@ -174,6 +176,10 @@ impl GroupNeeds {
             tasks: tasks.collect(),
             services: services.map(|service| service.name.to_string()).collect(),
             min_healthy_time: group.update.min_healthy_time,
+            healthy_deadline: match group.update.healthy_deadline {
+                nanos @ 1.. => SignedDuration::from_nanos(nanos),
+                _ => DEFAULT_HEALTHY_DEADLINE,
+            },
             has_manual_health: group.update.health_check == "manual",
             has_other_needs: !csi_volumes.is_empty() || group.tasks.iter().any(|task| task.resources.devices.0),
             networks: NetworkNeeds::of(group.networks.iter()),

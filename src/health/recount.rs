@@ -7,6 +7,7 @@ use std::rc::Rc;
 use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, JobAllocs};
 use super::hindsight::AllocUpdate;
+use super::live_checks::CheckVerdict;
 use super::losses::{Loss, Recurrence};
 use super::needs::{JobNeeds, TaskStage};
 use super::rollouts::Rollout;
@@ -42,10 +43,12 @@ fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeed
         pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential))
     };
     match AllocPhase::of_row(row) {
-        AllocPhase::Working => match (is_waiting(), &tracked.failed_checks) {
-            (true, _) => AllocPhase::Waiting,
-            (false, Some(_)) => AllocPhase::Unhealthy,
-            (false, None) => AllocPhase::Working,
+        AllocPhase::Working => match tracked.check_verdict {
+            _ if is_waiting() => AllocPhase::Waiting,
+            CheckVerdict::Failing => AllocPhase::Failing,
+            _ if tracked.failed_checks.is_some() => AllocPhase::Unhealthy,
+            CheckVerdict::Doubtful => AllocPhase::Doubtful,
+            _ => AllocPhase::Working,
         },
         phase => phase,
     }

@@ -98,6 +98,8 @@ pub const OVERDUE_RUN: SignedDuration = seconds(30);
 pub const SURVIVAL_WITHOUT_SERVICE: SignedDuration = minutes(5);
 /// A task that fails this long after a service was withdrawn has another reason.
 pub const WITHDRAWN_SERVICE_MEMORY: SignedDuration = minutes(60);
+/// The time that Nomad gives a new allocation to become healthy, unless its job says otherwise.
+pub const DEFAULT_HEALTHY_DEADLINE: SignedDuration = minutes(5);
 /// An effect can be reported this long before or after its cause.
 pub const REPORT_DELAY: SignedDuration = minutes(1);
 /// Nodes that go down this close together have probably failed for one reason.

@@ -1,4 +1,4 @@
-//! Says how much of each table a printed state or a debug bundle holds.
+//! Says how much of each table a printed state, a debug bundle or a live answer holds.
 //!
 //! A log or a backup has every table whole, and needs no coverage. In other evidence, a row that is not there can still
 //! exist in the cluster.
@@ -19,16 +19,19 @@ pub enum PartialSource {
     Print,
     /// The output of `nomad operator debug`.
     Bundle,
+    /// The answers of a running cluster.
+    Live,
 }
 
 impl PartialSource {
-    pub const ALL: [PartialSource; 2] = [PartialSource::Print, PartialSource::Bundle];
+    pub const ALL: [PartialSource; 3] = [PartialSource::Print, PartialSource::Bundle, PartialSource::Live];
 
     /// The name in JSON.
     pub fn name(self) -> &'static str {
         match self {
             PartialSource::Print => "print",
             PartialSource::Bundle => "bundle",
+            PartialSource::Live => "live",
         }
     }
 }
@@ -38,6 +41,7 @@ impl fmt::Display for PartialSource {
         f.write_str(match self {
             PartialSource::Print => "printed state",
             PartialSource::Bundle => "debug bundle",
+            PartialSource::Live => "live answer",
         })
     }
 }
@@ -64,11 +68,27 @@ pub struct TableCoverage {
     /// The rows of these jobs may be from another moment than the other tables.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub changed_jobs: BTreeSet<JobKey>,
+    /// The evidence has every row of these jobs, although the table is filtered.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub whole_jobs: BTreeSet<JobKey>,
+    /// The cluster did not give all rows of these jobs, whatever the other fields say.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unread_jobs: BTreeSet<JobKey>,
+    /// The right that the token would have needed to read more of the table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_right: Option<String>,
 }
 
 impl TableCoverage {
     pub const fn of(rows: CoveredRows) -> Self {
-        TableCoverage { rows, stubs: false, changed_jobs: BTreeSet::new() }
+        TableCoverage {
+            rows,
+            stubs: false,
+            changed_jobs: BTreeSet::new(),
+            whole_jobs: BTreeSet::new(),
+            unread_jobs: BTreeSet::new(),
+            missing_right: None,
+        }
     }
 
     /// Returns true if the evidence has every row of the table, even if only as a stub.
@@ -78,11 +98,22 @@ impl TableCoverage {
 
     /// Returns true if the evidence has the table as a backup would.
     pub fn is_whole(&self) -> bool {
-        self.has_all_rows() && !self.stubs && self.changed_jobs.is_empty()
+        self.has_all_rows() && !self.stubs && self.changed_jobs.is_empty() && self.unread_jobs.is_empty()
     }
 
     pub fn is_missing(&self) -> bool {
         self.rows == CoveredRows::Missing
+    }
+
+    /// Returns true if the table is missing or filtered, unless the evidence has every row of the `job` in question.
+    pub fn lacks_rows(&self, job: Option<&JobKey>) -> bool {
+        matches!(self.rows, CoveredRows::Missing | CoveredRows::Filtered)
+            && !job.is_some_and(|job| self.covers_job(job))
+    }
+
+    /// Returns true if the evidence has every row of this job, even if only as a stub.
+    pub fn covers_job(&self, job: &JobKey) -> bool {
+        (self.covers(&job.namespace) || self.whole_jobs.contains(job)) && !self.unread_jobs.contains(job)
     }
 
     /// Returns true if the evidence has every row of this namespace, even if only as a stub.
@@ -111,7 +142,15 @@ impl CoverageRow {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateCoverage {
     pub source: PartialSource,
+    /// Set if the cluster had no leader, so that a server answered from its own state.
+    pub stale: Option<StaleRead>,
     tables: BTreeMap<TableName, TableCoverage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct StaleRead {
+    /// How long ago the server last heard from a leader. It is `None` if the server does not say.
+    pub age_seconds: Option<u32>,
 }
 
 impl TableName {
@@ -127,7 +166,11 @@ impl StateCoverage {
     /// a backup.
     pub(crate) fn new(source: PartialSource) -> Self {
         let others = TableName::ALL.iter().filter(|table| !table.is_in_snapshots());
-        StateCoverage { source, tables: others.map(|table| (*table, TableCoverage::of(CoveredRows::All))).collect() }
+        StateCoverage {
+            source,
+            stale: None,
+            tables: others.map(|table| (*table, TableCoverage::of(CoveredRows::All))).collect(),
+        }
     }
 
     pub fn of(&self, table: TableName) -> &TableCoverage {
@@ -135,7 +178,7 @@ impl StateCoverage {
         self.tables.get(&table).unwrap_or(&MISSING)
     }
 
-    pub(crate) fn set(&mut self, table: TableName, coverage: TableCoverage) {
+    pub fn set(&mut self, table: TableName, coverage: TableCoverage) {
         self.tables.insert(table, coverage);
     }
 

@@ -76,6 +76,8 @@ use json::TypeNumber;
 use locate::{Located, locate};
 use log::DoubtfulLog;
 
+#[doc(hidden)]
+pub use listed::answers;
 pub use log::{
     Damage, DamageKind, EvidenceError, Log, LogSink, LogType, NoLog, Record, Remarks, Scanned, at_or_after,
     check_empty, damage_outside, last_entry as last_entry_of,

@@ -26,6 +26,7 @@ use super::legacy::audit::OldAuditFlags;
 use super::legacy::baseline;
 use super::legacy::keys::{self, AuditDocument};
 use super::legacy::preview::ReconcilePreview;
+use super::live::{LiveFlag, LiveNeed};
 use super::terminal::Reporter;
 
 mod continuous;
@@ -94,6 +95,8 @@ pub struct AuditCommand {
     #[command(flatten)]
     old: OldAuditFlags,
     #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
     query: Query,
     #[command(flatten)]
     output: Output,
@@ -116,6 +119,7 @@ impl AuditCommand {
             keep_specs: false,
             retention: None,
             old,
+            live: LiveFlag::default(),
             query,
             output,
             metrics: MetricsFlags::default(),
@@ -135,7 +139,10 @@ impl AuditCommand {
     }
 
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.paths = self.query.rows.take_job_of_servers("audit", &self.paths)?;
+        self.paths = match self.live.is_set {
+            true => vec![self.query.read_cluster("audit", &self.paths, None, LiveNeed::Counts, reporter)?],
+            false => self.query.rows.take_job_of_servers("audit", &self.paths)?,
+        };
         self.query.replay.takes_stubs = true;
         self.run_on_paths(reporter)
     }

@@ -24,6 +24,7 @@ use super::ask::AskFlags;
 use super::exit::Exit;
 use super::flags::{self, Output, Query};
 use super::follow::metrics::MetricsFlags;
+use super::live::LiveFlag;
 use super::terminal::Reporter;
 use text::ProblemText;
 
@@ -40,6 +41,7 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
   raftscope doctor --all report server/raft          shows every problem that the job `report` had
   raftscope doctor -v report server/raft             shows why each act was blamed or cleared
   raftscope doctor --until 14:05 server/raft         shows what was wrong at that time
+  raftscope doctor --live --task-logs report         asks a running cluster why `report` fails
   raftscope doctor --format prometheus server/raft   prints metrics for alerts",
     after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics."
 )]
@@ -52,6 +54,13 @@ pub struct DoctorCommand {
     /// Keep printing problems as they open and end on a running server.
     #[arg(long, conflicts_with = "limit")]
     follow: bool,
+    /// Quote the last lines of each failing task, and the response of each failing check. Credentials and the job's own
+    /// secrets of eight or more characters are hidden, but a value from Vault or from a variable cannot be recognised,
+    /// and would be shown.
+    #[arg(long, requires = "live")]
+    task_logs: bool,
+    #[command(flatten)]
+    live: LiveFlag,
     #[command(flatten)]
     query: Query,
     #[command(flatten)]
@@ -64,7 +73,7 @@ impl DoctorCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         self.query.rows.filter.take_objects();
         self.query.rows.takes_ids = !self.follow;
-        let path = self.ask.narrow(&mut self.query, "doctor")?;
+        let path = self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter)?;
         let ledger = LedgerFile::open(&path)?;
         if self.follow {
             if ledger.is_some() {
@@ -94,11 +103,14 @@ impl DoctorCommand {
         };
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
-        let diagnosis = diagnose(
+        let mut diagnosis = diagnose(
             DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run },
             &self.question(&path),
             reporter,
         )?;
+        if self.task_logs && !self.output.wants_metrics {
+            self.query.live.quote_output(&mut diagnosis.report, &replay, reporter)?;
+        }
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
             let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
@@ -125,6 +137,7 @@ impl DoctorCommand {
             wants_metrics,
             id: rows.id.get().map(|id| &id.prefix),
             wants_earlier_pages: self.all,
+            checks: self.query.live.checks(),
         }
     }
 

@@ -1,8 +1,8 @@
 //! Lays out the views of incidents for a terminal or a pipe.
 
 use raftscope::doctor::{
-    CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, Problem, ProblemObject,
-    ProblemSeverity, ProblemView, ViewClock, ViewPeriod, share_lines,
+    CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, OutputOrigin, Problem,
+    ProblemObject, ProblemSeverity, ProblemView, ViewClock, ViewPeriod, share_lines,
 };
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
@@ -24,7 +24,7 @@ pub struct ProblemText<'t> {
     report: &'t DoctorReport,
     style: &'t Style,
     clock: ViewClock,
-    /// The rows that commands take beyond their first.
+    /// The rows that commands and quoted lines take beyond their first.
     continued_rows: usize,
     pub text: String,
 }
@@ -131,7 +131,12 @@ impl<'t> ProblemText<'t> {
         if detail >= IncidentDetail::Reason {
             self.reason(2, view.reason.as_deref());
         }
-        let is_few = view.names.is_empty() || view.members().len() + usize::from(view.lead.is_some()) <= PER_INCIDENT;
+        if detail >= IncidentDetail::Causes {
+            self.output(2, view.lead, detail);
+        }
+        let is_few = view.names.is_empty()
+            || view.has_quoted_members()
+            || view.members().len() + usize::from(view.lead.is_some()) <= PER_INCIDENT;
         let lists_members = detail == IncidentDetail::All || (detail == IncidentDetail::Usual && is_few);
         if detail >= IncidentDetail::Causes {
             self.times_and_causes(view, if lists_members { &[] } else { view.names });
@@ -162,6 +167,22 @@ impl<'t> ProblemText<'t> {
         }
     }
 
+    /// Quotes what a task has printed. A single quotation of stderr needs no label.
+    fn output(&mut self, indent: usize, problem: Option<&Problem>, detail: IncidentDetail) {
+        const LINES_ON_FULL_SCREEN: usize = 2;
+        let quotes = problem.map_or(&[][..], |problem| &problem.output);
+        for quote in quotes {
+            if quotes.len() > 1 || quote.origin != OutputOrigin::Stderr {
+                self.line(indent, &format!("From the {}:", quote.label()));
+            }
+            let skipped =
+                if detail < IncidentDetail::Usual { quote.lines.len().saturating_sub(LINES_ON_FULL_SCREEN) } else { 0 };
+            for line in quote.lines.iter().skip(skipped) {
+                self.unwrapped(&format!("{:indent$}| {}", "", visible(&line.replace('\t', "    "))), Tone::Plain);
+            }
+        }
+    }
+
     fn times_and_causes(&mut self, view: &IncidentView<'_>, names: &[String]) {
         let mut times = self.period(view.period);
         if let Some(start) = view.earlier_start {
@@ -184,6 +205,7 @@ impl<'t> ProblemText<'t> {
         let (problem, period) = (member.problem, self.period(member.period));
         self.signed(2, problem.open.then_some(problem.severity), &format!("{} ({period})", member.headline));
         self.reason(4, member.reason.as_deref());
+        self.output(4, Some(problem), IncidentDetail::Usual);
         for attribution in &member.attributions {
             self.attribution(4, attribution);
         }
@@ -263,11 +285,14 @@ impl<'t> ProblemText<'t> {
 
     /// Commands are copied, so they are not wrapped.
     fn command(&mut self, label: &str, command: &str, tone: Tone) {
-        let line = format!("  {label}: {}", visible(command));
+        self.unwrapped(&format!("  {label}: {}", visible(command)), tone);
+    }
+
+    fn unwrapped(&mut self, line: &str, tone: Tone) {
         if let Some(width) = self.style.width {
             self.continued_rows += line.chars().count().saturating_sub(1) / width.max(1);
         }
-        self.text += &table::painted(&line, tone, self.style.color);
+        self.text += &table::painted(line, tone, self.style.color);
         self.text.push('\n');
     }
 

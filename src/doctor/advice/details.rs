@@ -9,9 +9,11 @@ use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::problems::output::OutputSource;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::fsm::state::fold;
+use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
 use crate::types::{Index, JobKey};
 
@@ -41,15 +43,45 @@ pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceI
     Some(LiveDetail::TaskLogs(scope.in_namespace("alloc logs -stderr").with(short(&alloc.row.id)).with(&task.name)))
 }
 
+/// Returns the allocation of a running cluster whose output can explain the problem: one in which a task has crashed,
+/// or else one that runs without becoming healthy.
+pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSource> {
+    const MOST_TASKS: usize = 3;
+    job.cluster.health.live_checks.as_ref()?;
+    if let Some((alloc, task)) = crashed_task(problem, job) {
+        return Some(OutputSource { alloc: alloc.row.id.clone(), tasks: vec![task.name.to_string()] });
+    }
+    let unsound =
+        |alloc: CheckedAlloc<'_>| job.cluster.health.live_checks.as_ref()?.of(&alloc.row.id)?.unsound().next();
+    let is_unwell = |alloc: &CheckedAlloc<'_>| {
+        let is_undecided = !alloc.row.deployment_id.is_empty() && alloc.is_healthy() != Some(true);
+        !alloc.row.is_terminal()
+            && alloc.tracked.tasks.iter().any(|task| task.running_since.is_some())
+            && (unsound(*alloc).is_some() || is_undecided || alloc.tracked.phase == Some(AllocPhase::Waiting))
+    };
+    let named = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
+    let is_about_health = problem.stage_facts().any(|stage| {
+        matches!(stage.symptom.check(), CheckId::DeploymentFailed | CheckId::DeploymentStalled | CheckId::CheckFailing)
+    });
+    let others = job.unsettled.iter().copied().filter(|_| is_about_health);
+    let alloc = named.chain(others).filter(is_unwell).min_by_key(|alloc| unsound(*alloc).is_none())?;
+    let running =
+        alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some()).map(|task| task.name.to_string());
+    let tasks = match unsound(alloc).filter(|check| !check.task.is_empty()) {
+        Some(check) => vec![check.task.clone()],
+        None => running.take(MOST_TASKS).collect(),
+    };
+    Some(OutputSource { alloc: alloc.row.id.clone(), tasks })
+}
+
 /// Nomad has the results of its own checks only.
 fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
     let mut checks = problem.stage_facts().filter(|stage| stage.until.is_none()).map(|stage| stage.symptom.check());
-    if !checks.any(|check| matches!(check, CheckId::ChecksFailed | CheckId::DeploymentFailed)) {
+    if !checks.any(|check| matches!(check, CheckId::CheckFailing | CheckId::ChecksFailed | CheckId::DeploymentFailed)) {
         return None;
     }
     let needs = job.needs();
-    let alloc = job
-        .unhealthy()
+    let alloc = (job.failing_checks().chain(job.unhealthy()))
         .find(|alloc| needs.group(&alloc.row.task_group).is_some_and(|group| group.checks.are_in_nomad))?;
     let scope = CommandScope { region: &job.cluster.region(), job: &job.row.key };
     Some(LiveDetail::CheckResults(scope.in_namespace("alloc checks").with(short(&alloc.row.id))))

@@ -99,6 +99,7 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
     let job = CheckedJob::new(cluster, row);
     for problem in problems.iter_mut() {
         problem.links.live_detail = details::live_detail(problem, &job, inputs).map(Box::new);
+        problem.links.output_source = details::output_source(problem, &job).map(Box::new);
     }
     if advice == Advice::default() {
         return;

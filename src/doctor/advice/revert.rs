@@ -232,6 +232,7 @@ impl Comparison<'_, '_> {
                     && task.running_since.is_none_or(|since| !job.cluster.has_passed(run.steady_after(), since))
             });
         has_not_recovered
+            || job.failing_checks().any(|alloc| old_versions.contains(&alloc.version()))
             || symptoms.stages().any(|stage| stage.symptom.failure().is_some() && update.is_after(stage.since))
             || job.failing_tasks().first().is_some_and(|failing| was_rescheduled_before(&failing.alloc))
     }

@@ -21,11 +21,7 @@ impl Check for ChecksFailed {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let is_needed = |alloc: &CheckedAlloc<'_>| {
-            let mut groups = job.tracked.timeline.groups().iter();
-            groups.any(|group| group.name == alloc.row.task_group && group.capacity().is_short())
-        };
-        let allocs = Vec::from_iter(job.unhealthy().filter(is_needed));
+        let allocs = Vec::from_iter(job.unhealthy().filter(|alloc| job.is_group_short(*alloc)));
         let first = *allocs.first()?;
         found(move || {
             let symptom = ChecksFailed { allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))) };

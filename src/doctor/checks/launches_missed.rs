@@ -56,13 +56,17 @@ pub fn due_launches(job: &CheckedJob<'_>, spec: &Row) -> impl Iterator<Item = Ti
     unmade_launches(job, spec, overlap_changed.and_then(|at| at.time).unwrap_or(Timestamp::UNIX_EPOCH))
 }
 
-/// The times of the schedule after the last launch, and after `earliest`. None if the evidence has no time for the job.
+/// The times of the schedule after the last launch, and after `earliest`. There are none if the evidence lacks that
+/// launch, or has no time for the job.
 pub fn unmade_launches(
     job: &CheckedJob<'_>,
     spec: &Row,
     earliest: Timestamp,
 ) -> impl Iterator<Item = Timestamp> + use<> {
-    let last = job.cluster.state.row(TableName::PeriodicLaunches, &job.row.key).and_then(|row| *row.launch()?);
+    let state = &job.cluster.state;
+    let row = state.row(TableName::PeriodicLaunches, &job.row.key);
+    let is_known = row.is_some() || state.has_all_of(TableName::PeriodicLaunches, &job.row.key);
+    let last = row.and_then(|row| *row.launch()?);
     let launched = last.and_then(|time| Mark::of_go_time(job.row.indexes.modify, time).time);
     let restored = job.cluster.tracker.restored.and_then(|at| at.time);
     // Before the last update, another schedule may have applied.
@@ -71,7 +75,7 @@ pub fn unmade_launches(
         .submitted
         .time
         .map(|updated| [launched, restored].into_iter().flatten().fold(updated.max(earliest), Timestamp::max));
-    start.map(|start| launches_after(&spec["Periodic"], start)).into_iter().flatten()
+    start.filter(|_| is_known).map(|start| launches_after(&spec["Periodic"], start)).into_iter().flatten()
 }
 
 pub fn launches(count: usize) -> String {

@@ -18,7 +18,7 @@ impl Check for Misplaced {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);
         if !job.tracked.allocs.working_on.is_empty() {
-            cluster.state.depend_on(TableName::Nodes);
+            cluster.state.depend_on_job(TableName::Nodes, &job.row.key);
         }
         let (id, &since) = misplaced.iter().min_by_key(|(_, since)| (since.time, since.index))?;
         // A rollout takes its time to replace the allocations that a new version excludes.

@@ -3,6 +3,8 @@
 mod allocs_lost;
 mod awaiting_promotion;
 mod cannot_start;
+mod check_failing;
+mod check_warning;
 mod checks_failed;
 mod claim_stuck;
 mod crash_loop;
@@ -258,7 +260,9 @@ checks! {
     awaiting_promotion::AwaitingPromotion,
     claim_stuck::ClaimStuck,
     deployment_failed::DeploymentFailed,
+    check_failing::CheckFailing,
     checks_failed::ChecksFailed,
+    check_warning::CheckWarning,
     deployment_paused::DeploymentPaused,
     deployment_reverted::DeploymentReverted,
     deployment_stalled::DeploymentStalled,

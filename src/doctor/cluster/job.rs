@@ -13,6 +13,7 @@ use crate::health::Mark;
 use crate::health::allocs::TrackedAlloc;
 use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
 use crate::health::jobs::TrackedJob;
+use crate::health::live_checks::AllocChecks;
 use crate::health::needs::JobNeeds;
 use crate::health::recount::belongs_to;
 use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
@@ -203,6 +204,22 @@ impl<'e> CheckedJob<'e> {
     /// The allocations that run, but that had not passed their health checks by the deadline.
     pub fn unhealthy(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
         self.unsettled.iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Unhealthy))
+    }
+
+    /// The allocations that run, and that fail a health check now.
+    pub fn failing_checks(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
+        self.unsettled.iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Failing))
+    }
+
+    /// Returns `None` unless a running cluster was asked for the checks of the allocation.
+    pub fn check_results(&self, alloc: CheckedAlloc<'e>) -> Option<&'e AllocChecks> {
+        self.cluster.health.live_checks.as_deref()?.of(&alloc.row.id)
+    }
+
+    /// Returns true if fewer allocations are known to work in this one's group than the job wants.
+    pub fn is_group_short(&self, alloc: CheckedAlloc<'e>) -> bool {
+        let mut groups = self.tracked.timeline.groups().iter();
+        groups.any(|group| group.name == alloc.row.task_group && group.capacity().is_short())
     }
 
     pub fn slot(&self, alloc: CheckedAlloc<'e>) -> Option<&'e Slot> {

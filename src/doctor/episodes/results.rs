@@ -36,7 +36,7 @@ pub(crate) struct CheckResult<'e> {
 pub(crate) enum CheckGap {
     #[default]
     None,
-    /// A symptom that only another object would show could hide, such as a node that no longer fits.
+    /// A symptom that only another object would show could hide, such as a node that no longer fits or a missed launch.
     OtherObjects,
     /// A symptom of the target itself could hide, or was found but could not be trusted.
     OwnSymptoms,
@@ -45,10 +45,20 @@ pub(crate) enum CheckGap {
 impl CheckGap {
     /// Returns the gap of a check that has found nothing, although these tables are not whole.
     fn of(tables: TableSet) -> Self {
-        match tables.without(TableName::Nodes).without(TableName::SchedulerConfig) {
+        match tables.without(TableName::Nodes).without(TableName::SchedulerConfig).without(TableName::PeriodicLaunches)
+        {
             _ if tables.is_empty() => CheckGap::None,
             own if own.is_empty() => CheckGap::OtherObjects,
             _ => CheckGap::OwnSymptoms,
+        }
+    }
+
+    /// Returns the gap that the unread health checks of a job leave.
+    fn of_health_checks(job: &CheckedJob<'_>) -> Self {
+        match job.cluster.health.live_checks.as_ref().and_then(|checks| checks.worst_unread(&job.row.key)) {
+            Some(reason) if reason.is_silence() => CheckGap::OwnSymptoms,
+            Some(_) => CheckGap::OtherObjects,
+            None => CheckGap::None,
         }
     }
 }
@@ -81,7 +91,8 @@ pub(crate) fn run_checks(
     if !can_be_judged(object, cluster) {
         return CheckGap::OwnSymptoms;
     }
-    let (mut is_explained, mut gap) = (open.is_explained, CheckGap::None);
+    let (mut is_explained, mut gap) =
+        (open.is_explained, job.as_ref().map(CheckGap::of_health_checks).unwrap_or_default());
     for &check in IN_ORDER.iter() {
         if let Some(job) = &job {
             job.is_explained.set(is_explained);

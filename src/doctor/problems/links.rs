@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::facts::ProblemFacts;
+use super::output::OutputSource;
 use super::repair::RepairBasis;
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
 use crate::doctor::checks::support::places::Place;
@@ -38,6 +39,9 @@ pub(crate) struct ProblemLinks {
     pub(crate) next: Option<NextCommand>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) live_detail: Option<Box<LiveDetail>>,
+    /// Only the problems of a running cluster have one.
+    #[serde(skip)]
+    pub(crate) output_source: Option<Box<OutputSource>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) repair_basis: Option<RepairBasis>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -7,6 +7,7 @@ pub mod identity;
 pub mod links;
 pub mod older;
 pub mod operations;
+pub mod output;
 pub mod problem;
 pub mod reasoning;
 pub mod repair;

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::ending::ProblemEnding;
 use super::links::ProblemLinks;
+use super::output::QuotedOutput;
 use super::reasoning::{Exposure, JudgedCandidate};
 use super::repair::ProblemRepair;
 use crate::acts::is_zero;
@@ -55,6 +56,10 @@ pub struct Problem {
     /// One sentence that names the object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
+    /// What a failing task has printed, or what a failing check has answered, if somebody has asked a cluster for that.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]
+    pub output: Vec<QuotedOutput>,
     /// The cause of the leading symptom, or a suspect; `None` if neither is known.
     pub cause: Option<ProblemCause>,
     /// The evidence shows that the job had never worked when it had this problem.
@@ -163,6 +168,7 @@ impl Problem {
             seconds: None,
             outage: false,
             text: String::new(),
+            output: Vec::new(),
             cause: None,
             never_worked: false,
             outside_log: None,

@@ -347,6 +347,11 @@ impl<'p> IncidentView<'p> {
         })
     }
 
+    /// Returns true if a listed problem other than `lead` quotes the output of a task or a check.
+    pub fn has_quoted_members(&self) -> bool {
+        self.others.iter().any(|problem| !problem.output.is_empty())
+    }
+
     /// The attributions that add something to the headline.
     pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
         self.attributions.iter().filter(|one| !one.names_nothing())

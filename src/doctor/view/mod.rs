@@ -9,3 +9,4 @@ pub mod next;
 pub mod report;
 pub mod screen;
 pub mod verdict;
+mod without_log;

@@ -167,8 +167,15 @@ impl DoctorReport {
         }
     }
 
+    pub(super) fn forget_operation_histories(&mut self) {
+        self.incidents.iter_mut().for_each(|incident| incident.operation_history = None);
+    }
+
     /// Puts `PATH` in place of the evidence and its backups in the suggested commands, for readers on other machines.
     pub(crate) fn hide_local_paths(&mut self) {
+        if self.is_live() {
+            return;
+        }
         let [path, backups] = std::mem::replace(&mut self.local_arguments, [" PATH".to_owned(), String::new()]);
         let problems = self.problems.iter_mut().filter(|problem| problem.evidence_use() != EvidenceUse::Nothing);
         let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());

@@ -30,7 +30,7 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
         let (zone, date) = (TimeStyle::Zone.of(time), TimeStyle::Date.of(time));
         scope += &format!(" Times are in {zone}; those without a date are on {date}.");
     }
-    if incidents.iter().any(|one| !one.is_minor && one.view.next.is_some()) {
+    if !mortem.doctor.is_live() && incidents.iter().any(|one| !one.is_minor && one.view.next.is_some()) {
         scope += " In commands, `PATH` stands for the log, backup or ledger from which the report was made.";
     }
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };

@@ -180,6 +180,8 @@ wire_struct! {
         health_check: WireText<'a> = "HealthCheck",
         /// Nanoseconds.
         min_healthy_time: i64 = "MinHealthyTime",
+        /// Nanoseconds.
+        healthy_deadline: i64 = "HealthyDeadline",
     }
     #[doc(hidden)]
     LifecycleDetails {

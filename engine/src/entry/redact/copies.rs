@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::credentials::{self, SecretSpan};
-use super::secrecy::{Secrecy, TextClass};
+use super::secrecy::{SearchMode, Secrecy, TextClass};
 
 /// Shorter secrets are looked for nowhere else: they could be any word.
 pub(crate) const SHORTEST_COPY: usize = 8;
@@ -58,6 +58,19 @@ impl SecretCollector {
                     self.add_secret(name, text.get(range).unwrap_or_default());
                 }
             }
+        }
+    }
+
+    /// Also takes the credentials within a secret, and the password of each login, because a task can print those alone.
+    pub fn add_with_parts(&mut self, secrecy: Secrecy, text: &str) {
+        self.add(secrecy, text.as_bytes());
+        if text.len() < SHORTEST_COPY || matches!(secrecy.class(), TextClass::Public) {
+            return;
+        }
+        for SecretSpan { range, name } in credentials::find(SearchMode::Setting, text.as_bytes()) {
+            let credential = text.get(range).unwrap_or_default();
+            let password = credential.split_once(':').map(|(_, password)| password);
+            [credential].into_iter().chain(password).for_each(|part| self.add_secret(name, part.as_bytes()));
         }
     }
 

@@ -23,7 +23,7 @@ const BATCH: usize = 256 << 10;
 pub(in crate::evidence) struct RecordFormat {
     kind: u8,
     /// The name of the struct in `shapes.txt`. It is empty if that file lacks the struct.
-    shape: &'static str,
+    pub shape: &'static str,
 }
 
 impl RecordFormat {
@@ -71,7 +71,7 @@ pub(super) struct RecordWriter {
     written: Spill,
     batch: Vec<u8>,
     /// The highest index that any row names as that of its last change.
-    highest_index: u64,
+    pub highest_index: u64,
 }
 
 impl RecordWriter {
@@ -86,12 +86,22 @@ impl RecordWriter {
         row: impl Deserializer<'de>,
         at: u64,
     ) -> Result<Reader<'_>, ListError> {
+        self.add_encoded(format, |record| encode_row(row, format.shape, record).is_ok(), at)
+    }
+
+    /// Adds the row whose msgpack `encode` appends. That function returns false if it has failed.
+    pub fn add_encoded(
+        &mut self,
+        format: RecordFormat,
+        encode: impl FnOnce(&mut Vec<u8>) -> bool,
+        at: u64,
+    ) -> Result<Reader<'_>, ListError> {
         if self.batch.len() >= BATCH {
             self.flush()?;
         }
         let start = self.batch.len();
         self.batch.push(format.kind);
-        let is_encoded = encode_row(row, format.shape, &mut self.batch).is_ok();
+        let is_encoded = encode(&mut self.batch);
         let fields = Reader::at(&self.batch, start + 1).fields(|key, value| {
             // `Value` is the index in a row of the table Indexes.
             if matches!(key, b"ModifyIndex" | b"Value") {

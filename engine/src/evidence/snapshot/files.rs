@@ -37,6 +37,14 @@ pub(in crate::evidence) struct Meta {
     crc: Option<String>,
 }
 
+impl Meta {
+    /// Raft puts the time at which it took a snapshot into the snapshot's ID.
+    pub fn taken_at(index: u64, time: jiff::Timestamp) -> Self {
+        let index = index.max(1);
+        Meta { id: format!("0-{index}-{}", time.as_millisecond()), index, ..Meta::default() }
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Configuration {

@@ -25,6 +25,8 @@ impl State {
                 Vec::from_iter(self.filtered_tables(&coverage))
             }
             PartialSource::Bundle => Vec::from_iter(self.shortened_lists(declared)),
+            // The reader of a cluster knows which rows it has asked for.
+            PartialSource::Live => Vec::new(),
         };
         filtered.into_iter().for_each(|table| coverage.mark_filtered(table));
         self.coverage = Some(Arc::new(coverage));

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{HealthStanding, IdleReason, VersionTrial};
+use super::{HealthStanding, IdleReason, VersionTrial, WorkingChecks};
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
@@ -58,6 +58,7 @@ impl HealthStanding {
             HealthStanding::Working(working) if working.rollback.is_some() && !working.is_resubmitted => {
                 JobCondition::RolledBack
             }
+            HealthStanding::Working(working) if working.checks == WorkingChecks::Starting => JobCondition::Starting,
             HealthStanding::Parent(parent) if parent.trial.is_some() => JobCondition::Untried,
             HealthStanding::Working(_) | HealthStanding::Running { .. } | HealthStanding::Parent(_) => {
                 JobCondition::Healthy

@@ -87,13 +87,13 @@ pub(crate) struct Working {
     is_resubmitted: bool,
     restart: Option<LastRestart>,
     #[serde(default)]
-    checks: UnseenChecks,
+    checks: WorkingChecks,
 }
 
-/// The health checks of a job whose tasks all run. The log does not hold their results.
+/// The health checks of a job whose tasks all run. A log does not hold their results, but a running cluster does.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum UnseenChecks {
+enum WorkingChecks {
     None,
     /// The command prints the results for one allocation.
     InNomad {
@@ -101,6 +101,11 @@ enum UnseenChecks {
         in_consul: bool,
     },
     InConsul,
+    Passing,
+    /// Some have no result yet, or fail in an allocation that still has time to become healthy.
+    Starting,
+    /// The cluster was asked, but some results could not be read.
+    Unread,
     /// A ledger of schema 12 or older does not say whether the job has any.
     #[default]
     Unrecorded,
@@ -419,7 +424,12 @@ impl Verdict {
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
         let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));
         report.condition = of_job.and_then(|standing| standing.condition(report));
-        report.standing = of_job.filter(|_| report.complete).and_then(HealthStanding::condition_without_problems);
+        // Few tokens may read every table, and the job's own rows are enough to say how it stands.
+        let is_standing_known = report.complete || (report.is_live() && report.is_answered());
+        report.standing = of_job.filter(|_| is_standing_known).and_then(HealthStanding::condition_without_problems);
+        if !is_clear && report.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
+            report.summary = Some(self.sentence_without_all_clear(report.at));
+        }
         if is_clear || is_idle || !report.is_examined {
             let since = self.healthy_since(report);
             report.summary = Some(self.sentence(since, report.at));

@@ -1,8 +1,8 @@
 //! Derives the standing of a job, a node or a volume from the record of health.
 
 use super::{
-    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, UnseenChecks, VersionTrial,
-    Working,
+    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working,
+    WorkingChecks,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
@@ -19,6 +19,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
+use crate::health::live_checks::CheckVerdict;
 use crate::health::statuses::ClientStatus;
 use crate::health::timeline::Capacity;
 use crate::types::{Index, JobKey};
@@ -110,7 +111,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         trial: (last_ended < row.job_modify_index).then_some(trial),
         last_success: if job.is_scheduled() { runs.succeeded_at } else { None },
         schedule: spec.as_ref().map(|spec| WrittenSchedule::of(&spec["Periodic"])),
-        next_launch: spec.and_then(|spec| due_launches(&job, &spec).next()),
+        next_launch: spec.and_then(|spec| cluster.state.known(|| due_launches(&job, &spec).next())?),
     }))
 }
 
@@ -153,17 +154,28 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         is_resubmitted: rollback.is_some() && tracked.rollout.resubmitted > row.job_modify_index,
         rollback,
         restart: last_restart(&job),
-        checks: unseen_checks(&job),
+        checks: working_checks(&job),
     }))
 }
 
-fn unseen_checks(job: &CheckedJob<'_>) -> UnseenChecks {
+fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
+    if job.cluster.health.live_checks.is_some() {
+        let verdicts = Vec::from_iter(
+            job.allocs().filter(|alloc| job.check_results(*alloc).is_some()).map(|alloc| alloc.tracked.check_verdict),
+        );
+        return match &verdicts[..] {
+            [] => WorkingChecks::None,
+            all if all.iter().all(|verdict| *verdict == CheckVerdict::Passing) => WorkingChecks::Passing,
+            all if all.contains(&CheckVerdict::Unseen) => WorkingChecks::Unread,
+            _ => WorkingChecks::Starting,
+        };
+    }
     let (needs, allocs) = (job.needs(), &job.tracked.allocs);
     let wanted = job.tracked.timeline.groups().iter().filter(|group| group.running > 0 || job.is_on_every_node());
     let groups = Vec::from_iter(wanted.filter_map(|group| needs.group(&group.name)));
     let in_consul = groups.iter().any(|group| group.checks.are_in_consul);
     let Some(group) = groups.iter().find(|group| group.checks.are_in_nomad) else {
-        return if in_consul { UnseenChecks::InConsul } else { UnseenChecks::None };
+        return if in_consul { WorkingChecks::InConsul } else { WorkingChecks::None };
     };
     let first = allocs.last_named(&format!("{}.{}[0]", job.row.key.id, group.name));
     let is_example = |row: &&Alloc| {
@@ -173,7 +185,10 @@ fn unseen_checks(job: &CheckedJob<'_>) -> UnseenChecks {
     let example = first.or_else(|| job.rows().filter(is_example).min_by_key(|row| (row.indexes.create, &row.id)));
     let command =
         NomadCommand::new("alloc checks").in_region(&job.cluster.region()).in_namespace(&job.row.key.namespace);
-    UnseenChecks::InNomad { command: command.with(example.map_or("ALLOC".to_owned(), |row| short(&row.id))), in_consul }
+    WorkingChecks::InNomad {
+        command: command.with(example.map_or("ALLOC".to_owned(), |row| short(&row.id))),
+        in_consul,
+    }
 }
 
 fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {

@@ -1,8 +1,8 @@
 //! The sentence of a verdict.
 
 use super::{
-    HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, UnseenChecks, Verdict, VerdictFinding,
-    Working,
+    HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict, VerdictFinding, Working,
+    WorkingChecks,
 };
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
@@ -13,6 +13,19 @@ use crate::health::timeline::Supply;
 use crate::words::{Tense, counted, first_few, time_span, times};
 
 impl Verdict {
+    /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.
+    pub(super) fn sentence_without_all_clear(&self, now: Mark) -> String {
+        match (&self.subject, self.standing()) {
+            (Subject::Job(key), Some(HealthStanding::Working(working))) if working.is_steady(now) => {
+                format!("{} {}", job_name(key), working.words(Some(working.since), false))
+            }
+            (Subject::Job(key), Some(HealthStanding::Parent(parent))) => {
+                format!("{} {}", job_name(key), parent.words(Some("has no known problem".to_owned()), now))
+            }
+            _ => self.sentence(None, now),
+        }
+    }
+
     /// `healthy_since` is `None` unless the object is healthy `now`.
     pub(super) fn sentence(&self, healthy_since: Option<Mark>, now: Mark) -> String {
         let name = match &self.subject {
@@ -68,7 +81,7 @@ impl HealthStanding {
     fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>, now: Mark) -> String {
         let healthy = healthy_since.map(|since| format!("has been healthy since {}", moment(since)));
         match self {
-            HealthStanding::Working(working) => working.words(healthy_since),
+            HealthStanding::Working(working) => working.words(healthy_since, true),
             HealthStanding::Deploying { supply, .. } => with_supply("is being deployed", supply.as_ref()),
             HealthStanding::Starting(supply) => with_supply("is starting", supply.as_ref()),
             HealthStanding::BetweenRuns(supply) => {
@@ -112,11 +125,11 @@ impl HealthStanding {
 }
 
 impl Working {
-    fn words(&self, steady_since: Option<Mark>) -> String {
+    fn words(&self, steady_since: Option<Mark>, is_all_clear: bool) -> String {
         let state = match (steady_since, &self.checks) {
-            (Some(since), UnseenChecks::None) => format!("has been healthy since {}", moment(since)),
+            (Some(since), WorkingChecks::None) if is_all_clear => format!("has been healthy since {}", moment(since)),
             (Some(since), _) => format!("has been running since {}", moment(since)),
-            (None, UnseenChecks::None) => {
+            (None, WorkingChecks::None) => {
                 format!("has worked again since {}, but not yet steadily", moment(self.since))
             }
             (None, _) => format!("has run again since {}, but not yet steadily", moment(self.since)),
@@ -135,14 +148,17 @@ impl Working {
     }
 }
 
-impl UnseenChecks {
+impl WorkingChecks {
     /// Returns the clause that ends a verdict, with its separator.
     fn remark(&self) -> String {
         let place = match self {
-            UnseenChecks::None | UnseenChecks::Unrecorded => return String::new(),
-            UnseenChecks::InNomad { command, in_consul: false } => format!("`{}`", command.line()),
-            UnseenChecks::InNomad { command, in_consul: true } => format!("`{}` and Consul", command.line()),
-            UnseenChecks::InConsul => "Consul".to_owned(),
+            WorkingChecks::None | WorkingChecks::Unrecorded => return String::new(),
+            WorkingChecks::Passing => return "; it passes its health checks".to_owned(),
+            WorkingChecks::Starting => return "; it has yet to pass its health checks".to_owned(),
+            WorkingChecks::Unread => return "; it is unknown whether it passes its health checks".to_owned(),
+            WorkingChecks::InNomad { command, in_consul: false } => format!("`{}`", command.line()),
+            WorkingChecks::InNomad { command, in_consul: true } => format!("`{}` and Consul", command.line()),
+            WorkingChecks::InConsul => "Consul".to_owned(),
         };
         format!("; the log does not show whether it passes its health checks, so see {place}")
     }

@@ -128,7 +128,7 @@ impl BundleList {
 }
 
 /// The stub of a job says with a boolean whether the job has one of these blocks.
-fn restore_blocks(job: &mut Map<String, Value>) {
+pub(in super::super) fn restore_blocks(job: &mut Map<String, Value>) {
     for name in ["Periodic", "ParameterizedJob"] {
         let has_block = job.get(name) == Some(&Value::Bool(true));
         job.insert(name.into(), if has_block { json!({}) } else { Value::Null });

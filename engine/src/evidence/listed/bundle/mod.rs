@@ -18,6 +18,7 @@ use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{EvidenceError, Remarks};
 use crate::types::table::TableName;
 use counts::CaptureCounts;
+pub(super) use lists::restore_blocks;
 use lists::{ALLOCATIONS, JOBS, NAMESPACES, OTHER_LISTS, document};
 
 /// Returns the folders of the captures that have a list of jobs, the oldest first.

@@ -14,6 +14,10 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 /// The address of a local agent by default.
 pub const LOCAL: &str = "http://127.0.0.1:4646";
 
+/// A program sends at most this many requests at once, and keeps as many connections open. Nomad allows 100 from one
+/// address.
+pub const MOST_CONNECTIONS: usize = 4;
+
 #[derive(clap::Args, Clone)]
 pub struct Tls {
     /// The CA certificate that the server's is verified with
@@ -71,6 +75,7 @@ pub fn boolean(text: &str) -> Option<bool> {
 pub fn connect(address: &str, options: &Tls) -> Result<Connection, String> {
     // Redirects are not followed: they would take the token elsewhere.
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
+    let config = config.max_idle_connections_per_host(MOST_CONNECTIONS);
     if let Some(path) = address.strip_prefix("unix://") {
         let agent = socket::agent(config.proxy(None).build(), path)?;
         return Ok(Connection { agent, base: "http://localhost".into(), shown: address.into() });

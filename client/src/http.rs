@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use ureq::http::{HeaderValue, Request};
+use ureq::http::{HeaderMap, HeaderValue, Request};
 
 use crate::connect::{self, Connection, Tls};
 
@@ -50,8 +50,8 @@ impl Error {
 
 #[derive(Clone)]
 pub struct Client {
-    connection: Connection,
-    headers: Vec<(&'static str, String)>,
+    pub(crate) connection: Connection,
+    pub(crate) headers: Vec<(&'static str, String)>,
 }
 
 pub struct Answer {
@@ -97,9 +97,7 @@ impl Client {
             let text = if text.is_empty() { status.canonical_reason().unwrap_or("no reason given") } else { text };
             return Err(Error::Refused { status: status.as_u16(), text: text.to_owned() });
         }
-        let date = response.headers().get("Date").and_then(|date| date.to_str().ok());
-        let time = date.and_then(|date| jiff::fmt::rfc2822::parse(date).ok()).map(|date| date.timestamp());
-        Ok(Answer { text, time })
+        Ok(Answer { text, time: date_of(response.headers()) })
     }
 
     pub fn read<T: DeserializeOwned>(&self, path: &str, answer: &Answer) -> Result<T, Error> {
@@ -107,6 +105,10 @@ impl Client {
         serde_json::from_str(&answer.text)
             .map_err(|e| Error::Other(format!("{address} answered /v1/{path} with something else: {e}")))
     }
+}
+
+pub(crate) fn date_of(headers: &HeaderMap) -> Option<Timestamp> {
+    Some(jiff::fmt::rfc2822::parse(headers.get("Date")?.to_str().ok()?).ok()?.timestamp())
 }
 
 /// Appends a query parameter, if it has a value.

@@ -1,0 +1,32 @@
+//! Allocations that their group needs run, but fail a health check now.
+
+use super::support::unsound_check::UnsoundCheck;
+use super::*;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CheckFailing(UnsoundCheck);
+
+impl Check for CheckFailing {
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "fail a health check", past: "failed a health check" }),
+        ..CheckInfo::new(
+            "check_failing",
+            "with `--live`, an allocation that its group needs, and that fails a health check after its time to become healthy",
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let allocs = Vec::from_iter(job.failing_checks().filter(|alloc| job.is_group_short(*alloc)));
+        let (first, check) = (*allocs.first()?, UnsoundCheck::of(job, &allocs)?);
+        found(move || job.diagnose_checks(first, &allocs, CheckFailing(check)).effect(SymptomEffect::Stuck))
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{} a health check", tense.pick("fails", "failed"))
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(self.0.words(wording.tense))
+    }
+}

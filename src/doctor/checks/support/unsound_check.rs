@@ -1,0 +1,80 @@
+//! A health check that does not pass now. Only the answers of a running cluster show that.
+
+use serde::{Deserialize, Serialize};
+
+use super::diagnosis::Diagnosis;
+use super::inquiry::JobInquiry;
+use super::name_list::NameList;
+use crate::acts::short;
+use crate::doctor::checks::Symptom;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::health::live_checks::CheckStatus;
+use crate::words::{Tense, counted};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct UnsoundCheck {
+    name: String,
+    service: String,
+    status: CheckStatus,
+    http_code: Option<u16>,
+    is_required: bool,
+    /// The allocations in which this check has this status.
+    allocs: NameList,
+    /// The names of the other checks that do not pass.
+    others: NameList,
+}
+
+impl UnsoundCheck {
+    /// Describes the worst check of the first of these allocations. It returns `None` if all their checks pass.
+    pub fn of<'e>(job: &CheckedJob<'e>, allocs: &[CheckedAlloc<'e>]) -> Option<Self> {
+        let unsound =
+            |alloc: &CheckedAlloc<'e>| job.check_results(*alloc).into_iter().flat_map(|checks| checks.unsound());
+        let worst = unsound(allocs.first()?).next()?;
+        let alike = allocs
+            .iter()
+            .filter(|alloc| unsound(alloc).any(|own| own.name == worst.name && own.status == worst.status));
+        let others = allocs.iter().flat_map(unsound).filter(|own| own.name != worst.name);
+        Some(UnsoundCheck {
+            name: worst.name.clone(),
+            service: worst.service.clone(),
+            status: worst.status,
+            http_code: worst.http_code,
+            is_required: worst.is_required,
+            allocs: NameList::of(alike.map(|alloc| short(&alloc.row.id))),
+            others: NameList::of(others.map(|own| own.name.clone())),
+        })
+    }
+
+    /// `check "alive" of service web has the status failure (HTTP 503) in allocation 0a1b2c3d`.
+    pub fn words(&self, tense: Tense) -> String {
+        let UnsoundCheck { name, service, allocs, others, .. } = self;
+        let code = self.http_code.map(|code| format!(" (HTTP {code})")).unwrap_or_default();
+        let place =
+            if allocs.len() == 1 { format!("allocation {allocs}") } else { counted(allocs.len(), "allocation") };
+        let (has, status) = (tense.has(), self.status.name());
+        let mut text = format!("check \"{name}\" of service {service} {has} the status {status}{code} in {place}");
+        if !self.is_required {
+            text += ", which deployments ignore";
+        }
+        if !others.is_empty() {
+            text += &format!("; also not passing: {}", others.words(|name| format!("\"{name}\"")));
+        }
+        text
+    }
+}
+
+impl<'e> CheckedJob<'e> {
+    /// Describes a symptom of the checks of these allocations, of which `first` is one.
+    pub fn diagnose_checks(
+        &'e self,
+        first: CheckedAlloc<'e>,
+        allocs: &[CheckedAlloc<'e>],
+        symptom: impl Into<Symptom>,
+    ) -> Diagnosis<'e> {
+        Diagnosis::new(first.tracked.failing_checks_since(self.cluster.now), symptom)
+            .extent(allocs.len())
+            .about(self, JobInquiry::Delay(first))
+            .in_allocs(allocs.iter().map(|alloc| alloc.row))
+            .next_why(&first.row.id)
+    }
+}

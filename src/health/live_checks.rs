@@ -1,0 +1,207 @@
+//! The results of health checks, which only a running cluster can give, and what they say of each allocation.
+
+#![cfg_attr(not(feature = "live"), allow(dead_code, reason = "only the reader of a cluster makes results"))]
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
+
+use crate::fsm::id::Id;
+use crate::types::JobKey;
+use crate::words::counted;
+
+/// The clients are asked for the checks of at most this many allocations, because each takes a request.
+pub const MOST_CHECKED_ALLOCS: usize = 500;
+
+/// After this time, no further client is asked for checks, or for the output of tasks.
+pub const TIME_FOR_CLIENTS: Duration = Duration::from_secs(20);
+
+/// `Failure` is Nomad's word, and `Warning` and `Critical` are Consul's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CheckStatus {
+    Passing,
+    Pending,
+    Warning,
+    Failure,
+    Critical,
+}
+
+impl CheckStatus {
+    pub fn name(self) -> &'static str {
+        match self {
+            CheckStatus::Passing => "passing",
+            CheckStatus::Pending => "pending",
+            CheckStatus::Warning => "warning",
+            CheckStatus::Failure => "failure",
+            CheckStatus::Critical => "critical",
+        }
+    }
+}
+
+/// The last result of one check.
+pub struct CheckReport {
+    pub name: String,
+    pub service: String,
+    /// It is empty for a service of the group.
+    pub task: String,
+    pub status: CheckStatus,
+    pub http_code: Option<u16>,
+    /// False if the job says that an allocation is healthy without this check, by `on_update = "ignore"`.
+    pub is_required: bool,
+    /// It can hold secrets.
+    pub response: String,
+}
+
+impl CheckReport {
+    /// Returns true if the result shows that the allocation does not do its work.
+    pub fn is_fatal(&self) -> bool {
+        self.is_required && matches!(self.status, CheckStatus::Failure | CheckStatus::Critical)
+    }
+}
+
+/// Why the results of some checks are missing. The reasons that leave a question open sort last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UnreadChecks {
+    ConsulNotSet,
+    NotInConsul,
+    OverBudget,
+    SilentConsul,
+    Refused,
+    SilentClient,
+}
+
+impl UnreadChecks {
+    /// Returns true if somebody was asked for the results, and did not give them.
+    pub fn is_silence(self) -> bool {
+        self >= UnreadChecks::SilentConsul
+    }
+
+    pub fn sentence(self, allocs: usize) -> String {
+        let reason = match self {
+            UnreadChecks::ConsulNotSet => "they are in Consul, and CONSUL_HTTP_ADDR is not set".to_owned(),
+            UnreadChecks::NotInConsul => {
+                "Consul does not list them; its token may lack the right to read services and nodes".to_owned()
+            }
+            UnreadChecks::OverBudget => {
+                format!("at most {MOST_CHECKED_ALLOCS} are read, for at most {} seconds", TIME_FOR_CLIENTS.as_secs())
+            }
+            UnreadChecks::Refused => "Nomad answers the request for them with an error".to_owned(),
+            UnreadChecks::SilentConsul => "Consul or one of its agents does not answer".to_owned(),
+            UnreadChecks::SilentClient => "a client does not answer".to_owned(),
+        };
+        format!("The health checks of {} are unknown, because {reason}.", counted(allocs, "allocation"))
+    }
+}
+
+#[derive(Default)]
+pub struct AllocChecks {
+    pub reports: Vec<CheckReport>,
+    pub unread: Option<UnreadChecks>,
+}
+
+/// What its checks say of an allocation now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum CheckVerdict {
+    /// It has no checks, or their results are unknown.
+    #[default]
+    Unseen,
+    /// A check has no result yet, or the allocation still has time to pass it.
+    Starting,
+    /// It is not known to pass its checks, and another allocation of its group fails them.
+    Doubtful,
+    /// Every check that it needs passes, or only warns.
+    Passing,
+    Failing,
+}
+
+impl AllocChecks {
+    /// Returns the checks that have a result and do not pass, the fatal ones first.
+    pub fn unsound(&self) -> impl Iterator<Item = &CheckReport> {
+        let is_minor = |report: &&CheckReport| {
+            !report.is_fatal() && !matches!(report.status, CheckStatus::Passing | CheckStatus::Pending)
+        };
+        self.reports.iter().filter(|report| report.is_fatal()).chain(self.reports.iter().filter(is_minor))
+    }
+
+    /// `is_in_grace` says that the allocation is new, and still has time to become healthy.
+    pub fn verdict(&self, is_in_grace: bool) -> CheckVerdict {
+        let is_pending = |report: &CheckReport| report.is_required && report.status == CheckStatus::Pending;
+        match self.unsound().next() {
+            Some(_) if is_in_grace => CheckVerdict::Starting,
+            Some(worst) if worst.is_fatal() => CheckVerdict::Failing,
+            _ if self.unread.is_some() => CheckVerdict::Unseen,
+            _ if self.reports.is_empty() || self.reports.iter().any(is_pending) => CheckVerdict::Starting,
+            _ => CheckVerdict::Passing,
+        }
+    }
+}
+
+/// The results for the running allocations that have checks.
+#[derive(Default)]
+pub struct LiveChecks {
+    allocs: HashMap<Id, AllocChecks>,
+    /// How many allocations of each job lack results, by reason.
+    unread: HashMap<JobKey, BTreeMap<UnreadChecks, usize>>,
+}
+
+impl LiveChecks {
+    pub(crate) fn insert(&mut self, alloc: Id, job: &JobKey, checks: AllocChecks) {
+        if let Some(reason) = checks.unread {
+            *self.unread.entry(job.clone()).or_default().entry(reason).or_default() += 1;
+        }
+        self.allocs.insert(alloc, checks);
+    }
+
+    pub(crate) fn of(&self, alloc: &Id) -> Option<&AllocChecks> {
+        self.allocs.get(alloc)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&Id, &AllocChecks)> {
+        self.allocs.iter()
+    }
+
+    pub(crate) fn worst_unread(&self, job: &JobKey) -> Option<UnreadChecks> {
+        self.unread.get(job)?.keys().max().copied()
+    }
+
+    pub(crate) fn unread_counts(&self) -> BTreeMap<UnreadChecks, usize> {
+        let mut counts = BTreeMap::new();
+        self.unread.values().flatten().for_each(|(reason, count)| *counts.entry(*reason).or_default() += count);
+        counts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CheckStatus::*;
+    use super::*;
+
+    /// Each check is its status, and whether it is required.
+    fn verdict(checks: &[(CheckStatus, bool)], unread: Option<UnreadChecks>, is_in_grace: bool) -> CheckVerdict {
+        let report = |&(status, is_required): &(CheckStatus, bool)| {
+            let (name, service, task, response) = Default::default();
+            CheckReport { name, service, task, status, http_code: None, is_required, response }
+        };
+        AllocChecks { reports: checks.iter().map(report).collect(), unread }.verdict(is_in_grace)
+    }
+
+    #[test]
+    fn only_a_required_check_that_fails_after_the_grace_is_fatal() {
+        assert_eq!(verdict(&[(Passing, true), (Failure, true)], None, false), CheckVerdict::Failing);
+        assert_eq!(verdict(&[(Critical, true)], None, true), CheckVerdict::Starting);
+        assert_eq!(verdict(&[(Pending, true)], None, false), CheckVerdict::Starting);
+        assert_eq!(verdict(&[(Warning, true), (Failure, false), (Pending, false)], None, false), CheckVerdict::Passing);
+    }
+
+    #[test]
+    fn missing_results_never_pass() {
+        let silent = Some(UnreadChecks::SilentClient);
+        assert_eq!(verdict(&[], None, false), CheckVerdict::Starting);
+        assert_eq!(verdict(&[(Passing, true)], silent, false), CheckVerdict::Unseen);
+        assert_eq!(verdict(&[(Critical, true)], silent, false), CheckVerdict::Failing);
+    }
+}

@@ -1,0 +1,186 @@
+//! Adds the allocations. Their list lacks the job, the deployment and the predecessor of each.
+//!
+//! Reading every allocation by itself would cost a server many times as much as a backup. So those fields are taken from
+//! other rows, and only the allocations that show trouble, or whose job is not among the versions, are read.
+
+use std::collections::{HashMap, HashSet};
+
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+
+use super::api::{ApiPath, ListedRow};
+use super::checks::RunningAlloc;
+use super::failure::{LiveError, unless};
+use super::jobs::{JobSpecs, VersionSpec};
+use super::lists::{JobLists, ListedAlloc, ListedDeployment, OfJob};
+use super::{LivePurpose, ReadPlan};
+use crate::evidence::answers::{AnsweredState, EncodedFields};
+use crate::evidence::coverage::TableCoverage;
+use crate::fsm::table::TableName;
+use crate::types::JobKey;
+
+/// At most this many allocations are read one by one, apart from those that nothing else can stand in for.
+const MOST_READ: usize = 2000;
+
+/// A diagnosis reads at most this many of one job, because the rest would show the same.
+const MOST_OF_JOB: usize = 10;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct WholeAlloc {
+    job: Box<RawValue>,
+    modify_index: u64,
+}
+
+/// The allocations with the same value have the same copy of their job.
+#[derive(PartialEq, Eq, Hash)]
+struct SpecKey {
+    job: JobKey,
+    version: u64,
+    /// The allocation was placed for a job that has been purged since.
+    is_of_purged_job: bool,
+}
+
+/// What the other lists say about allocations.
+struct AllocContext<'l> {
+    specs: &'l JobSpecs,
+    jobs_created: HashMap<JobKey, u64>,
+    deployments: HashMap<JobKey, Vec<&'l ListedDeployment>>,
+    predecessors: HashMap<&'l str, &'l str>,
+}
+
+impl<'l> AllocContext<'l> {
+    fn new(lists: &'l JobLists, specs: &'l JobSpecs) -> Self {
+        let mut deployments: HashMap<_, Vec<&ListedDeployment>> = HashMap::new();
+        lists
+            .deployments
+            .iter()
+            .for_each(|deployment| deployments.entry(deployment.job()).or_default().push(deployment));
+        AllocContext {
+            specs,
+            jobs_created: lists.jobs.iter().map(|job| (job.key(), job.create_index)).collect(),
+            deployments,
+            predecessors: lists.allocs.iter().map(|alloc| (&*alloc.next_allocation, &*alloc.id)).collect(),
+        }
+    }
+
+    fn job_created(&self, alloc: &ListedAlloc) -> Option<u64> {
+        self.jobs_created.get(&alloc.job()).copied().filter(|created| *created <= alloc.create_index)
+    }
+
+    fn spec_key(&self, alloc: &ListedAlloc) -> SpecKey {
+        SpecKey { job: alloc.job(), version: alloc.job_version, is_of_purged_job: self.job_created(alloc).is_none() }
+    }
+
+    fn spec(&self, alloc: &ListedAlloc) -> Option<&'l VersionSpec> {
+        self.job_created(alloc).and(self.specs.in_use.get(&alloc.job())?.get(&alloc.job_version))
+    }
+
+    /// An allocation that was placed after a deployment had ended is no part of it.
+    fn deployment(&self, alloc: &ListedAlloc) -> Option<&'l ListedDeployment> {
+        let created = self.job_created(alloc)?;
+        let fitting = self.deployments.get(&alloc.job())?.iter().filter(|deployment| {
+            deployment.job_version == alloc.job_version
+                && deployment.create_index >= created
+                && deployment.task_groups.as_ref().is_some_and(|groups| groups.contains_key(&alloc.task_group))
+                && (deployment.is_active() || alloc.create_index <= deployment.modify_index)
+        });
+        fitting.max_by_key(|deployment| deployment.create_index).copied()
+    }
+
+    /// Returns the allocations that are to be read one by one.
+    fn choose(&self, allocs: &'l [ListedRow<ListedAlloc>], purpose: &LivePurpose) -> Vec<&'l ListedAlloc> {
+        let (mut chosen, mut lost_versions, mut of_job) = (Vec::new(), HashSet::new(), HashMap::new());
+        for alloc in allocs {
+            let is_older = self.job_created(alloc).is_none();
+            let lacks_spec = self.spec(alloc).is_none()
+                && if is_older { purpose.needs_specifications() } else { self.specs.in_use.contains_key(&alloc.job()) };
+            // Only its own copy of the job shows whether a new job of the same name has taken an allocation over.
+            let is_needed = (is_older && alloc.is_live()) || (lacks_spec && lost_versions.insert(self.spec_key(alloc)));
+            let is_wanted = match purpose {
+                LivePurpose::Counts => false,
+                LivePurpose::Tables(_) => true,
+                LivePurpose::Diagnosis => {
+                    let is_deployed = || self.deployment(alloc).is_some_and(|deployment| deployment.is_active());
+                    (alloc.shows_trouble() || is_deployed()) && {
+                        let count: &mut usize = of_job.entry(alloc.job()).or_default();
+                        *count += 1;
+                        *count <= MOST_OF_JOB
+                    }
+                }
+            };
+            if is_needed || (is_wanted && chosen.len() < MOST_READ) {
+                chosen.push(&**alloc);
+            }
+        }
+        chosen
+    }
+
+    /// Returns the fields that a stub lacks, as far as other rows show them.
+    fn inferred_fields(&self, alloc: &ListedAlloc, spec: Option<&VersionSpec>) -> serde_json::Value {
+        let last_decision = match spec {
+            _ if alloc.desired_status != "run" => alloc.modify_index,
+            Some(spec) => alloc.create_index.max(spec.job_modify_index),
+            None => alloc.create_index,
+        };
+        let mut fields = json!({
+            "DeploymentID": self.deployment(alloc).map_or("", |deployment| &deployment.id),
+            "PreviousAllocation": self.predecessors.get(&*alloc.id).unwrap_or(&""),
+            "AllocModifyIndex": last_decision,
+        });
+        if spec.is_none() {
+            let created = self.job_created(alloc).unwrap_or(0);
+            fields["Job"] = json!({"Type": alloc.job_type, "Version": alloc.job_version, "CreateIndex": created});
+        }
+        fields
+    }
+}
+
+/// Returns the running allocations whose checks the question needs.
+pub(super) fn add(
+    plan: &ReadPlan<'_>,
+    lists: &mut JobLists,
+    specs: &JobSpecs,
+    state: &mut AnsweredState,
+) -> Result<Vec<RunningAlloc>, LiveError> {
+    let context = AllocContext::new(lists, specs);
+    let chosen = context.choose(&lists.allocs, plan.purpose);
+    let answers = plan.api.each("allocations", &chosen, |alloc| {
+        let path = ApiPath::of("allocation", &alloc.id, "").in_namespace(&*alloc.namespace);
+        Ok(plan.tolerate(unless(plan.api.get::<ListedRow<WholeAlloc>>(&path), LiveError::is_missing))?.flatten())
+    })?;
+    let whole: HashMap<_, _> =
+        chosen.iter().zip(answers).filter_map(|(alloc, whole)| Some((&*alloc.id, whole?))).collect();
+    let mut lost_specs = HashMap::new();
+    for alloc in chosen.iter().filter(|alloc| context.spec(alloc).is_none()) {
+        if let Some(whole) = whole.get(&*alloc.id) {
+            lost_specs.insert(context.spec_key(alloc), VersionSpec::of(&whole.job)?);
+        }
+    }
+    let (mut running, mut changed) = (Vec::new(), Vec::new());
+    for alloc in &lists.allocs {
+        let spec = context.spec(alloc).or_else(|| lost_specs.get(&context.spec_key(alloc)));
+        if let Some(whole) = whole.get(&*alloc.id) {
+            state.add_text(TableName::Allocs, whole.text())?;
+            changed.extend((whole.modify_index != alloc.modify_index).then(|| alloc.job()));
+        } else {
+            let stub = EncodedFields::of_text(TableName::Allocs, alloc.text())?;
+            let inferred = EncodedFields::new(TableName::Allocs, &context.inferred_fields(alloc, spec))?;
+            let parts = Vec::from_iter([&stub, &inferred].into_iter().chain(spec.map(|spec| &spec.in_alloc)));
+            state.add_parts(TableName::Allocs, &parts)?;
+        }
+        if alloc.is_running() && plan.extent.is_asked_about(&alloc.job()) {
+            running.extend(spec.and_then(|spec| RunningAlloc::with_checks(alloc, &spec.checks)));
+        }
+    }
+    let stubs = whole.len() < lists.allocs.len() && *plan.purpose != LivePurpose::Diagnosis;
+    lists.changed.extend(changed);
+    if plan.purpose.needs(TableName::Allocs) {
+        let readable = plan.coverage_of(&plan.access.details, lists);
+        state.coverage.set(TableName::Allocs, TableCoverage { stubs, unread_jobs: lists.unread.clone(), ..readable });
+    }
+    let summaries = TableCoverage { changed_jobs: lists.changed.clone(), ..plan.coverage_of(&plan.access.jobs, lists) };
+    state.coverage.set(TableName::JobSummaries, summaries);
+    Ok(running)
+}

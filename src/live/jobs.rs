@@ -1,0 +1,198 @@
+//! Adds the jobs with their summaries, and reads the versions that the list of jobs lacks.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value, json};
+
+use super::api::{ApiPath, ListedRow};
+use super::checks::DeclaredChecks;
+use super::failure::{LiveError, unless};
+use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
+use super::{LivePurpose, ReadPlan};
+use crate::evidence::answers::{AnsweredState, EncodedFields};
+use crate::evidence::coverage::TableCoverage;
+use crate::fsm::table::TableName;
+use crate::types::JobKey;
+
+/// Of the runs of a parent that have succeeded, only this many of the newest are read. No check looks into the others.
+const FINISHED_RUNS: usize = 3;
+
+/// The versions of this many jobs are in memory at once.
+const BATCH: usize = 128;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct JobVersions {
+    versions: Vec<ListedRow<VersionFields>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct VersionFields {
+    #[serde(rename = "ID")]
+    id: String,
+    version: u64,
+    create_index: u64,
+    job_modify_index: u64,
+}
+
+/// One version of a job, as its allocations need it.
+pub(super) struct VersionSpec {
+    /// The field `Job` of an allocation.
+    pub in_alloc: EncodedFields,
+    pub job_modify_index: u64,
+    pub checks: Arc<DeclaredChecks>,
+}
+
+impl VersionSpec {
+    pub fn of(job: &RawValue) -> Result<Self, LiveError> {
+        let fields: VersionFields = serde_json::from_str(job.get())?;
+        VersionSpec::of_version(job.get(), fields.job_modify_index)
+    }
+
+    fn of_version(job: &str, job_modify_index: u64) -> Result<Self, LiveError> {
+        let in_alloc = EncodedFields::of_text(TableName::Allocs, &format!("{{\"Job\":{job}}}"))?;
+        Ok(VersionSpec { in_alloc, job_modify_index, checks: Arc::new(serde_json::from_str(job)?) })
+    }
+}
+
+/// What the versions of the jobs say about other rows.
+#[derive(Default)]
+pub(super) struct JobSpecs {
+    /// The versions that some allocation has, for each job whose versions were asked for.
+    pub in_use: HashMap<JobKey, BTreeMap<u64, VersionSpec>>,
+    /// The current version of each periodic job.
+    pub periodic: HashMap<JobKey, Value>,
+}
+
+type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedAlloc>>;
+
+pub(super) fn add(plan: &ReadPlan<'_>, lists: &mut JobLists, state: &mut AnsweredState) -> Result<JobSpecs, LiveError> {
+    let mut allocs = AllocsByJob::new();
+    lists.allocs.iter().for_each(|alloc| allocs.entry(alloc.job()).or_default().push(alloc));
+    let allocs_of = |job: &ListedJob| allocs.get(&job.key()).map_or(&[][..], Vec::as_slice);
+    let skipped = older_finished_runs(plan, &lists.jobs, &allocs);
+    let (detailed, stubs): (Vec<_>, Vec<_>) = lists.jobs.iter().partition(|job| {
+        plan.purpose.needs_specifications()
+            && plan.access.details.covers(&job.namespace)
+            && !skipped.contains(&job.key())
+    });
+    for job in lists.jobs.iter().filter(|job| job.job_summary.is_object()) {
+        state.add(TableName::JobSummaries, &job.job_summary)?;
+    }
+    for job in &stubs {
+        let more = if skipped.contains(&job.key()) { fields_of_finished_run(job, allocs_of(job)) } else { Map::new() };
+        state.add_job_stub(serde_json::from_str(job.text())?, more)?;
+    }
+    let (mut specs, mut changed, mut unread) = (JobSpecs::default(), Vec::new(), BTreeSet::new());
+    for (batch, done) in detailed.chunks(BATCH).zip((0..).step_by(BATCH)) {
+        let read = |job: &&ListedRow<ListedJob>| plan.tolerate(read_versions(plan, job));
+        for (job, versions) in batch.iter().zip(plan.api.each_of_more("jobs", batch, done..detailed.len(), read)?) {
+            let Some(versions) = versions else {
+                unread.insert(job.key());
+                state.add_job_stub(serde_json::from_str(job.text())?, Map::new())?;
+                continue;
+            };
+            if versions.is_empty() || versions.iter().any(|version| version.job_modify_index > job.job_modify_index) {
+                changed.push(job.key());
+            }
+            if versions.is_empty() {
+                state
+                    .add_job_stub(serde_json::from_str(job.text())?, Map::from_iter([("Stop".into(), true.into())]))?;
+            }
+            specs.add(job, &versions, allocs_of(job), state)?;
+        }
+    }
+    // A diagnosis does not judge a job without its allocations, so the stubs need no mark there.
+    let has_stubs = !stubs.is_empty() && *plan.purpose != LivePurpose::Diagnosis;
+    lists.changed.extend(changed);
+    lists.unread = unread;
+    let listed = plan.coverage_of(&plan.access.jobs, lists);
+    state.coverage.set(TableName::Jobs, TableCoverage { stubs: has_stubs, ..listed });
+    if plan.purpose.needs_specifications() {
+        state.coverage.set(TableName::JobVersions, plan.coverage_of(&plan.access.details, lists));
+    }
+    Ok(specs)
+}
+
+/// Returns no versions if the job has been purged since it was listed.
+fn read_versions(plan: &ReadPlan<'_>, job: &ListedJob) -> Result<Vec<ListedRow<VersionFields>>, LiveError> {
+    let path = ApiPath::of("job", &job.id, "/versions").in_namespace(&*job.namespace);
+    let answer = unless(plan.api.get::<JobVersions>(&path), LiveError::is_missing)?;
+    let mut versions = answer.map(|answer| answer.versions).unwrap_or_default();
+    // Jobs whose names differ only in case share their versions.
+    versions.retain(|version| version.id == job.id && version.create_index == job.create_index);
+    Ok(versions)
+}
+
+impl JobSpecs {
+    fn add(
+        &mut self,
+        job: &ListedJob,
+        versions: &[ListedRow<VersionFields>],
+        allocs: &[&ListedAlloc],
+        state: &mut AnsweredState,
+    ) -> Result<(), LiveError> {
+        let in_use = self.in_use.entry(job.key()).or_default();
+        // A version that is newer than the list would seem to have no evaluation and no deployment.
+        let listed = versions.iter().filter(|version| version.job_modify_index <= job.job_modify_index);
+        let newest = listed.max_by_key(|own| own.version).or(versions.iter().min_by_key(|own| own.version));
+        let Some(newest) = newest else { return Ok(()) };
+        for version in versions {
+            if version.version <= newest.version {
+                state.add_text(TableName::JobVersions, version.text())?;
+            }
+            if allocs.iter().any(|alloc| alloc.job_version == version.version) {
+                in_use.insert(version.version, VersionSpec::of_version(version.text(), version.job_modify_index)?);
+            }
+        }
+        // The status must be from the same moment as the summary of the job's parent.
+        let mut row: Map<String, Value> = serde_json::from_str(newest.text())?;
+        row.insert("Status".into(), job.status.as_str().into());
+        row.insert("ModifyIndex".into(), job.modify_index.max(newest.job_modify_index).into());
+        let row = Value::Object(row);
+        state.add(TableName::Jobs, &row)?;
+        if job.periodic {
+            self.periodic.insert(job.key(), row);
+        }
+        Ok(())
+    }
+}
+
+fn older_finished_runs(
+    plan: &ReadPlan<'_>,
+    jobs: &[ListedRow<ListedJob>],
+    allocs: &AllocsByJob<'_>,
+) -> HashSet<JobKey> {
+    if *plan.purpose != LivePurpose::Diagnosis {
+        return HashSet::new();
+    }
+    let has_succeeded = |job: &&ListedRow<ListedJob>| {
+        let is_ended_run = job.status == "dead" && !job.parent_id.is_empty() && !job.stop && !job.periodic;
+        is_ended_run
+            && plan.extent.job != Some(job.key())
+            && allocs.get(&job.key()).into_iter().flatten().all(|alloc| alloc.has_succeeded())
+    };
+    let mut runs = Vec::from_iter(jobs.iter().filter(has_succeeded));
+    runs.sort_by_key(|job| (&job.namespace, &job.parent_id, std::cmp::Reverse(job.create_index)));
+    let by_parent = runs.chunk_by(|a, b| (&a.namespace, &a.parent_id) == (&b.namespace, &b.parent_id));
+    by_parent.flat_map(|runs| runs.iter().skip(FINISHED_RUNS)).map(|job| job.key()).collect()
+}
+
+/// Returns what the record of health needs to know of a run that has succeeded, beyond its stub.
+fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedAlloc]) -> Map<String, Value> {
+    let names = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::keys);
+    let groups = names.map(|name| {
+        let slots =
+            BTreeSet::from_iter(allocs.iter().filter(|alloc| alloc.task_group == *name).map(|alloc| &alloc.name));
+        json!({"Name": name, "Count": slots.len().max(1)})
+    });
+    let mut fields = Map::from_iter([("TaskGroups".to_owned(), groups.collect())]);
+    if job.id.strip_prefix(&job.parent_id).is_some_and(|suffix| suffix.starts_with("/dispatch-")) {
+        fields.extend([("Dispatched".to_owned(), true.into()), ("ParameterizedJob".to_owned(), json!({}))]);
+    }
+    fields
+}

@@ -1,0 +1,217 @@
+//! Reads a running cluster through Nomad's API, and makes partial evidence of the answers.
+//!
+//! The lists come first, and details only where they can change the answer. Each table then gets a coverage, which says
+//! what the token could read and what was asked for. Everything after that works as it does for a printed state.
+//!
+//! - `api.rs` sends the requests, and `failure.rs` says why one failed.
+//! - `rights.rs` learns what the token may read, and `extent.rs` decides which jobs the question needs.
+//! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs` and `allocs.rs` add what those lack,
+//!   and `others.rs` reads the remaining tables.
+//! - `checks.rs` reads the results of health checks, and `output.rs` quotes what failing tasks have printed. Both ask
+//!   the clients through `clients.rs`.
+
+mod allocs;
+mod api;
+mod checks;
+mod clients;
+mod extent;
+mod failure;
+mod jobs;
+mod launches;
+mod lists;
+mod others;
+mod output;
+mod rights;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use jiff::SignedDuration;
+use raftscope_client::connect::variable;
+
+use crate::coverage::{namespaces_in_words, stale_read_in_words};
+use crate::doctor::LiveChecks;
+use crate::error::Error;
+use crate::evidence::Evidence;
+use crate::evidence::answers::AnsweredState;
+use crate::evidence::coverage::{CoveredRows, TableCoverage};
+use crate::fsm::state::fold;
+use crate::fsm::table::TableName;
+use crate::replay::notes::Notes;
+use crate::types::JobKey;
+use api::NomadApi;
+pub use api::{LiveProgress, ProgressListener};
+use extent::{JobAccess, ReadExtent};
+use failure::{LiveError, RequestFailure};
+use lists::JobLists;
+use rights::TokenRights;
+
+/// If the cluster refuses more requests for details than this, the fault is not with single objects.
+const MOST_REFUSALS: usize = 5;
+
+/// What the rows are read for, which decides how many details are needed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LivePurpose {
+    /// An audit needs only the lists of jobs and allocations.
+    Counts,
+    Diagnosis,
+    /// These tables are to be printed.
+    Tables(Vec<TableName>),
+}
+
+pub struct LiveRequest<'r> {
+    pub purpose: LivePurpose,
+    /// If this is the whole name of a job, other jobs are read only if they can explain its trouble.
+    pub name: Option<&'r str>,
+    /// It overrides `NOMAD_NAMESPACE`, and `*` stands for all namespaces.
+    pub namespace: Option<&'r str>,
+}
+
+/// A cluster whose state has been read.
+pub struct LiveCluster {
+    api: NomadApi,
+    /// The job that has the name in the request.
+    pub job: Option<JobKey>,
+    /// The one namespace that was read, if the request or the environment has named one.
+    pub namespace: Option<String>,
+    pub checks: Arc<LiveChecks>,
+}
+
+impl LivePurpose {
+    fn needs(&self, table: TableName) -> bool {
+        use TableName::{Allocs, JobSummaries, Jobs, Namespaces};
+        match self {
+            LivePurpose::Counts => [Jobs, JobSummaries, Allocs, Namespaces].contains(&table),
+            LivePurpose::Diagnosis => true,
+            LivePurpose::Tables(tables) => tables.contains(&table),
+        }
+    }
+
+    fn needs_specifications(&self) -> bool {
+        *self != LivePurpose::Counts
+            && [TableName::Jobs, TableName::JobVersions, TableName::PeriodicLaunches, TableName::Allocs]
+                .into_iter()
+                .any(|table| self.needs(table))
+    }
+}
+
+/// Everything that decides which rows are read.
+struct ReadPlan<'p> {
+    api: &'p NomadApi,
+    purpose: &'p LivePurpose,
+    rights: &'p TokenRights,
+    extent: ReadExtent,
+    access: JobAccess,
+    /// The errors of the requests for details that the diagnosis does without.
+    refusals: Mutex<Vec<String>>,
+}
+
+/// Reads the cluster that the environment names, as the `nomad` command would find it.
+pub fn read(
+    request: &LiveRequest<'_>,
+    progress: ProgressListener,
+    mut notes: impl Notes,
+) -> Result<(Evidence, LiveCluster), Error> {
+    let api = NomadApi::from_environment(progress)?;
+    let first = api.greet()?;
+    let rights = TokenRights::read(&api, first.namespaces.iter().map(|namespace| namespace.name.clone()).collect())?;
+    let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
+    let extent = ReadExtent::find(&api, &rights, request.name, asked.filter(|namespace| namespace != "*"))?;
+    if let Some((job, namespace)) = extent.job.as_ref().zip(request.namespace)
+        && ![&*job.namespace, "*"].contains(&namespace)
+    {
+        return Err(Error::Usage(format!("the job {job} is not in the namespace `{namespace}`")));
+    }
+    let access = JobAccess::learn(&api, &rights, extent.listed_namespace())?;
+    let mut plan =
+        ReadPlan { api: &api, purpose: &request.purpose, rights: &rights, extent, access, refusals: Mutex::default() };
+    let mut lists = JobLists::read(&plan)?;
+    if request.purpose == LivePurpose::Diagnosis && plan.extent.widen_for(&lists, &api)? {
+        plan.access = JobAccess::learn(&api, &rights, plan.extent.listed_namespace())?;
+        lists = JobLists::read(&plan)?;
+    }
+
+    let mut state = AnsweredState::default();
+    let specs = jobs::add(&plan, &mut lists, &mut state)?;
+    let running = allocs::add(&plan, &mut lists, &specs, &mut state)?;
+    plan.add_listed_rows(&lists, &mut state)?;
+    launches::add(&plan, &lists, &specs, first.time, &mut state)?;
+    let mut warnings = others::add(&plan, &lists, &first.namespaces, &mut state)?;
+    let checks = match request.purpose {
+        LivePurpose::Diagnosis => checks::read(&plan, running, &mut warnings)?,
+        _ => LiveChecks::default(),
+    };
+    api.report(LiveProgress::Done);
+
+    state.coverage.stale = api.stale_read();
+    if let Some(stale) = state.coverage.stale {
+        notes.warn(stale_read_in_words(stale));
+    }
+    notes.note(format!("read {} from {}", plan.extent_in_words(), api.address()));
+    let refusals = plan.refusals.into_inner().unwrap_or_else(PoisonError::into_inner);
+    refusals.into_iter().chain(warnings).for_each(|warning| notes.warn(warning));
+    let age = state.coverage.stale.and_then(|stale| stale.age_seconds).unwrap_or(0);
+    let time = first.time.saturating_sub(SignedDuration::from_secs(age.into())).unwrap_or(first.time);
+    let evidence = state.finish(api.address(), time).map_err(LiveError::from)?;
+    let ReadExtent { job, namespace, .. } = plan.extent;
+    Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks) }))
+}
+
+impl ReadPlan<'_> {
+    /// Returns `None` in place of a refusal to give one object, which must not hide the problems of all others. Nomad
+    /// redirects the request for a job whose ID has two slashes in a row, for example.
+    fn tolerate<T>(&self, answer: Result<T, LiveError>) -> Result<Option<T>, LiveError> {
+        let mut refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner);
+        match answer {
+            Err(error)
+                if matches!(error.failure(), Some(RequestFailure::Refused { .. } | RequestFailure::Redirected))
+                    && *self.purpose == LivePurpose::Diagnosis
+                    && refusals.len() < MOST_REFUSALS =>
+            {
+                refusals.push(error.to_string());
+                Ok(None)
+            }
+            other => other.map(Some),
+        }
+    }
+
+    /// Returns the coverage of a table whose rows belong to jobs. `readable` is where the token may read it.
+    fn coverage_of(&self, readable: &TableCoverage, lists: &JobLists) -> TableCoverage {
+        match &self.extent.family {
+            Some(root) if readable.covers(&root.namespace) => {
+                // The versions of a job are kept under its name in lower case.
+                let whole_jobs = lists.jobs.iter().flat_map(|job| [job.key(), fold(&job.key())]).collect();
+                TableCoverage { whole_jobs, ..TableCoverage::of(CoveredRows::Filtered) }
+            }
+            _ => readable.clone(),
+        }
+    }
+
+    /// Adds the rows that the lists have whole.
+    fn add_listed_rows(&self, lists: &JobLists, state: &mut AnsweredState) -> Result<(), LiveError> {
+        let mut add = |table: TableName, rows: &mut dyn Iterator<Item = &str>| {
+            for row in rows {
+                state.add_text(table, row)?;
+            }
+            if self.purpose.needs(table) {
+                state.coverage.set(table, self.coverage_of(&self.access.details, lists));
+            }
+            Ok::<_, LiveError>(())
+        };
+        if let Some(services) = &lists.services {
+            add(TableName::ServiceRegistrations, &mut services.iter().map(|service| service.get()))?;
+        }
+        add(TableName::Evals, &mut lists.evals.iter().map(|eval| eval.text()))?;
+        add(TableName::Deployments, &mut lists.deployments.iter().map(|deployment| deployment.text()))
+    }
+
+    fn extent_in_words(&self) -> String {
+        let namespaces = match (&self.extent.family, &self.access.jobs.rows) {
+            (Some(root), _) => return format!("the job {root}"),
+            (None, CoveredRows::All) => &self.rights.namespaces,
+            (None, CoveredRows::Namespaces(readable)) => readable,
+            (None, _) => &BTreeSet::new(),
+        };
+        if namespaces.is_empty() { "no namespace".to_owned() } else { namespaces_in_words(namespaces) }
+    }
+}
