@@ -20,6 +20,8 @@ mod fleet;
 mod http;
 mod identities;
 mod process;
+#[cfg(feature = "live")]
+mod reading;
 mod recorder;
 mod repairs;
 #[path = "../suite/support/sampled_shares.rs"]

@@ -78,8 +78,18 @@ pub struct AgentProcess {
 impl AgentProcess {
     /// Its configuration and its log are written beside the directory `data`.
     pub fn spawn(settings: &Settings<'_>, data: &Path) -> Self {
+        AgentProcess::spawn_on(&settings.base(), settings, data)
+    }
+
+    /// A later file of settings cannot switch ACLs off again.
+    #[cfg(feature = "live")]
+    pub fn spawn_without_acls(settings: &Settings<'_>, data: &Path) -> Self {
+        AgentProcess::spawn_on(&settings.base().replace("acl {\n  enabled = true\n}", ""), settings, data)
+    }
+
+    fn spawn_on(base_settings: &str, settings: &Settings<'_>, data: &Path) -> Self {
         let [base, more] = ["hcl", "more.hcl"].map(|extension| data.with_extension(extension));
-        fs::write(&base, settings.base()).unwrap();
+        fs::write(&base, base_settings).unwrap();
         fs::write(&more, settings.more).unwrap();
         let log = File::options().create(true).append(true).open(data.with_extension("log")).unwrap();
         let mut command = Command::new("unshare");

@@ -16,6 +16,8 @@ mod follow;
 mod fuzz_targets;
 mod history;
 mod ledger;
+#[cfg(feature = "live")]
+mod live_cluster;
 mod logs;
 mod metrics;
 mod project;

@@ -155,7 +155,9 @@ fn every_check_is_tested() {
     for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/doctor/checks")).unwrap() {
         let name = file.unwrap().file_name().into_string().unwrap().replace(".rs", "");
         assert!(
-            ["mod", "info", "support", "deployment_stalled"].contains(&&*name) || COVERED.contains(&&*name),
+            ["mod", "info", "support", "deployment_stalled"].contains(&&*name)
+                // Only a running cluster shows these, so `live_cluster::checks` tests them.
+                || ["check_failing", "check_warning"].contains(&&*name) || COVERED.contains(&&*name),
             "{name}"
         );
     }

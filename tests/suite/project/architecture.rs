@@ -27,6 +27,7 @@ const MODULES: &[&str] = &[
     "history",
     "audit",
     "doctor",
+    "live",
     "feed",
     "ledger",
     "record",

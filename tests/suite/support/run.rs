@@ -1,7 +1,7 @@
 //! Running the program as a user does, and looking at what it left behind.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -62,11 +62,27 @@ where
 /// Runs any build of the program as [`raftscope`] does.
 #[track_caller]
 pub fn run_build(program: &Path, arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Output {
+    run_with_variables(program, &[], arguments)
+}
+
+/// Runs a build with these variables, and with none that lead to the user's own clusters.
+#[track_caller]
+pub fn run_with_variables(
+    program: &Path,
+    variables: &[(&str, &str)],
+    arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
+) -> Output {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
     for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "RAFTSCOPE_TZ"] {
         command.env_remove(setting);
     }
+    let is_of_cluster =
+        |name: &OsString| ["NOMAD_", "CONSUL_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix));
+    for setting in std::env::vars_os().map(|(name, _)| name).filter(is_of_cluster) {
+        command.env_remove(setting);
+    }
+    command.envs(variables.iter().copied());
     let line = format!("{command:?}");
     let output = command.output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

@@ -57,7 +57,8 @@ const OF_READ_TOKEN: &[&str] = &[
 ];
 
 /// These errors of a job show only in other tables, whose lack gives a note and no exit code.
-const SHOWN_BY_OTHER_OBJECTS: [&str; 2] = ["wrong_count", "waiting_for_scheduler"];
+const SHOWN_BY_OTHER_OBJECTS: [&str; 4] =
+    ["wrong_count", "waiting_for_scheduler", "launches_missed", "launches_blocked"];
 
 struct Reply {
     json: Value,

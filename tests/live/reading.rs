@@ -1,0 +1,175 @@
+//! `--live` against real servers: it must say what a backup of the same moment says, and what only the clients know.
+
+mod cluster;
+mod tls;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::agent::{eventually, text};
+use cluster::{Cluster, JobFile, Reply};
+
+/// The jobs that have a problem which a backup shows too.
+const BROKEN: [&str; 10] = ["api", "pay", "ranker", "huge", "sweep", "import", "nightly", "mailer", "shipper", "typo"];
+
+fn start_jobs(cluster: &Cluster) {
+    let api = |port| {
+        JobFile::service("api", "[ $PORT = 1 ] || { echo no database at $PORT for $KEY >&2; exit 1; }; exec sleep 9999")
+            .in_task(&format!("env {{\nPORT = {port}\nKEY = \"hush-api-key\"\n}}"))
+    };
+    let pay = |path| cluster.with_check(JobFile::service("pay", "exec sleep 9999"), path);
+    let typo = |command| JobFile::service("typo", "exec sleep 9999").with_command(command);
+    let huge = |memory| JobFile::service("huge", "exec sleep 9999").with_memory(memory);
+    let cart = cluster.with_check(JobFile::service("cart", "echo the pool is empty; exec sleep 9999"), "/cart");
+    let web = cluster.with_check(JobFile::service("web", "exec sleep 9999"), "/ok");
+    let deployed = [api(1), pay("/ok"), typo("/bin/sh"), huge(32), cart, web];
+    deployed.iter().for_each(|job| cluster.submit(job));
+
+    let sweep = JobFile::batch("sweep", "sleep 6").at_top("parameterized {}");
+    let template = "template {\ndata = \"{{ with nomadVar \\\"nomad/jobs/mailer\\\" }}{{ .a }}{{ end }}\"\ndestination = \"local/a\"\n}";
+    for job in [
+        sweep.clone(),
+        JobFile::service("ranker", "true").at_top("constraint {\nattribute = \"${meta.gpu}\"\nvalue = \"yes\"\n}"),
+        JobFile::batch("import", "echo no such bucket >&2; exit 3"),
+        JobFile::batch("nightly", "exit 4").at_top("periodic {\ncron = \"0 0 29 2 *\"\n}"),
+        JobFile::service("mailer", "exec sleep 9999").in_task(template),
+        JobFile::system("shipper", "exit 5"),
+    ] {
+        cluster.submit(&job);
+    }
+    cluster.post("job/nightly/periodic/force", &json!({}));
+    let child = text(&cluster.post("job/sweep/dispatch", &json!({})), "DispatchedJobID").to_owned();
+    eventually(|| (cluster.get(&format!("job/{child}/allocations"))[0]["ClientStatus"] == "running").then_some(()))
+        .unwrap();
+    cluster.agent.send("DELETE", "job/sweep?namespace=shop&purge=true", &Value::Null).unwrap();
+    cluster.submit(&sweep);
+
+    deployed.iter().for_each(|job| cluster.await_deployment(job.name, "successful"));
+    [api(2), pay("/moved"), typo("/bin/shh"), huge(900_000)].iter().for_each(|job| cluster.submit(job));
+    cluster.break_cart();
+    ["api", "pay", "typo", "mailer"].iter().for_each(|job| cluster.await_deployment(job, "failed"));
+}
+
+/// What is compared of a problem. The result of a check replaces what a backup can only suspect.
+fn essence(problem: &Value) -> [Value; 3] {
+    let check = text(problem, "check").replace("checks_failed", "check_failing");
+    let cause = &problem["cause"];
+    [json!([problem["object"], check]), json!([cause["index"], cause["basis"]]), problem["repair"]["command"].clone()]
+}
+
+fn compare_with_backup(cluster: &Cluster) {
+    let (backup, live, narrow) = eventually(|| {
+        let backup = || cluster.doctor_of_backup().problems().iter().map(essence).collect::<Vec<_>>();
+        let before = backup();
+        let [live, narrow] =
+            [&cluster.recommended, &cluster.narrow].map(|token| cluster.run(token, "doctor --json --task-logs"));
+        let has_all = BROKEN.iter().all(|job| before.iter().any(|[problem, ..]| problem[0] == *job));
+        (has_all && before == backup()).then_some((before, live, narrow))
+    })
+    .expect("the cluster does not settle with all its problems");
+    let own =
+        |reply: &Reply| Vec::from_iter(reply.problems().iter().filter(|one| one["object"] != "cart").map(essence));
+    let found = own(&live);
+    assert!(found.len() == backup.len() && backup.iter().all(|whole| found.contains(whole)), "{found:#?} {backup:#?}");
+    assert!(backup.iter().filter(|[.., repair]| !repair.is_null()).count() >= 3, "{backup:#?}");
+
+    assert!(own(&narrow).len() >= BROKEN.len() - 2, "{}", narrow.stdout);
+    for [problem, cause, repair] in own(&narrow) {
+        let agrees = |whole: &[Value; 3]| {
+            whole[0] == problem
+                && (cause[0].is_null() || cause == whole[1] || (cause[1] != "proven" && cause[0] == whole[1][0]))
+                && (repair.is_null() || repair == whole[2])
+        };
+        assert!(backup.iter().any(agrees), "{problem} {cause} {repair} is not in {backup:#?}");
+    }
+
+    let of = |job: &str| live.problems().into_iter().find(|problem| problem["object"] == job).unwrap();
+    assert_eq!([&of("cart")["check"], &of("cart")["severity"]], ["check_failing", "error"]);
+    for (job, words) in [
+        ("api", "no database at 2 for [Env#1]"),
+        ("import", "no such bucket"),
+        ("cart", "out of order"),
+        ("cart", "the pool is empty"),
+    ] {
+        assert!(of(job)["output"].to_string().contains(words), "{}", of(job));
+    }
+    assert_eq!(cluster.run(&cluster.recommended, "doctor web").code, 0);
+    assert!(cluster.run(&cluster.recommended, "audit").stdout.contains("shop/sweep: Running is -1, should be 0"));
+    assert!(cluster.run(cluster.agent.root_secret(), "doctor api").stdout.contains("Bootstrap Token updated"));
+    let refused = cluster.run("11111111-2222-3333-4444-555555555555", "doctor");
+    assert!(refused.code == 2 && refused.stderr.contains("NOMAD_TOKEN"), "{}", refused.stderr);
+}
+
+/// Nomad itself waits for at least 15 seconds.
+fn freeze_a_client(cluster: &Cluster) {
+    let (client, _) = cluster.agent.add_client("remote", "node_pool = \"remote\"");
+    cluster.submit(
+        &cluster.with_check(JobFile::service("far", "exec sleep 9999"), "/ok").at_top("node_pool = \"remote\""),
+    );
+    cluster.await_deployment("far", "successful");
+    client.signal("STOP");
+    let start = Instant::now();
+    let reply = cluster.run(&cluster.recommended, "doctor --task-logs far");
+    assert!(start.elapsed() < Duration::from_secs(14));
+    assert!(reply.code == 3 && reply.stdout.contains("unknown, because a client does not answer"), "{}", reply.stdout);
+}
+
+fn reads(version: &str) {
+    let cluster = Cluster::start(version);
+    start_jobs(&cluster);
+    compare_with_backup(&cluster);
+    freeze_a_client(&cluster);
+    let requests = cluster.requests();
+    assert!(
+        requests.len() > 100 && requests.iter().all(|line| line.starts_with("GET /v1/") && !line.contains("/v1/var/"))
+    );
+    tls::requires_both_certificates(version);
+}
+
+#[test]
+#[ignore = "needs Nomad 1.7.7"]
+fn nomad_1_7_7() {
+    reads("1.7.7");
+}
+
+#[test]
+#[ignore = "needs Nomad 1.11.3"]
+fn nomad_1_11_3() {
+    reads("1.11.3");
+}
+
+/// `RAFTSCOPE_RUNS` sets how often each command runs.
+#[test]
+#[ignore = "needs Nomad 1.11.3"]
+fn a_busy_cluster_gives_no_false_finding() {
+    let runs = std::env::var("RAFTSCOPE_RUNS").map_or(25, |runs| runs.parse().unwrap());
+    let (cluster, is_done) = (Cluster::start("1.11.3"), AtomicBool::new(false));
+    let web = |version: usize| {
+        cluster.with_check(JobFile::service("web", &format!("exec sleep {}", 9000 + version)), "/ok").patient()
+    };
+    cluster.submit(&JobFile::batch("resize", "sleep 0.5").at_top("parameterized {}"));
+    cluster.submit(&web(0));
+    let replies = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            for round in (1..).take_while(|_| !is_done.load(Ordering::SeqCst)).take(20 * runs) {
+                cluster.post("job/resize/dispatch", &json!({}));
+                if cluster.get("job/web/deployment")["Status"] == "successful" {
+                    cluster.submit(&web(round));
+                }
+                std::thread::sleep(Duration::from_millis(700));
+            }
+        });
+        let run = |line| {
+            std::thread::sleep(Duration::from_millis(150));
+            cluster.run(&cluster.recommended, line)
+        };
+        let replies = Vec::from_iter((0..runs).flat_map(|_| ["audit", "doctor"]).map(run));
+        is_done.store(true, Ordering::SeqCst);
+        replies
+    });
+    for reply in replies {
+        assert_eq!(reply.code, 0, "{}{}", reply.stdout, reply.stderr);
+    }
+}

@@ -1,0 +1,180 @@
+//! What each command says of a cluster, and how it deals with rights and with changes between its requests.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::{Value, json};
+
+use super::server::{PlayedCluster, Token, recorded};
+use super::{diagnosis, problem, text};
+use crate::support::commands::{check_schema, run_to};
+
+#[test]
+fn every_problem_of_the_backup_is_found_with_its_cause_and_its_repair() {
+    let live = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
+    let backup = run_to(1, &["doctor", "--json", &recorded("backup.snap")]).json();
+    let problems = backup["problems"].as_array().unwrap();
+    assert_eq!(problems.len(), 4);
+    for whole in problems {
+        let own = problem(&live, text(&whole["object"]));
+        for field in ["/check", "/severity", "/cause/index", "/cause/basis", "/repair"] {
+            assert_eq!(own.pointer(field), whole.pointer(field), "{field} of {}", whole["text"]);
+        }
+    }
+}
+
+#[test]
+fn every_suggested_command_works_without_a_log() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    assert_eq!(problem(&report, "api")["next"], "raftscope doctor --live --task-logs shop/api");
+    assert_eq!(problem(&report, "sweep")["next"], "raftscope audit --live");
+    assert_eq!(problem(&report, "ranker")["next"], "nomad job status -namespace=shop ranker");
+    let markdown = cluster.run(0, "report --format markdown").stdout;
+    assert!(markdown.contains("shop/cart") && !markdown.contains("PATH") && !markdown.contains("raftscope history"));
+    assert!(cluster.run(0, "report -o -").stdout.contains("fails a health check"));
+}
+
+#[test]
+fn an_audit_finds_the_negative_count_in_the_lists_alone() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let report = cluster.run(1, "audit --json").json();
+    check_schema("audit", &report);
+    assert_eq!([&report["wrong_now"], &report["evidence"]["store"]], [&json!(1), &json!("live")]);
+    assert!(cluster.run(1, "audit").stdout.contains("shop/sweep: Running is -2, should be 0"));
+    let is_detail =
+        |request: &String| ["/v1/job/", "/v1/node", "/v1/client/"].iter().any(|part| request.contains(part));
+    assert_eq!(cluster.requests().into_iter().find(is_detail), None);
+}
+
+#[test]
+fn a_summary_that_changes_between_the_lists_is_not_judged() {
+    let audit = |does_summary_follow: bool| {
+        let has_listed_allocs = AtomicBool::new(false);
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            let of_web = |list: &mut Value, key: &str, change: fn(&mut Value)| {
+                change(list.as_array_mut().unwrap().iter_mut().find(|row| row[key] == "web").unwrap());
+            };
+            if path.starts_with("allocations") {
+                has_listed_allocs.store(true, Ordering::SeqCst);
+                answer.edit(|allocs| of_web(allocs, "JobID", |alloc| alloc["ClientStatus"] = json!("complete")));
+            } else if path.starts_with("jobs") && does_summary_follow && has_listed_allocs.load(Ordering::SeqCst) {
+                answer.edit(|jobs| of_web(jobs, "ID", |job| job["JobSummary"]["ModifyIndex"] = json!(9999)));
+            }
+        });
+        cluster.run(1, "audit").stdout
+    };
+    assert!(audit(false).contains("2 jobs are counted wrong"));
+    let torn = audit(true);
+    assert!(torn.contains("1 job is counted wrong") && torn.contains("taken while 1 job changed"), "{torn}");
+}
+
+#[test]
+fn a_healthy_job_needs_only_its_own_rows() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let output = cluster.run(0, "doctor --json web");
+    assert!(text(&diagnosis(&output)["summary"]).ends_with("2 of 2 running; it passes its health checks"));
+    assert_eq!(diagnosis(&output)["standing"], "healthy");
+    assert!(!cluster.run(0, "doctor web").stdout.contains("missing"));
+    let is_whole_list = |request: &String| {
+        ["allocations", "evaluations", "nodes"].iter().any(|list| request.starts_with(&format!("GET /v1/{list}")))
+    };
+    assert_eq!(cluster.requests().into_iter().find(is_whole_list), None);
+}
+
+#[test]
+fn a_job_that_cannot_be_read_is_unknown_and_hides_no_other() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("job/web/versions") {
+            answer.set(301, "");
+        }
+    });
+    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    assert!(problem(&report, "web").is_null() && problem(&report, "api").is_object());
+    assert!(text(&report["coverage"]["text"]).contains("lacks the details of default/web"), "{}", report["coverage"]);
+    assert!(diagnosis(&cluster.run(3, "doctor --json web"))["summary"].is_null());
+}
+
+#[test]
+fn a_version_that_is_newer_than_the_lists_is_not_judged_by_them() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("job/web/versions") {
+            answer.edit(|job| {
+                let mut newer = job["Versions"][0].clone();
+                (newer["Version"], newer["JobModifyIndex"], newer["TaskGroups"][0]["Count"]) =
+                    (json!(1), json!(9999), json!(5));
+                job["Versions"].as_array_mut().unwrap().insert(0, newer);
+            });
+        }
+    });
+    assert!(cluster.run(0, "doctor web").stdout.contains("2 of 2 running"));
+}
+
+#[test]
+fn a_narrow_token_is_told_what_it_lacks() {
+    let output = PlayedCluster::new(Token::Shop).run(1, "doctor --json --task-logs");
+    let report = diagnosis(&output);
+    assert!(
+        output.stderr.contains("read the namespace shop") && output.stderr.contains("\"read-logs\""),
+        "{}",
+        output.stderr
+    );
+    assert_eq!(report["complete"], false);
+    assert_eq!(
+        report["coverage"]["missing_rights"],
+        json!(["node read", "operator read", "plugin read", "variables list"])
+    );
+    assert!(text(&report["coverage"]["text"]).contains("covers only the namespace shop"));
+    assert_eq!(problem(&report, "cart")["check"], "check_failing");
+}
+
+#[test]
+fn a_list_is_whole_only_if_the_rules_prove_it() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("acl/policy/") {
+            answer.edit(|policy| {
+                policy["Rules"] = json!(format!("{}\nnamespace \"hr\" {{ policy = \"deny\" }}", text(&policy["Rules"])))
+            });
+        }
+    });
+    let coverage = &cluster.run(1, "audit --json").json()["coverage"];
+    assert!(text(&coverage["text"]).contains("covers only the namespaces default and shop"), "{coverage}");
+}
+
+#[test]
+fn a_misspelt_namespace_is_no_empty_cluster() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    for output in [cluster.run(2, "doctor --namespace shpo"), cluster.run_with(&[("NOMAD_NAMESPACE", "shpo")], "audit")]
+    {
+        assert!(output.code == 2 && output.stderr.contains("no namespace `shpo`"), "{}", output.stderr);
+    }
+    assert!(cluster.run(2, "doctor --namespace default shop/api").stderr.contains("not in the namespace `default`"));
+}
+
+#[test]
+fn a_state_has_the_rows_of_the_backup_without_their_secrets() {
+    let output = PlayedCluster::new(Token::Recommended).run(0, "state");
+    let (live, backup) = (output.json(), run_to(0, &["state", &recorded("backup.snap")]).json());
+    check_schema("state", &live);
+    for table in ["Jobs", "Allocs", "Evals", "Deployments", "Nodes"] {
+        let ids = |state: &Value| Vec::from_iter(state[table].as_array().unwrap().iter().map(|row| row["ID"].clone()));
+        assert_eq!(ids(&live), ids(&backup), "{table}");
+    }
+    assert_eq!(live["JobSummaries"], backup["JobSummaries"]);
+    assert!(live.get("ScalingEvents").is_none() && !output.stdout.contains("hunter2"));
+}
+
+#[test]
+fn without_a_leader_the_answer_says_so_first_and_gives_no_all_clear() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        answer.headers.extend(["X-Nomad-KnownLeader: false".to_owned(), "X-Nomad-LastContact: 42000".to_owned()]);
+        if !path.contains("stale") {
+            answer.set(500, "No cluster leader");
+        }
+    });
+    let output = cluster.run(3, "doctor --json web");
+    let first = output.stderr.lines().next().unwrap();
+    assert!(first.contains("no leader") && first.contains("42 s old"), "{first}");
+    assert_eq!(diagnosis(&output)["coverage"]["stale"]["age_seconds"], 42);
+    assert!(cluster.run(1, "audit").stdout.contains("Running is -2"));
+    assert!(cluster.requests().iter().all(|request| request.contains("stale")));
+}

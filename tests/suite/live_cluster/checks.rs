@@ -1,0 +1,158 @@
+//! Health checks, and the output of tasks.
+
+use serde_json::{Value, json};
+
+use super::server::{Delivery, PlayedCluster, Token};
+use super::{diagnosis, problem, text};
+
+fn is_checks(path: &str) -> bool {
+    path.starts_with("client/allocation/")
+}
+
+#[test]
+fn a_failing_check_is_named_with_its_status() {
+    let report = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
+    for (job, check, severity, words) in [
+        ("cart", "check_failing", "error", "check \"alive\" of service cart has the status failure (HTTP 404)"),
+        ("search", "check_failing", "error", "check \"alive\" of service search has the status critical"),
+        ("warm", "check_warning", "warning", "which deployments ignore"),
+    ] {
+        let found = problem(&report, job);
+        assert_eq!([&found["check"], &found["severity"]], [check, severity], "{job}");
+        assert!(text(&found["text"]).contains(words) && found.get("output").is_none(), "{found}");
+    }
+    assert_eq!(problem(&report, "cart")["outage"], true);
+    assert!(problem(&report, "web").is_null() && problem(&report, "front").is_null());
+}
+
+/// Diagnoses `web`, whose checks have this status. Its allocations were placed long ago, unless `change` says otherwise.
+fn web_with(status: &'static str, change: fn(&mut Value)) -> Value {
+    let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if is_checks(path) {
+            answer.edit(|checks| {
+                checks.as_object_mut().unwrap().values_mut().for_each(|check| check["Status"] = json!(status))
+            });
+        } else if path.starts_with("job/web/allocations") {
+            answer.edit(|allocs| allocs.as_array_mut().unwrap().iter_mut().for_each(change));
+        }
+    });
+    diagnosis(&cluster.run_with(&[], "doctor --json web"))
+}
+
+fn place_just_now(alloc: &mut Value) {
+    alloc["CreateTime"] = json!(i64::MAX / 2);
+}
+
+#[test]
+fn the_grace_of_a_new_allocation_ends_with_its_deadline_or_once_it_was_healthy() {
+    let is_error = |report: Value| problem(&report, "web")["check"] == "check_failing";
+    assert!(is_error(web_with("failure", place_just_now)));
+    assert!(is_error(web_with("failure", |alloc| alloc["DeploymentStatus"] = Value::Null)));
+    let new = web_with("failure", |alloc| {
+        place_just_now(alloc);
+        alloc["DeploymentStatus"] = Value::Null;
+    });
+    assert!(text(&new["coverage"]["text"]).contains("The check \"alive\" of web fails in new allocations"), "{new}");
+    for report in [new, web_with("pending", |_| {})] {
+        assert_eq!([&report["problems"], &report["standing"]], [&json!([]), &json!("starting")]);
+    }
+}
+
+#[test]
+fn an_update_in_place_gives_no_new_grace_to_an_allocation_that_was_healthy() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        let each = |rows: &mut Value, change: fn(&mut Value)| rows.as_array_mut().unwrap().iter_mut().for_each(change);
+        if is_checks(path) {
+            answer.body = answer.body.replace("\"success\"", "\"failure\"");
+        } else if path.starts_with("job/web/versions") {
+            answer.edit(|job| each(&mut job["Versions"], |version| version["Version"] = json!(1)));
+        } else if path.starts_with("job/web/allocations") {
+            answer.edit(|allocs| {
+                each(allocs, |alloc| {
+                    place_just_now(alloc);
+                    (alloc["DeploymentStatus"], alloc["JobVersion"]) = (Value::Null, json!(1));
+                })
+            });
+        }
+    });
+    assert_eq!(problem(&diagnosis(&cluster.run(1, "doctor --json web")), "web")["check"], "check_failing");
+}
+
+#[test]
+fn the_check_of_an_allocation_that_was_stopped_meanwhile_does_not_count() {
+    let with = |field: &'static str, value: Value| {
+        PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            if path.starts_with("allocation/") {
+                answer.edit(|alloc| {
+                    if alloc["JobID"] == "cart" {
+                        alloc[field] = value.clone()
+                    }
+                });
+            }
+        })
+    };
+    let check_of_cart =
+        |cluster: PlayedCluster| problem(&diagnosis(&cluster.run(1, "doctor --json")), "cart")["check"].clone();
+    assert!(check_of_cart(with("DesiredStatus", json!("stop"))).is_null());
+    assert_eq!(check_of_cart(with("ModifyIndex", json!(9999))), "check_failing");
+}
+
+#[test]
+fn a_client_that_does_not_answer_is_asked_once_and_gives_unknown() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("client/") {
+            answer.delivery = Delivery::Never;
+        }
+    });
+    let report = diagnosis(&cluster.run(3, "doctor --json --task-logs web"));
+    assert!(report["standing"].is_null() && report["summary"].is_null());
+    assert!(text(&report["coverage"]["text"]).contains("2 allocations are unknown, because a client does not answer"));
+    assert_eq!(cluster.requests().iter().filter(|request| request.contains("/client/")).count(), 1);
+}
+
+#[test]
+fn checks_in_consul_are_unknown_without_its_address() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let report = diagnosis(&cluster.run_with(&[("CONSUL_HTTP_ADDR", "")], "doctor --json"));
+    assert!(problem(&report, "search").is_null() && report["coverage"]["unread_checks"] == 2);
+    assert!(text(&report["coverage"]["text"]).contains("CONSUL_HTTP_ADDR is not set"));
+    assert!(!cluster.requests().iter().any(|request| request.contains("/health/")));
+}
+
+#[test]
+fn task_logs_quote_the_reason_without_the_secrets_of_the_job() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    cluster.run(1, "doctor");
+    assert!(!cluster.requests().iter().any(|request| request.contains("/fs/")));
+    let printed = cluster.run(1, "doctor --task-logs").stdout;
+    for line in
+        ["\n  | cannot reach port 5433 with [Env#1]\n", "| lost the database\n", "| The requested URL was not found\n"]
+    {
+        assert!(printed.contains(line), "{line} is not in {printed}");
+    }
+    let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    assert_eq!(problem(&report, "api")["output"][0]["origin"], "stderr");
+    assert!(text(&problem(&report, "api")["next"]).starts_with("nomad alloc logs -stderr"));
+}
+
+#[test]
+fn quoted_output_is_bounded_escaped_and_searched_before_it_is_shortened() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("client/fs/logs/") {
+            let cut_line = format!("rec74-secret {}", "y".repeat(9000));
+            let at_the_limit = format!("{}hunter2-rec74-secret", "x ".repeat(145));
+            let hostile = "\x1b]0;title\x07 \x1b[31mhunter2-\x1b[0mrec74-secret https://me:pw@db/a";
+            let log = [&cut_line, &at_the_limit, hostile, Token::Recommended.secret()].join("\n");
+            answer.set(200, if path.contains("stderr") { " \n" } else { &log });
+        }
+    });
+    let printed = cluster.run(1, "doctor --task-logs").stdout;
+    assert!(printed.contains("From the stdout of task api:") && printed.contains("https://[Credential#"), "{printed}");
+    let of_api =
+        Vec::from_iter(printed.lines().skip_while(|line| !line.contains("stdout of task api")).skip(1).take(3));
+    assert!(of_api.iter().all(|line| line.starts_with("  | ") && line.len() < 320), "{of_api:?}");
+    assert!(
+        ["hunter", "rec74", "\x1b", "\x07", "me:pw"].iter().all(|part| !of_api.concat().contains(part)),
+        "{of_api:?}"
+    );
+}

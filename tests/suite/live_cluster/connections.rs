@@ -1,0 +1,126 @@
+//! Which requests are sent, and what is said if the address leads to something else than a working Nomad.
+
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::server::{Answer, Delivery, PlayedCluster, Token, recorded};
+use crate::support::run::run_with_variables;
+
+#[test]
+fn only_get_is_sent_and_never_for_the_content_of_a_variable() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    for (code, line) in [(1, "doctor --task-logs"), (1, "audit"), (0, "state --tables Variables"), (0, "report -o -")] {
+        cluster.run(code, line);
+    }
+    let requests = cluster.requests();
+    assert!(requests.iter().any(|request| request.starts_with("GET /v1/vars?")));
+    assert!(requests.iter().all(|request| request.starts_with("GET /v1/") && !request.contains("/v1/var/")));
+    assert!(!requests.iter().any(|request| request.contains("next_token")));
+}
+
+#[test]
+fn without_the_option_no_cluster_is_contacted_but_it_is_suggested() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let run = |line: &[&str]| {
+        run_with_variables(Path::new(env!("CARGO_BIN_EXE_raftscope")), &[("NOMAD_ADDR", &cluster.address)], line)
+    };
+    run(&["doctor", &recorded("backup.snap")]).expect_code(1);
+    let url = cluster.address.replace("//", "//me:hush@");
+    for line in
+        [&["doctor", "./nothing"][..], &["audit", &url], &["doctor", "web", &url], &[&url], &["history", "--live"]]
+    {
+        let told = run(line).expect_code(2).stderr;
+        assert!(told.contains("--live") && !told.contains("hush"), "{line:?}: {told}");
+    }
+    assert_eq!(cluster.requests(), [""; 0]);
+}
+
+#[test]
+fn what_needs_a_log_is_refused_before_any_request() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    for line in [
+        "doctor --until 5m",
+        "doctor --follow",
+        "state --last-index 3",
+        "audit --db ledger.db",
+        "audit --fail-on ever",
+        "report -o - --prove",
+        "audit --backup backup.snap",
+    ] {
+        assert!(cluster.run(2, line).stderr.contains("needs a log"), "{line}");
+    }
+    assert!(cluster.run(2, "doctor ./server/raft").stderr.contains("takes the place of PATH"));
+    assert_eq!(cluster.requests(), [""; 0]);
+}
+
+#[test]
+fn each_wrong_answer_gets_one_clear_line() {
+    type Change = fn(&mut Answer);
+    let cases: [(&str, Change, &str); 9] = [
+        (
+            "namespaces",
+            |answer| answer.set(403, &format!("ACL token not found: {}", Token::Recommended.secret())),
+            "check NOMAD_TOKEN",
+        ),
+        ("namespaces", |answer| answer.set(200, "<html>Sign in</html>"), "login page"),
+        ("namespaces", |answer| answer.set(401, "<html>Sign in</html>"), "login page"),
+        ("namespaces", |answer| answer.set(400, "Client sent an HTTP request to an HTTPS server."), "expects TLS"),
+        ("namespaces", |answer| answer.set(500, "No path to region"), "check NOMAD_REGION"),
+        ("jobs", |answer| answer.delivery = Delivery::Half, "truncated"),
+        ("job/web/versions", |answer| answer.delivery = Delivery::Half, "truncated"),
+        ("allocations", |answer| answer.body.truncate(5000), "truncated"),
+        (
+            "jobs",
+            |answer| {
+                answer.edit(|jobs| *jobs = jobs[0].take());
+                answer.body.push(',');
+                answer.delivery = Delivery::Endless;
+            },
+            "does not end",
+        ),
+    ];
+    for (wrong_path, change, words) in cases {
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            if path.starts_with(wrong_path) {
+                change(answer);
+            }
+        });
+        let output = cluster.run(2, "doctor");
+        assert!(output.stdout.is_empty() && output.stderr.lines().count() == 1, "{}", output.stderr);
+        assert!(output.stderr.contains(words), "{words}: {}", output.stderr);
+    }
+}
+
+#[test]
+fn a_redirect_is_not_followed() {
+    let elsewhere = PlayedCluster::new(Token::Recommended);
+    let location = format!("Location: {}/v1/namespaces", elsewhere.address);
+    let cluster = PlayedCluster::changed(Token::Recommended, move |_, answer| {
+        answer.status = 307;
+        answer.headers.push(location.clone());
+    });
+    assert!(cluster.run(2, "audit").stderr.contains("redirect"));
+    assert_eq!(elsewhere.requests(), [""; 0]);
+}
+
+#[test]
+fn a_server_that_hangs_up_is_named_without_its_password() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = format!("http://me:hush@{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || listener.incoming().for_each(drop));
+    let told = PlayedCluster::new(Token::Shop).run_with(&[("NOMAD_ADDR", &address)], "doctor").expect_code(2).stderr;
+    assert!(told.contains("check NOMAD_ADDR") && !told.contains("hush"), "{told}");
+}
+
+#[test]
+fn a_request_is_sent_again_after_the_status_429() {
+    let has_refused = AtomicBool::new(false);
+    let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if path.starts_with("allocations") && !has_refused.swap(true, Ordering::SeqCst) {
+            answer.set(429, "Your IP is issuing too many concurrent connections");
+        }
+    });
+    cluster.run(1, "audit");
+    assert_eq!(cluster.requests().iter().filter(|request| request.contains("/allocations")).count(), 2);
+}
