@@ -442,6 +442,12 @@ impl HealthRecord {
             tracked.read(value.read(), changed, stored);
             let verdict = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
             tracked.note_verdict(alloc, verdict.unwrap_or(changed), stored);
+            if tracked.failed_checks.is_some() && tracked.updated.is_none() {
+                // The checks may have passed until an update in place gave the allocation this version.
+                let submitted = tracked.job.map_or(0, |job| stored.needs(job).submit_time);
+                tracked.updated =
+                    (submitted > details.create_time).then(|| Mark::at(alloc.alloc_modify_index, submitted));
+            }
             self.doubt_first_failures(&alloc.id, &details.reschedules);
             self.continue_failures(&alloc.id, &alloc.previous);
         }
