@@ -1,8 +1,10 @@
 //! The one way to ask: `[NAME] [PATH]`, `--namespace`, `--by` and `--filter`, of a log or a ledger.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
+use raftscope::doctor::GateVerdict;
 use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
@@ -146,6 +148,11 @@ impl AskFlags {
         }
         self.add_options_to(&mut query.rows.filter);
         query.read_cluster(command, &self.operands, self.namespace.as_deref(), LiveNeed::Diagnosis, reporter)
+    }
+
+    pub fn wait_for_deploy(&self, limit: Duration, query: &Query, reporter: &Reporter) -> Result<GateVerdict, Error> {
+        let namespace = self.namespace.as_deref().or(query.rows.filter.one_namespace());
+        super::live::wait_for_deploy(&self.operands, namespace, limit, reporter)
     }
 
     /// For commands that print rows: makes the question part of the query's filter, and returns the path. The names in

@@ -17,14 +17,17 @@ const GROUPS: [(&str, &[&str]); 3] = [
 /// The long names of the options that `COMMAND --help` describes, in order. A command that is not listed here describes
 /// all its options.
 const MAIN_OPTIONS: &[(&str, &str)] = &[
-    ("doctor", "all by since until follow namespace backup tz format json"),
+    ("doctor", "all by since until follow live task-logs wait namespace backup tz format json"),
     ("history", "all by since until follow namespace tz format json"),
     ("spec", "version until json hcl namespace all output"),
-    ("report", "output format by since until namespace backup tz"),
+    ("report", "output format by since until live namespace backup tz"),
     ("ui", "until port backup tz unsafe-show-secrets"),
-    ("state", "until last-index tables claims filter backup tz format jq"),
+    ("state", "until last-index live tables claims filter backup tz format jq"),
     ("logs", "since until filter limit follow resolve tz format json jq"),
-    ("audit", "all prove fail-on exit-zero allow-incomplete until rules follow db format quiet"),
+    (
+        "audit",
+        "all prove fail-on exit-zero allow-incomplete until rules follow live baseline write-baseline db format quiet",
+    ),
     ("why", "namespace backup tz format"),
     ("record", "keep-specs retention metrics-listen backup"),
     ("at", "tcp backup tz unsafe-show-secrets"),

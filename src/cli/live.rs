@@ -5,12 +5,13 @@ use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
 use raftscope::audit::report::FailOn;
-use raftscope::doctor::{DoctorReport, LiveChecks};
+use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks};
 use raftscope::error::Error;
 use raftscope::evidence::{Evidence, EvidenceError};
 use raftscope::fsm::table::TableName;
@@ -77,6 +78,45 @@ impl LiveAnswer {
     }
 }
 
+fn name_among(operands: &[PathBuf], command: &str) -> Result<Option<String>, Error> {
+    match operands {
+        [] => Ok(None),
+        [name] if !ask::is_spelled_as_path(name) && !is_url(name) => {
+            Ok(Some(AskedName::new(command, name, None)?.text))
+        }
+        _ => {
+            let advice = "give at most a name, and put the address in NOMAD_ADDR";
+            Err(Error::Usage(format!("{OPTION} takes the place of PATH; {advice}")))
+        }
+    }
+}
+
+/// Waits until the deploy of the job in `operands` works or has failed.
+#[cfg(feature = "live")]
+pub fn wait_for_deploy(
+    operands: &[PathBuf],
+    namespace: Option<&str>,
+    limit: Duration,
+    reporter: &Reporter,
+) -> Result<GateVerdict, Error> {
+    let Some(name) = &name_among(operands, "doctor")? else {
+        return Err(Error::Usage(
+            "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
+        ));
+    };
+    raftscope::live::wait_for_deploy(&raftscope::live::DeployRequest { name, namespace, limit }, reporter)
+}
+
+#[cfg(not(feature = "live"))]
+pub fn wait_for_deploy(_: &[PathBuf], _: Option<&str>, _: Duration, _: &Reporter) -> Result<GateVerdict, Error> {
+    Err(lack_of_feature())
+}
+
+#[cfg(not(feature = "live"))]
+fn lack_of_feature() -> Error {
+    Error::Usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}"))
+}
+
 impl Query {
     /// Reads the cluster, and returns what takes the place of the path. `operands` may have a name, and no path.
     /// `namespace` is the value of `--namespace`.
@@ -88,16 +128,7 @@ impl Query {
         need: LiveNeed,
         reporter: &Reporter,
     ) -> Result<PathBuf, Error> {
-        let name = match operands {
-            [] => None,
-            [name] if !ask::is_spelled_as_path(name) && !is_url(name) => {
-                Some(AskedName::new(command, name, None)?.text)
-            }
-            _ => {
-                let advice = "give at most a name, and put the address in NOMAD_ADDR";
-                return Err(Error::Usage(format!("{OPTION} takes the place of PATH; {advice}")));
-            }
-        };
+        let name = name_among(operands, command)?;
         let takes_any_object = matches!(need, LiveNeed::Diagnosis);
         let name = self.connect(name, namespace, need, reporter)?;
         if let Some(name) = name {
@@ -158,7 +189,7 @@ impl Query {
         _: LiveNeed,
         _: &Reporter,
     ) -> Result<Option<String>, Error> {
-        Err(Error::Usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}")))
+        Err(lack_of_feature())
     }
 }
 

@@ -15,6 +15,7 @@
 //! | `episodes/` | When does a problem begin, change and end? |
 //! | `incidents/` | Which problems belong together? |
 //! | `view/` | How is it said? |
+//! | `gate/` | Does a deploy work? |
 //!
 //! `continuation.rs` lets a doctor go on where an earlier one stopped, and `watch.rs` follows a growing log.
 //! `limits.rs` says what partial evidence has left unchecked.
@@ -26,6 +27,8 @@ mod cluster;
 mod continuation;
 mod endings;
 mod episodes;
+#[cfg(feature = "live")]
+mod gate;
 mod incidents;
 mod limits;
 #[cfg(test)]
@@ -67,6 +70,10 @@ pub(crate) use episodes::RecordedProblems;
 pub(crate) use episodes::revisions::ProblemRevision;
 use episodes::schedule::{Agenda, Schedule};
 use episodes::{CheckGap, Episodes};
+#[cfg(feature = "live")]
+pub(crate) use gate::moment::DeployMoment;
+#[cfg(feature = "live")]
+pub(crate) use gate::rules::{GateClock, GateMemory, judge as judge_deploy};
 pub use incidents::Incident;
 pub(crate) use incidents::page_id;
 pub(crate) use limits::DoctorQuestion;
@@ -91,6 +98,8 @@ pub use view::attribution::{AttributionWords, CauseAttribution};
 #[doc(hidden)]
 pub use view::ending::EndingView;
 pub(crate) use view::gaps::{EndEvidence, StateGap};
+#[doc(hidden)]
+pub use view::gate_verdict::{GateOutcome, GateVerdict};
 #[doc(hidden)]
 pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
 #[doc(hidden)]
@@ -229,6 +238,20 @@ impl<'b> Doctor<'b> {
             return None;
         }
         cluster.state.known(|| Verdict::in_cluster(subject, standing, &cluster))?
+    }
+
+    /// Returns what the gate needs to know of a job, or `None` if the evidence lacks the job or one of its tables.
+    #[cfg(feature = "live")]
+    pub(crate) fn deploy_moment(&self, key: &JobKey, state: &State) -> Option<DeployMoment> {
+        let is_whole = topics::OF_EVERY_JOB.iter().all(|topic| topic.can_judge(key, state.coverage()));
+        if !is_whole || !self.stored.was_all_readable() {
+            return None;
+        }
+        let row = state.job(key)?;
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+        let job = cluster::job::CheckedJob::new(&cluster, row);
+        Some(DeployMoment::of(&job, &self.problems(state), self.now.time?))
     }
 
     pub(crate) fn take_revisions(&mut self) -> Vec<ProblemRevision> {

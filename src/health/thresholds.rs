@@ -70,6 +70,13 @@ pub const PLUGIN_START: SignedDuration = minutes(1);
 /// A history lists shortfalls of one kind on one line if they are closer together than this.
 pub const SAME_SHORTFALL: SignedDuration = minutes(1);
 
+/// The gate passes a job once nothing of it has been placed or restarted for this long.
+#[cfg(feature = "live")]
+pub const GATE_WATCH: SignedDuration = seconds(30);
+/// After a single crash that ended so long a run, a wait for three times as long would not fit the usual time limit.
+#[cfg(feature = "live")]
+pub const RARE_CRASH: SignedDuration = minutes(2);
+
 /// The leader may take this long to launch a periodic job.
 pub const TIME_TO_LAUNCH: SignedDuration = seconds(1);
 /// A new leader makes up for a missed launch within this time.

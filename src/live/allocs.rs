@@ -166,7 +166,7 @@ pub(super) fn add(
             changed.extend((whole.modify_index != alloc.modify_index).then(|| alloc.job()));
         } else {
             let stub = EncodedFields::of_text(TableName::Allocs, alloc.text())?;
-            let inferred = EncodedFields::new(TableName::Allocs, &context.inferred_fields(alloc, spec))?;
+            let inferred = EncodedFields::new(TableName::Allocs, context.inferred_fields(alloc, spec))?;
             let parts = Vec::from_iter([&stub, &inferred].into_iter().chain(spec.map(|spec| &spec.in_alloc)));
             state.add_parts(TableName::Allocs, &parts)?;
         }

@@ -19,6 +19,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, Deserializer, Error as _, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::ReadMode;
 use super::clients::SilentClients;
 use super::failure::{ApiOwner, FailedRequest, LiveError, RequestFailure};
 use crate::evidence::coverage::StaleRead;
@@ -247,6 +248,7 @@ pub(super) struct FirstAnswer {
 pub(super) struct NomadApi {
     pub endpoint: ApiEndpoint,
     region: Option<String>,
+    may_be_stale: bool,
     /// Once this is set, every request allows a stale answer.
     stale: OnceLock<StaleRead>,
     pub silent_clients: SilentClients,
@@ -255,13 +257,14 @@ pub(super) struct NomadApi {
 }
 
 impl NomadApi {
-    pub fn from_environment(progress: ProgressListener) -> Result<Self, LiveError> {
+    pub fn from_environment(mode: ReadMode, progress: ProgressListener) -> Result<Self, LiveError> {
         let workers =
             rayon::ThreadPoolBuilder::new().num_threads(MOST_CONNECTIONS).build().map_err(io::Error::other)?;
         let endpoint = ApiEndpoint::from_environment(ApiOwner::Nomad)?;
         Ok(NomadApi {
             endpoint,
             region: variable("NOMAD_REGION"),
+            may_be_stale: mode == ReadMode::Once,
             stale: OnceLock::new(),
             silent_clients: SilentClients::default(),
             workers,
@@ -281,12 +284,15 @@ impl NomadApi {
         (self.progress)(progress);
     }
 
-    /// Sends the first request. It allows a stale answer, because a server without a leader would keep it waiting.
+    /// Sends the first request. It allows a stale answer if it may, because a server without a leader would keep it waiting.
     pub fn greet(&self) -> Result<FirstAnswer, LiveError> {
         self.report(LiveProgress::Reading { what: "namespaces", done: 0, total: 0 });
         let path = ApiPath::new("namespaces");
-        let reply = self.endpoint.open(&self.complete(&path, true), SMALL)?;
+        let reply = self.endpoint.open(&self.complete(&path, self.may_be_stale), SMALL)?;
         if reply.header("X-Nomad-KnownLeader") == Some("false") {
+            if !self.may_be_stale {
+                return Err(LiveError::NoLeader);
+            }
             self.note_stale(&reply);
         }
         let time = reply.time().unwrap_or_else(Timestamp::now);
@@ -308,7 +314,7 @@ impl NomadApi {
 
     fn open(&self, path: &ApiPath, limits: ReplyLimits) -> Result<Reply, LiveError> {
         match self.endpoint.open(&self.complete(path, self.stale.get().is_some()), limits) {
-            Err(error) if error.says("No cluster leader") => {
+            Err(error) if self.may_be_stale && error.says("No cluster leader") => {
                 self.endpoint.open(&self.complete(path, true), limits).inspect(|reply| self.note_stale(reply))
             }
             other => other,

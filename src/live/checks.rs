@@ -6,11 +6,11 @@ use std::sync::Arc;
 use raftscope_client::connect::variable;
 use serde::Deserialize;
 
-use super::ReadPlan;
 use super::api::{ApiEndpoint, ApiPath, ListedRow, NomadApi};
 use super::clients::{ClientAnswer, ClientFailure};
 use super::failure::{ApiOwner, LiveError, unless};
 use super::lists::{ListedAlloc, OfJob};
+use super::{ReadMode, ReadPlan};
 use crate::fsm::id::Id;
 use crate::health::live_checks::{
     AllocChecks, CheckReport, CheckStatus, LiveChecks, MOST_CHECKED_ALLOCS, UnreadChecks,
@@ -155,7 +155,7 @@ pub(super) fn read(
 ) -> Result<LiveChecks, LiveError> {
     let api = plan.api;
     let mut results: HashMap<&str, AllocChecks> = HashMap::new();
-    for (alloc, result) in of_clients(api, &allocs)?.into_iter().chain(of_consul(&allocs, warnings)) {
+    for (alloc, result) in of_clients(api, &allocs)?.into_iter().chain(of_consul(&allocs, plan.mode, warnings)) {
         let known = results.entry(&alloc.id).or_default();
         match result {
             Ok(reports) => known.reports.extend(reports),
@@ -234,13 +234,17 @@ impl NomadCheck {
     }
 }
 
-fn of_consul<'a>(allocs: &'a [RunningAlloc], warnings: &mut Vec<String>) -> Vec<(&'a RunningAlloc, SourceResult)> {
+fn of_consul<'a>(
+    allocs: &'a [RunningAlloc],
+    mode: ReadMode,
+    warnings: &mut Vec<String>,
+) -> Vec<(&'a RunningAlloc, SourceResult)> {
     let allocs = Vec::from_iter(allocs.iter().filter(|alloc| alloc.has_checks_in(ApiOwner::Consul)));
     let all_unread = |reason| allocs.iter().map(|alloc| (*alloc, Err(reason))).collect();
     if allocs.is_empty() || variable("CONSUL_HTTP_ADDR").is_none() {
         return all_unread(UnreadChecks::ConsulNotSet);
     }
-    let (consul, checks) = match read_consul(&allocs) {
+    let (consul, checks) = match read_consul(&allocs, mode) {
         Ok(answer) => answer,
         Err(error) => {
             warnings.push(error.to_string());
@@ -263,12 +267,18 @@ fn of_consul<'a>(allocs: &'a [RunningAlloc], warnings: &mut Vec<String>) -> Vec<
     allocs.iter().map(|alloc| (*alloc, result(alloc))).collect()
 }
 
-fn read_consul(allocs: &[&RunningAlloc]) -> Result<(ApiEndpoint, Vec<ListedRow<ConsulCheck>>), LiveError> {
+fn read_consul(
+    allocs: &[&RunningAlloc],
+    mode: ReadMode,
+) -> Result<(ApiEndpoint, Vec<ListedRow<ConsulCheck>>), LiveError> {
     let consul = ApiEndpoint::from_environment(ApiOwner::Consul)?;
     let ids =
         if allocs.len() <= FEW_ALLOCS { Vec::from_iter(allocs.iter().map(|alloc| &*alloc.id)) } else { Vec::new() };
     let filter = format!(r#"ServiceID matches "^{SERVICE_PREFIX}({})" or CheckID == "serfHealth""#, ids.join("|"));
-    let mut path = ApiPath::new("health/state/any").with("filter", &filter).with("stale", "true");
+    let mut path = ApiPath::new("health/state/any").with("filter", &filter);
+    if mode == ReadMode::Once {
+        path = path.with("stale", "true");
+    }
     if let Some(namespace) = variable("CONSUL_NAMESPACE") {
         path = path.with("ns", &namespace);
     }

@@ -36,19 +36,21 @@ impl ReadExtent {
         if rights.namespaces.is_empty() && variable("NOMAD_TOKEN").is_none() {
             return Err(Error::Usage(format!("{} shows nothing without a token; set NOMAD_TOKEN", api.address())));
         }
-        if let Some(unknown) = namespace.as_ref().filter(|name| !rights.namespaces.contains(*name)) {
-            // Nomad would answer with empty lists.
-            let doubt = if rights.sees_all_namespaces() { "" } else { " that the token may read" };
-            let hint = suggest::hint(unknown, rights.namespaces.iter().map(String::as_str));
-            return Err(Error::Usage(format!("the cluster has no namespace `{unknown}`{doubt}{hint}")));
-        }
-        let Some(name) = name else { return Ok(ReadExtent { namespace, job: None, family: None }) };
-        let job = match &jobs_named(api, rights, name, namespace.as_deref())?[..] {
-            [] => return Ok(ReadExtent { namespace, job: None, family: None }),
-            [job] => job.clone(),
-            several => {
+        let named = name.map(|name| jobs_named(api, rights, name, namespace.as_deref())).transpose()?;
+        let job = match (name, named.as_deref()) {
+            (_, Some([job])) => job.clone(),
+            (Some(name), Some(several @ [_, ..])) => {
                 let names = first_few(&Vec::from_iter(several.iter().map(|job| job.key().to_string())));
                 return Err(Error::Usage(format!("`{name}` can mean several jobs: {names}; name one of them")));
+            }
+            _ => {
+                if let Some(unknown) = namespace.as_ref().filter(|name| !rights.namespaces.contains(*name)) {
+                    // Nomad would answer with empty lists.
+                    let doubt = if rights.sees_all_namespaces() { "" } else { " that the token may read" };
+                    let hint = suggest::hint(unknown, rights.namespaces.iter().map(String::as_str));
+                    return Err(Error::Usage(format!("the cluster has no namespace `{unknown}`{doubt}{hint}")));
+                }
+                return Ok(ReadExtent { namespace, job: None, family: None });
             }
         };
         // A name such as `shop/web` overrides the namespace of the environment.

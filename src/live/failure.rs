@@ -71,6 +71,10 @@ pub(super) enum LiveError {
     /// The environment does not describe a connection.
     #[error("{0}")]
     Settings(String),
+    #[error("the cluster has no leader")]
+    NoLeader,
+    #[error("the job changed while it was read")]
+    JobChanged,
     #[error("the answers of the cluster cannot be used: {0}")]
     Conversion(#[from] io::Error),
 }
@@ -96,6 +100,18 @@ impl LiveError {
     /// Some endpoints refuse a token with the status 500.
     pub fn is_denied(&self) -> bool {
         matches!(self.failure(), Some(RequestFailure::Refused { status: 403, .. })) || self.says("Permission denied")
+    }
+
+    /// Returns true if the same request may work a little later, as after an election or the restart of a server.
+    pub fn may_pass(&self) -> bool {
+        match self.failure() {
+            None => matches!(self, LiveError::NoLeader | LiveError::JobChanged),
+            Some(RequestFailure::Refused { status, .. }) => {
+                [429, 500, 502, 503, 504].contains(status) && !self.is_denied() && !self.says("ACL token")
+            }
+            Some(RequestFailure::Redirected | RequestFailure::Foreign) => false,
+            Some(_) => true,
+        }
     }
 
     pub fn is_timeout(&self) -> bool {

@@ -273,6 +273,10 @@ impl JobLists {
             || self.allocs.iter().any(|alloc| !alloc.preempted_by_allocation.is_empty())
     }
 
+    pub fn have_job_on_every_node(&self) -> bool {
+        self.jobs.iter().any(|job| job.kind.starts_with("sys"))
+    }
+
     pub fn show_trouble(&self) -> bool {
         let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
         self.allocs.iter().any(|alloc| alloc.shows_trouble()) || newest.is_some_and(|last| last.status != "successful")

@@ -9,6 +9,7 @@
 //!   and `others.rs` reads the remaining tables.
 //! - `checks.rs` reads the results of health checks, and `output.rs` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`.
+//! - `wait.rs` reads one job until the gate has a verdict on its deploy.
 
 mod allocs;
 mod api;
@@ -22,6 +23,7 @@ mod lists;
 mod others;
 mod output;
 mod rights;
+mod wait;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -45,6 +47,7 @@ use extent::{JobAccess, ReadExtent};
 use failure::{LiveError, RequestFailure};
 use lists::JobLists;
 use rights::TokenRights;
+pub use wait::{DeployRequest, wait_for_deploy};
 
 /// If the cluster refuses more requests for details than this, the fault is not with single objects.
 const MOST_REFUSALS: usize = 5;
@@ -95,10 +98,19 @@ impl LivePurpose {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadMode {
+    /// The answer says what could not be read.
+    Once,
+    /// Only the named job is read. Another attempt will follow, so a stale or a partial answer is an error.
+    Polling,
+}
+
 /// Everything that decides which rows are read.
 struct ReadPlan<'p> {
     api: &'p NomadApi,
     purpose: &'p LivePurpose,
+    mode: ReadMode,
     rights: &'p TokenRights,
     extent: ReadExtent,
     access: JobAccess,
@@ -110,23 +122,45 @@ struct ReadPlan<'p> {
 pub fn read(
     request: &LiveRequest<'_>,
     progress: ProgressListener,
+    notes: impl Notes,
+) -> Result<(Evidence, LiveCluster), Error> {
+    read_in_mode(request, ReadMode::Once, progress, notes)
+}
+
+fn read_in_mode(
+    request: &LiveRequest<'_>,
+    mode: ReadMode,
+    progress: ProgressListener,
     mut notes: impl Notes,
 ) -> Result<(Evidence, LiveCluster), Error> {
-    let api = NomadApi::from_environment(progress)?;
+    let api = NomadApi::from_environment(mode, progress)?;
     let first = api.greet()?;
     let rights = TokenRights::read(&api, first.namespaces.iter().map(|namespace| namespace.name.clone()).collect())?;
     let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
     let extent = ReadExtent::find(&api, &rights, request.name, asked.filter(|namespace| namespace != "*"))?;
+    if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &extent.job) {
+        let doubt = if rights.sees_all_namespaces() { "" } else { " that the token may list" };
+        let place = extent.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
+        let name = name.strip_prefix("job:").unwrap_or(name);
+        return Err(Error::Usage(format!("the cluster has no job `{name}`{place}{doubt}; give the whole ID of one")));
+    }
     if let Some((job, namespace)) = extent.job.as_ref().zip(request.namespace)
         && ![&*job.namespace, "*"].contains(&namespace)
     {
         return Err(Error::Usage(format!("the job {job} is not in the namespace `{namespace}`")));
     }
     let access = JobAccess::learn(&api, &rights, extent.listed_namespace())?;
-    let mut plan =
-        ReadPlan { api: &api, purpose: &request.purpose, rights: &rights, extent, access, refusals: Mutex::default() };
+    let mut plan = ReadPlan {
+        api: &api,
+        purpose: &request.purpose,
+        mode,
+        rights: &rights,
+        extent,
+        access,
+        refusals: Mutex::default(),
+    };
     let mut lists = JobLists::read(&plan)?;
-    if request.purpose == LivePurpose::Diagnosis && plan.extent.widen_for(&lists, &api)? {
+    if request.purpose == LivePurpose::Diagnosis && mode == ReadMode::Once && plan.extent.widen_for(&lists, &api)? {
         plan.access = JobAccess::learn(&api, &rights, plan.extent.listed_namespace())?;
         lists = JobLists::read(&plan)?;
     }
@@ -166,6 +200,7 @@ impl ReadPlan<'_> {
             Err(error)
                 if matches!(error.failure(), Some(RequestFailure::Refused { .. } | RequestFailure::Redirected))
                     && *self.purpose == LivePurpose::Diagnosis
+                    && self.mode == ReadMode::Once
                     && refusals.len() < MOST_REFUSALS =>
             {
                 refusals.push(error.to_string());

@@ -11,7 +11,7 @@ use super::extent::in_namespaces;
 use super::failure::{LiveError, RequestFailure, unless};
 use super::lists::JobLists;
 use super::rights::NamespaceRight;
-use super::{LivePurpose, ReadPlan};
+use super::{LivePurpose, ReadMode, ReadPlan};
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
@@ -63,7 +63,11 @@ pub(super) fn add(
     for table in
         [Namespaces, Nodes, SchedulerConfig, Variables, RootKeys, HostVolumes, CsiVolumes, CsiPlugins, AclTokens]
     {
-        if table != Namespaces && !plan.purpose.needs(table) {
+        let is_needed = match plan.mode {
+            ReadMode::Once => plan.purpose.needs(table),
+            ReadMode::Polling => table == Nodes && lists.have_job_on_every_node(),
+        };
+        if table != Namespaces && !is_needed {
             continue;
         }
         let (read, right) = match table {
@@ -122,8 +126,7 @@ impl ReadPlan<'_> {
 
     /// The list lacks the attributes and the events of nodes. One job needs only its own nodes, unless it wants all.
     fn nodes(&self, lists: &JobLists) -> Result<ReadTable, LiveError> {
-        let is_on_every_node = lists.jobs.iter().any(|job| job.kind.starts_with("sys"));
-        let (ids, coverage) = if self.extent.family.is_some() && !is_on_every_node {
+        let (ids, coverage) = if self.extent.family.is_some() && !lists.have_job_on_every_node() {
             let ids = BTreeSet::from_iter(lists.allocs.iter().map(|alloc| alloc.node_id.clone()));
             (ids, self.coverage_of(&self.access.details, lists))
         } else {

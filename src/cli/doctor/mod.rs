@@ -7,11 +7,12 @@ mod follow;
 pub(super) mod text;
 
 use std::path::Path;
+use std::time::Duration;
 
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditVerdict, FailOn};
 use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
-use raftscope::doctor::{DoctorReport, Mark, Problem};
+use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::ledger::LedgerFile;
@@ -42,8 +43,9 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
   raftscope doctor -v report server/raft             shows why each act was blamed or cleared
   raftscope doctor --until 14:05 server/raft         shows what was wrong at that time
   raftscope doctor --live --task-logs report         asks a running cluster why `report` fails
+  raftscope doctor --live --wait 10m report          waits until the deploy of `report` works or has failed
   raftscope doctor --format prometheus server/raft   prints metrics for alerts",
-    after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics."
+    after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics. With --wait, it exits with 1 if the deploy fails, with 2 if the job cannot be read, and with 3 if nothing shows whether it passes its checks."
 )]
 pub struct DoctorCommand {
     #[command(flatten)]
@@ -59,6 +61,12 @@ pub struct DoctorCommand {
     /// and would be shown.
     #[arg(long, requires = "live")]
     task_logs: bool,
+    /// First wait until the newest deploy of the job NAME works or has failed, for at most this time, such as 10m. The
+    /// exit code is then that of the deploy.
+    #[arg(long, value_name = "TIME", requires = "live", value_parser = time_limit)]
+    wait: Option<Duration>,
+    #[arg(skip)]
+    gate: Option<GateVerdict>,
     #[command(flatten)]
     live: LiveFlag,
     #[command(flatten)]
@@ -69,11 +77,28 @@ pub struct DoctorCommand {
     metrics: MetricsFlags,
 }
 
+fn time_limit(text: &str) -> Result<Duration, &'static str> {
+    let limit = if text == "0" { Some(jiff::SignedDuration::ZERO) } else { text.parse().ok() };
+    limit.and_then(|limit| limit.try_into().ok()).ok_or("give a time with its unit, such as 90s or 10m")
+}
+
 impl DoctorCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         self.query.rows.filter.take_objects();
         self.query.rows.takes_ids = !self.follow;
-        let path = self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter)?;
+        if let Some(limit) = self.wait {
+            if self.output.wants_metrics {
+                return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
+            }
+            self.gate = Some(self.ask.wait_for_deploy(limit, &self.query, reporter)?);
+        }
+        let path = match self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter) {
+            Err(error) if self.gate.is_some() => {
+                reporter.warn(format!("there is no diagnosis: {error}"));
+                return self.print(self.without_evidence(Path::new("")), reporter);
+            }
+            other => other?,
+        };
         let ledger = LedgerFile::open(&path)?;
         if self.follow {
             if ledger.is_some() {
@@ -88,18 +113,7 @@ impl DoctorCommand {
             return self.print(diagnose(source, &self.question(&path), reporter)?, reporter);
         }
         let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
-            let report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path);
-            let metrics = self.output.wants_metrics.then(|| Observation::of_nothing(report.clone()));
-            let nothing = ClusterDiagnosis {
-                report,
-                unlisted: 0,
-                since: None,
-                doubts: Vec::new(),
-                audit: None,
-                metrics,
-                unmatched_id: None,
-            };
-            return self.print(nothing, reporter);
+            return self.print(self.without_evidence(&path), reporter);
         };
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
@@ -126,6 +140,20 @@ impl DoctorCommand {
         exit
     }
 
+    fn without_evidence(&self, path: &Path) -> ClusterDiagnosis {
+        let report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, path);
+        let metrics = self.output.wants_metrics.then(|| Observation::of_nothing(report.clone()));
+        ClusterDiagnosis {
+            report,
+            unlisted: 0,
+            since: None,
+            doubts: Vec::new(),
+            audit: None,
+            metrics,
+            unmatched_id: None,
+        }
+    }
+
     /// The name must have been looked up already.
     fn question<'q>(&'q self, path: &'q Path) -> DiagnosisQuestion<'q> {
         let (rows, wants_metrics) = (&self.query.rows, self.output.wants_metrics);
@@ -148,7 +176,8 @@ impl DoctorCommand {
         Ok(Exit::Success)
     }
 
-    fn print(&self, diagnosis: ClusterDiagnosis, reporter: &Reporter) -> Result<Exit, Error> {
+    fn print(&self, mut diagnosis: ClusterDiagnosis, reporter: &Reporter) -> Result<Exit, Error> {
+        diagnosis.report.gate = self.gate.clone();
         let id = self.query.rows.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             return Err(Error::Usage(id.complaint.clone()));
@@ -161,7 +190,20 @@ impl DoctorCommand {
             return self.print_metrics(observation);
         }
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.query.rows.limit };
-        Ok(self.query.replay.exit(listing.print(diagnosis, &self.output, reporter)?))
+        let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
+            // A reader that closes the pipe must not turn a failed deploy into a success.
+            (Err(error), Some(gate)) if Exit::from(&error) == Exit::Success => verdict_of(gate),
+            (printed, _) => printed?,
+        };
+        Ok(self.query.replay.exit(verdict))
+    }
+}
+
+fn verdict_of(gate: &GateVerdict) -> AuditVerdict {
+    match gate.outcome {
+        GateOutcome::Passed => AuditVerdict::Clean,
+        GateOutcome::Failed => AuditVerdict::Findings,
+        GateOutcome::Unknown => AuditVerdict::Inconclusive,
     }
 }
 
@@ -185,16 +227,24 @@ impl ProblemListing {
         }
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let (all_open, is_table) = (unlisted + open(&report), output.style.format == Format::Table);
+        let verdict = match &report.gate {
+            Some(gate) => verdict_of(gate),
+            None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
+            None if report.is_answered() && report.is_examined => AuditVerdict::Clean,
+            None => AuditVerdict::Inconclusive,
+        };
+        match &report.gate {
+            Some(_) if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
+            Some(gate) if is_table => output.text(&format!("{}\n\n", gate.text))?,
+            Some(gate) if verdict == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
+            Some(gate) => reporter.warn(gate.text.as_str()),
+            None => {}
+        }
         match report.summary.as_ref().filter(|_| !reporter.is_quiet()) {
             Some(summary) if is_table => output.text(&format!("{summary}.\n\n"))?,
             Some(summary) => reporter.note(summary),
             None => {}
         }
-        let verdict = match report.problems.iter().any(Problem::is_open_error) {
-            true => AuditVerdict::Findings,
-            false if report.is_answered() && report.is_examined => AuditVerdict::Clean,
-            false => AuditVerdict::Inconclusive,
-        };
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
         report.problems.truncate(self.limit.unwrap_or(usize::MAX));
@@ -204,7 +254,9 @@ impl ProblemListing {
         match output.style.format {
             Format::Table if !report.is_examined || (reporter.is_quiet() && verdict == AuditVerdict::Clean) => {}
             Format::Table if report.at.index == Index(0) && report.problems.is_empty() => {
-                output.text("There are no entries to examine, so there is no diagnosis.\n")?;
+                if report.gate.is_none() {
+                    output.text("There are no entries to examine, so there is no diagnosis.\n")?;
+                }
             }
             Format::Table => {
                 let mut words = ProblemText::new(&report, &output.style);

@@ -1,6 +1,7 @@
 //! The canaries are healthy, and only a person can promote them.
 
 use super::*;
+use crate::fsm::row::Deployment;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AwaitingPromotion {
@@ -8,17 +9,21 @@ pub struct AwaitingPromotion {
     canaries: usize,
 }
 
+/// Returns true if all canaries of a deployment are healthy, and somebody has to promote them.
+pub fn awaits_promotion(deployment: &Deployment) -> bool {
+    let groups = deployment.groups.iter().map(|(_, group)| group);
+    let mut waiting = groups.filter(|group| group.desired_canaries > 0 && !group.promoted).peekable();
+    deployment.status == "running"
+        && waiting.peek().is_some()
+        && waiting.all(|group| group.healthy >= group.desired_canaries)
+        && !deployment.description.contains("automatic promotion")
+}
+
 impl Check for AwaitingPromotion {
     const INFO: CheckInfo = CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`");
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let last = job.deployments().pop().filter(|last| last.status == "running")?;
-        let groups =
-            last.groups.iter().map(|(_, group)| group).filter(|group| group.desired_canaries > 0 && !group.promoted);
-        let are_healthy = groups.map(|group| group.healthy >= group.desired_canaries).reduce(|a, b| a && b)?;
-        if !are_healthy || last.description.contains("automatic promotion") {
-            return None;
-        }
+        let last = job.deployments().pop().filter(|last| awaits_promotion(last))?;
         found(move || {
             let own =
                 job.unsettled.iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());

@@ -1,7 +1,7 @@
 //! The checks, one file each. "Add a check" in CONTRIBUTING.md has the steps for a new one.
 
 mod allocs_lost;
-mod awaiting_promotion;
+pub mod awaiting_promotion;
 mod cannot_start;
 mod check_failing;
 mod check_warning;

@@ -3,6 +3,7 @@
 pub mod attribution;
 pub mod ending;
 pub mod gaps;
+pub mod gate_verdict;
 pub mod incident;
 pub mod lookup;
 pub mod next;

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde::{Serialize, Serializer};
 
+use super::gate_verdict::GateVerdict;
 use super::next::{EvidenceUse, operation_history};
 use super::verdict::JobCondition;
 use super::verdict::stops::JobStop;
@@ -56,6 +57,9 @@ pub struct DoctorReport {
     /// False if no check looks at the object that was asked about, so that the lack of problems says nothing.
     #[doc(hidden)]
     pub is_examined: bool,
+    /// How the wait for a deploy has ended, if one came before this diagnosis.
+    #[doc(hidden)]
+    pub gate: Option<GateVerdict>,
     /// The stops of all jobs. It is empty unless somebody has asked for them.
     pub(crate) stops: Vec<JobStop>,
     /// Those of all problems, also of the ones that were removed since.
@@ -80,13 +84,15 @@ impl Serialize for DoctorReport {
             standing: Option<JobCondition>,
             #[serde(skip_serializing_if = "Option::is_none")]
             healthy_since: Option<Mark>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            gate: Option<&'r GateVerdict>,
             problems: &'r [Problem],
             incidents: I,
         }
         let DoctorReport { complete, at, condition, standing, healthy_since, ref problems, .. } = *self;
         let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
-        let coverage = self.coverage.as_ref();
-        Document { complete, coverage, at, summary, condition, standing, healthy_since, problems, incidents }
+        let (coverage, gate) = (self.coverage.as_ref(), self.gate.as_ref());
+        Document { complete, coverage, at, summary, condition, standing, healthy_since, gate, problems, incidents }
             .serialize(serializer)
     }
 }
@@ -118,6 +124,7 @@ impl DoctorReport {
             standing,
             healthy_since,
             is_examined: true,
+            gate: None,
             stops: Vec::new(),
             incidents,
             local_arguments: [format!(" {}", shell::quote(&path)), String::new()],

@@ -84,8 +84,19 @@ fn imports_run_one_way() {
 }
 
 /// Each stage of the doctor may use only those before it.
-const STAGES: &[&str] =
-    &["cluster", "checks", "severity", "causes", "problems", "advice", "endings", "episodes", "incidents", "view"];
+const STAGES: &[&str] = &[
+    "cluster",
+    "checks",
+    "severity",
+    "causes",
+    "problems",
+    "advice",
+    "endings",
+    "episodes",
+    "incidents",
+    "view",
+    "gate",
+];
 
 #[test]
 fn the_stages_of_the_doctor_import_one_way() {

@@ -73,7 +73,7 @@ impl HealthStanding {
     }
 
     /// Whether the problem is older than a version that has yet to show whether it works.
-    fn may_repair(&self, problem: &Problem) -> bool {
+    pub(crate) fn may_repair(&self, problem: &Problem) -> bool {
         match self {
             &HealthStanding::Deploying { version, submitted, .. } => {
                 let mut causes = problem.stages.iter().map(|stage| &stage.cause).chain([&problem.cause]).flatten();

@@ -311,6 +311,18 @@ impl HealthStanding {
     }
 }
 
+#[cfg(feature = "live")]
+impl HealthStanding {
+    pub fn of_job(job: &crate::doctor::cluster::job::CheckedJob<'_>) -> Self {
+        standing::of_job(&job.row.key, job.cluster)
+    }
+
+    /// Returns true for a parent of whose current version the evidence has no finished run.
+    pub fn is_untried(&self) -> bool {
+        matches!(self, HealthStanding::Parent(parent) if parent.trial.is_some())
+    }
+}
+
 impl IdleReason {
     /// Whether this reason adds nothing to an earlier one. Who stopped a job says more than that it was collected later.
     fn follows(self, earlier: IdleReason) -> bool {

@@ -1,0 +1,171 @@
+//! What the gate knows of a job at one moment. All times are by the servers' clock.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::fsm::id::Id;
+use crate::types::Index;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DeployMoment {
+    pub now: Timestamp,
+    pub submission: JobSubmission,
+    pub shape: JobShape,
+    pub scheduling: SchedulingStage,
+    pub deployments: Vec<DeploymentFacts>,
+    /// An automatic rollback made the current version, and nobody has submitted the job since.
+    pub is_rolled_back: bool,
+    /// Somebody has to say whether an allocation is healthy.
+    pub has_manual_health: bool,
+    /// A group has fewer allocations, started or not, than it wants.
+    pub lacks_allocs: bool,
+    pub allocs: Vec<AllocFacts>,
+    /// The open problems of the job and of its runs.
+    pub problems: Vec<GateProblem>,
+    /// The job runs on every node that fits it, and the token may not read the nodes.
+    pub has_unknown_nodes: bool,
+    /// Without those nodes there is no diagnosis, so this says what is wrong with an allocation.
+    pub symptom: Option<String>,
+}
+
+/// The newest submission or scaling of a job. That of an unchanged file makes no new version.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct JobSubmission {
+    pub job_created: Index,
+    /// The current version.
+    pub version: u64,
+    pub index: Index,
+    pub time: Timestamp,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum JobShape {
+    /// The job is a service or a system job.
+    #[default]
+    LongRunning,
+    UnfinishedBatch,
+    SucceededBatch,
+    FailedBatch,
+    Parent {
+        /// The evidence has no finished run of its current version.
+        is_untried: bool,
+    },
+    Stopped,
+    /// Every group has a count of 0.
+    WithoutCount,
+}
+
+/// Evaluations that wait for a set time, or that are older than the current version, do not count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SchedulingStage {
+    #[default]
+    Done,
+    Pending,
+    Blocked,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DeploymentFacts {
+    pub version: u64,
+    pub stage: DeploymentStage,
+    pub changed: Index,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DeploymentStage {
+    Running,
+    AwaitingPromotion,
+    Paused,
+    Successful,
+    Failed,
+    /// It has failed, and the servers have put an older version back.
+    RolledBack,
+    Cancelled,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AllocFacts {
+    pub id: Id,
+    pub version: u64,
+    pub placed: Index,
+    pub changed: Index,
+    pub stage: AllocStage,
+    pub checks: CheckFacts,
+    /// Its client has called it healthy in a deployment.
+    pub was_healthy: bool,
+    pub tasks: Vec<TaskFacts>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum AllocStage {
+    Starting,
+    AwaitingTemplate,
+    #[default]
+    Running,
+    /// A task has exited with 0 by design, and its next run has yet to start or to pass its checks.
+    BetweenRuns,
+    AwaitingReplacement,
+    /// It has failed, and Nomad will not replace it.
+    GivenUp,
+    Stopping,
+    /// It has ended, or its node is disconnected.
+    Gone,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum CheckFacts {
+    /// It passes its health checks, or has none.
+    #[default]
+    Fine,
+    Pending,
+    Failing,
+    /// The results could not be read this time.
+    Unread,
+    /// Another attempt would not get the results either.
+    Unreadable,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TaskFacts {
+    pub slot: TaskSlot,
+    pub running_since: Option<Timestamp>,
+    /// When it last failed or was restarted, other than after an exit with 0 by design.
+    pub interrupted: Option<Timestamp>,
+    pub crashes: Option<TaskCrashes>,
+}
+
+/// A task keeps its slot when Nomad replaces its allocation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TaskSlot {
+    pub alloc_name: String,
+    /// The node is empty unless the job runs on every node, where all allocations of a group have one name.
+    pub node: String,
+    pub task: String,
+}
+
+/// The last series of a task's crashes and restarts by a check.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TaskCrashes {
+    pub version: u64,
+    pub count: usize,
+    pub last: Timestamp,
+    /// The longest run that ended with one of them.
+    pub longest_run: SignedDuration,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GateProblem {
+    pub topic: GateTopic,
+    pub is_error: bool,
+    pub since: Index,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GateTopic {
+    /// It is about crashes, checks or a deployment. The other facts show whether those still keep the job from working.
+    Allocations,
+    Shortfall,
+    FailedRuns,
+    /// It is about the runs of older versions of a parent.
+    OlderRuns,
+    Other,
+}

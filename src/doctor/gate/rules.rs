@@ -1,0 +1,416 @@
+//! The rules of the gate. Only what has happened since the deploy counts against it, and the gate waits as long as the
+//! job can still recover.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::moment::*;
+use crate::fsm::id::Id;
+use crate::health::thresholds::{CLOCK_TOLERANCE, GATE_WATCH, RARE_CRASH, TIME_TO_PASS_CHECKS};
+use crate::types::Index;
+
+/// Both times count from the start of the gate.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GateClock {
+    pub elapsed: SignedDuration,
+    pub limit: SignedDuration,
+}
+
+/// What the gate remembers from one moment to the next.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct GateMemory {
+    /// The deploy is the newest submission at the first moment.
+    deploy: Option<JobSubmission>,
+    /// The job's version at the last moment.
+    version: u64,
+    /// The crashes since the deploy. A client reports only the last ten events of a task.
+    crashes: BTreeMap<TaskSlot, TaskCrashes>,
+    checks: BTreeMap<Id, RememberedChecks>,
+    watch: Option<SteadyWatch>,
+    /// The last moment showed a failure that the next one must confirm.
+    suspicion: Option<GateFailure>,
+}
+
+/// The results that count for an allocation while its checks cannot be read, or while it is between two runs.
+#[derive(Clone, Copy, Debug)]
+struct RememberedChecks {
+    facts: CheckFacts,
+    /// When they first failed between two runs, unless they have passed since.
+    failing_since: Option<Timestamp>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SteadyWatch {
+    /// The clock at the last moment of the watch.
+    last_moment: SignedDuration,
+    length: SignedDuration,
+    last_placed: Index,
+    last_interrupted: Option<Timestamp>,
+    is_repeated: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GateState {
+    Waiting(GateWait),
+    /// Nothing is left to wait for, but a task can crash soon after its start.
+    Watching {
+        is_repeated: bool,
+    },
+    /// The rows of one moment are read one after another, so only the next moment can confirm the failure that they show.
+    Confirming,
+    Passed(GateCaveats),
+    Failed(GateFailure),
+    /// The job runs, but nothing shows whether it passes its health checks.
+    Unknown,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GateWait {
+    Room,
+    Resumption,
+    Promotion,
+    Template,
+    Recovery,
+    EarlierCrash,
+    Deployment,
+    Scheduler,
+    Replacement,
+    Start,
+    Stop,
+    Checks,
+    CheckResults,
+    Allocations,
+    EndOfProblem,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GateFailure {
+    Stopped,
+    WithoutCount,
+    Replaced,
+    /// This version was submitted before the deploy had begun to work.
+    Superseded(u64),
+    Deployment {
+        version: u64,
+        stage: DeploymentStage,
+    },
+    RolledBack,
+    /// The deployment failed before the file was submitted again, and Nomad does not resume it.
+    NotResumed,
+    /// The file was submitted again after a failed deployment, and the results of its checks cannot be read.
+    UncheckedRetry,
+    GivenUp,
+    Batch,
+    Runs,
+    RunsNowhere,
+    Unsteady,
+    OutOfTime(GateWait),
+}
+
+/// What somebody should know of a deploy that has passed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GateCaveats {
+    pub is_untried: bool,
+    pub outdated_allocs: usize,
+    pub has_unread_checks: bool,
+    pub has_unknown_nodes: bool,
+    /// The version that was submitted while the deploy worked, and that has passed in its place.
+    pub successor: Option<u64>,
+}
+
+pub(crate) struct GateStep {
+    pub state: GateState,
+    pub deploy: JobSubmission,
+    pub memory: GateMemory,
+}
+
+pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateClock) -> GateStep {
+    let deploy = *memory.deploy.get_or_insert(moment.submission);
+    let view = DeployView { moment, deploy, clock };
+    view.note_crashes(&mut memory.crashes);
+    view.note_checks(&mut memory.checks);
+    let (suspicion, watch, version) = (memory.suspicion.take(), memory.watch.take(), moment.submission.version);
+    let is_superseded =
+        version > std::mem::replace(&mut memory.version, version).max(deploy.version) && watch.is_none();
+    let state = if let Some(failure) = view.certain_failure() {
+        GateState::Failed(failure)
+    } else if is_superseded {
+        GateState::Failed(GateFailure::Superseded(version))
+    } else if let Some(failure) = view.apparent_failure() {
+        memory.suspicion = Some(failure);
+        if suspicion == Some(failure) || view.is_late() { GateState::Failed(failure) } else { GateState::Confirming }
+    } else if moment.shape == JobShape::SucceededBatch && moment.scheduling == SchedulingStage::Done {
+        GateState::Passed(GateCaveats::default())
+    } else if let Some(wait) = view.obstacle(&memory.crashes) {
+        view.wait_for(wait)
+    } else {
+        let watch = *memory.watch.insert(view.continue_watch(watch));
+        match watch.length {
+            SignedDuration::ZERO if watch.is_repeated && view.is_late() => GateState::Failed(GateFailure::Unsteady),
+            length if length < GATE_WATCH => GateState::Watching { is_repeated: watch.is_repeated },
+            _ => view.end_of_watch(&memory.checks),
+        }
+    };
+    GateStep { state, deploy, memory }
+}
+
+/// A moment, as it relates to the deploy.
+struct DeployView<'m> {
+    moment: &'m DeployMoment,
+    deploy: JobSubmission,
+    clock: GateClock,
+}
+
+impl DeployView<'_> {
+    fn is_late(&self) -> bool {
+        self.clock.elapsed >= self.clock.limit
+    }
+
+    fn wait_for(&self, wait: GateWait) -> GateState {
+        if self.is_late() { GateState::Failed(GateFailure::OutOfTime(wait)) } else { GateState::Waiting(wait) }
+    }
+
+    /// Returns the allocations of the current version.
+    fn allocs(&self) -> impl Iterator<Item = &AllocFacts> {
+        self.moment.allocs.iter().filter(|alloc| alloc.version >= self.moment.submission.version)
+    }
+
+    fn has_alloc(&self, stage: AllocStage) -> bool {
+        self.allocs().any(|alloc| alloc.stage == stage)
+    }
+
+    fn live_allocs(&self) -> impl Iterator<Item = &AllocFacts> {
+        self.allocs().filter(|alloc| alloc.stage.is_live())
+    }
+
+    fn older_allocs(&self) -> impl Iterator<Item = &AllocFacts> {
+        self.moment.allocs.iter().filter(|alloc| alloc.version < self.moment.submission.version)
+    }
+
+    fn outdated_allocs(&self) -> usize {
+        self.older_allocs().filter(|alloc| alloc.stage.is_live()).count()
+    }
+
+    /// Returns the stage of the last deployment of the current version.
+    fn deployment(&self) -> Option<DeploymentStage> {
+        let own = self.moment.deployments.iter().filter(|own| own.version == self.moment.submission.version);
+        own.max_by_key(|own| own.changed).map(|own| own.stage)
+    }
+
+    /// A deployment that has failed since the deploy is a certain failure, so this one failed before it.
+    fn is_retry(&self) -> bool {
+        self.deployment().is_some_and(DeploymentStage::is_failure)
+    }
+
+    fn note_crashes(&self, known: &mut BTreeMap<TaskSlot, TaskCrashes>) {
+        for task in self.moment.allocs.iter().flat_map(|alloc| &alloc.tasks) {
+            let is_since_deploy =
+                |own: &TaskCrashes| own.version >= self.deploy.version && own.last >= self.deploy.time;
+            let Some(mut crashes) = task.crashes.filter(is_since_deploy) else { continue };
+            crashes.longest_run = crashes.longest_run.min(crashes.last.duration_since(self.deploy.time));
+            let earlier = known.entry(task.slot.clone()).or_insert(crashes);
+            let is_another = crashes.last.duration_since(earlier.last).abs() > CLOCK_TOLERANCE;
+            *earlier = TaskCrashes {
+                count: earlier.count.max(crashes.count).max(if is_another { 2 } else { 1 }),
+                last: earlier.last.max(crashes.last),
+                longest_run: earlier.longest_run.max(crashes.longest_run),
+                ..crashes
+            };
+        }
+    }
+
+    fn note_checks(&self, known: &mut BTreeMap<Id, RememberedChecks>) {
+        // A check may fail while its task starts, and the deployment judges that time.
+        let is_deployed =
+            self.deployment().is_none_or(|stage| stage == DeploymentStage::Successful || stage.is_failure());
+        for alloc in self.allocs().filter(|alloc| is_deployed || alloc.checks == CheckFacts::Fine) {
+            let own =
+                known.entry(alloc.id.clone()).or_insert(RememberedChecks { facts: alloc.checks, failing_since: None });
+            match (alloc.stage, alloc.checks) {
+                (_, CheckFacts::Unread | CheckFacts::Unreadable) if own.facts == CheckFacts::Failing => {}
+                (AllocStage::Running, facts) => *own = RememberedChecks { facts, failing_since: None },
+                (AllocStage::BetweenRuns, CheckFacts::Failing) => {
+                    let since = *own.failing_since.get_or_insert(self.moment.now);
+                    if self.moment.now.duration_since(since) >= TIME_TO_PASS_CHECKS {
+                        own.facts = CheckFacts::Failing;
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// One row is enough to show each of these failures.
+    fn certain_failure(&self) -> Option<GateFailure> {
+        let ended = self.moment.deployments.iter().filter(|own| {
+            let is_cancelled = own.stage == DeploymentStage::Cancelled && own.version == self.deploy.version;
+            own.changed >= self.deploy.index
+                && own.version >= self.deploy.version
+                && (own.stage.is_failure() || is_cancelled)
+        });
+        Some(match (self.moment.shape, ended.min_by_key(|own| own.changed)) {
+            (JobShape::Stopped, _) => GateFailure::Stopped,
+            _ if self.moment.submission.job_created != self.deploy.job_created => GateFailure::Replaced,
+            (_, Some(&DeploymentFacts { version, stage, .. })) => GateFailure::Deployment { version, stage },
+            (JobShape::WithoutCount, _) => GateFailure::WithoutCount,
+            _ if self.moment.is_rolled_back => GateFailure::RolledBack,
+            _ => return None,
+        })
+    }
+
+    /// Returns the reason why the job cannot recover.
+    fn apparent_failure(&self) -> Option<GateFailure> {
+        let moment = self.moment;
+        let is_given_up = |alloc: &AllocFacts| {
+            alloc.stage == AllocStage::GivenUp && (alloc.changed >= self.deploy.index || moment.lacks_allocs)
+        };
+        let stays_short = moment.lacks_allocs && !self.has_alloc(AllocStage::AwaitingReplacement);
+        Some(match moment.shape {
+            _ if moment.scheduling == SchedulingStage::Pending => return None,
+            JobShape::SucceededBatch => return None,
+            JobShape::FailedBatch => GateFailure::Batch,
+            _ if self.is_retry() && (self.outdated_allocs() > 0 || moment.has_manual_health || stays_short) => {
+                GateFailure::NotResumed
+            }
+            _ if self.allocs().any(is_given_up) => GateFailure::GivenUp,
+            _ if moment.problems.iter().any(|own| own.topic == GateTopic::FailedRuns) => GateFailure::Runs,
+            _ => return None,
+        })
+    }
+
+    /// Returns what keeps the job from working now. The reasons that say the most come first.
+    fn obstacle(&self, crashes: &BTreeMap<TaskSlot, TaskCrashes>) -> Option<GateWait> {
+        let awaits_checks = |alloc: &AllocFacts| alloc.stage == AllocStage::Running && alloc.checks.is_unsound();
+        Some(match self.deployment() {
+            _ if self.moment.scheduling == SchedulingStage::Blocked => GateWait::Room,
+            Some(DeploymentStage::Paused) => GateWait::Resumption,
+            _ if self.has_alloc(AllocStage::AwaitingTemplate) => GateWait::Template,
+            _ if self.is_recovering(crashes) => GateWait::Recovery,
+            Some(DeploymentStage::AwaitingPromotion) => GateWait::Promotion,
+            Some(DeploymentStage::Running) => GateWait::Deployment,
+            _ if self.moment.scheduling == SchedulingStage::Pending => GateWait::Scheduler,
+            _ if self.has_alloc(AllocStage::AwaitingReplacement) => GateWait::Replacement,
+            _ if self.has_alloc(AllocStage::Starting) => GateWait::Start,
+            _ if self.older_allocs().any(|alloc| alloc.stage == AllocStage::Stopping) => GateWait::Stop,
+            _ if self.allocs().any(awaits_checks) => GateWait::Checks,
+            _ if self.moment.lacks_allocs => GateWait::Allocations,
+            _ if self.moment.problems.iter().any(|problem| self.counts(problem)) => GateWait::EndOfProblem,
+            _ if self.may_crash_again() => GateWait::EarlierCrash,
+            _ => return None,
+        })
+    }
+
+    /// A task that crashed has recovered when it has run three times as long as before.
+    fn is_recovering(&self, crashes: &BTreeMap<TaskSlot, TaskCrashes>) -> bool {
+        let is_recovering = |alloc: &AllocFacts, task: &TaskFacts| {
+            let Some(own) = crashes.get(&task.slot) else { return false };
+            let is_rare = own.count == 1 && own.longest_run >= RARE_CRASH;
+            match task.running_since {
+                Some(since) if alloc.stage.is_live() => {
+                    !is_rare && self.moment.now.duration_since(since) < own.longest_run.saturating_mul(3)
+                }
+                _ => matches!(alloc.stage, AllocStage::Starting | AllocStage::AwaitingReplacement),
+            }
+        };
+        self.allocs().any(|alloc| alloc.tasks.iter().any(|task| is_recovering(alloc, task)))
+    }
+
+    /// A crash before the deploy cannot fail it. If there is time, the gate waits to see whether it comes again.
+    fn may_crash_again(&self) -> bool {
+        let time_to_repeat = |task: &TaskFacts| {
+            let own = task.crashes.filter(|own| own.version >= self.deploy.version && own.last < self.deploy.time)?;
+            own.longest_run.checked_sub(self.moment.now.duration_since(task.running_since?))
+        };
+        let mut times = self.live_allocs().flat_map(|alloc| &alloc.tasks).filter_map(time_to_repeat);
+        times.any(|time| time.is_positive() && time < self.clock.limit - self.clock.elapsed)
+    }
+
+    fn counts(&self, problem: &GateProblem) -> bool {
+        match (problem.topic, self.moment.shape) {
+            (GateTopic::OlderRuns, _) => false,
+            // The allocations of a parent's runs are not among the facts.
+            (_, JobShape::Parent { .. }) | (GateTopic::Shortfall, _) => true,
+            (GateTopic::Allocations, _) => false,
+            _ => problem.is_error && problem.since >= self.deploy.index,
+        }
+    }
+
+    /// A placement or a restart begins the watch again.
+    fn continue_watch(&self, earlier: Option<SteadyWatch>) -> SteadyWatch {
+        let own = SteadyWatch {
+            last_moment: self.clock.elapsed,
+            length: SignedDuration::ZERO,
+            last_placed: self.allocs().map(|alloc| alloc.placed).max().unwrap_or_default(),
+            last_interrupted: self.allocs().flat_map(|alloc| &alloc.tasks).filter_map(|task| task.interrupted).max(),
+            is_repeated: earlier.is_some(),
+        };
+        // The correction of a client's wrong clock differs a little from one report to the next.
+        let is_interrupted = |earlier: &SteadyWatch| match (own.last_interrupted, earlier.last_interrupted) {
+            (Some(now), Some(before)) => now.duration_since(before) > SignedDuration::from_secs(1),
+            (now, _) => now.is_some(),
+        };
+        match earlier {
+            Some(earlier) if own.last_placed <= earlier.last_placed && !is_interrupted(&earlier) => {
+                // A time in which the cluster could not be read counts only in part.
+                let length = earlier.length + (own.last_moment - earlier.last_moment).min(GATE_WATCH / 2);
+                SteadyWatch { last_moment: own.last_moment, length, ..earlier }
+            }
+            _ => own,
+        }
+    }
+
+    fn end_of_watch(&self, known: &BTreeMap<Id, RememberedChecks>) -> GateState {
+        let checks_of = |alloc: &AllocFacts| known.get(&alloc.id).map_or(alloc.checks, |own| own.facts);
+        let unread = Vec::from_iter(
+            self.live_allocs().filter(|alloc| matches!(checks_of(alloc), CheckFacts::Unread | CheckFacts::Unreadable)),
+        );
+        // Garbage collection removes a deployment, but leaves its verdicts on the allocations.
+        let is_judged = |alloc: &AllocFacts| match self.deployment() {
+            None => alloc.was_healthy,
+            Some(stage) => stage == DeploymentStage::Successful,
+        };
+        let (outdated_allocs, shape) = (self.outdated_allocs(), self.moment.shape);
+        match unread.iter().find(|alloc| !is_judged(alloc)) {
+            _ if self.live_allocs().next().is_none() && (shape == JobShape::LongRunning || outdated_allocs > 0) => {
+                GateState::Failed(GateFailure::RunsNowhere)
+            }
+            _ if self.live_allocs().any(|alloc| checks_of(alloc).is_unsound()) => self.wait_for(GateWait::Checks),
+            Some(alloc) if checks_of(alloc) == CheckFacts::Unread && !self.is_late() => {
+                GateState::Waiting(GateWait::CheckResults)
+            }
+            Some(_) if self.is_retry() => GateState::Failed(GateFailure::UncheckedRetry),
+            Some(_) => GateState::Unknown,
+            None => GateState::Passed(GateCaveats {
+                is_untried: shape == JobShape::Parent { is_untried: true },
+                outdated_allocs,
+                has_unread_checks: !unread.is_empty(),
+                has_unknown_nodes: self.moment.has_unknown_nodes,
+                successor: Some(self.moment.submission.version).filter(|version| *version > self.deploy.version),
+            }),
+        }
+    }
+}
+
+impl AllocStage {
+    fn is_live(self) -> bool {
+        use AllocStage::{AwaitingTemplate, BetweenRuns, Running, Starting};
+        matches!(self, Starting | AwaitingTemplate | Running | BetweenRuns)
+    }
+}
+
+impl CheckFacts {
+    /// Returns true if the results were read, and a check does not pass.
+    pub(super) fn is_unsound(self) -> bool {
+        matches!(self, CheckFacts::Pending | CheckFacts::Failing)
+    }
+}
+
+impl DeploymentStage {
+    fn is_failure(self) -> bool {
+        matches!(self, DeploymentStage::Failed | DeploymentStage::RolledBack)
+    }
+}

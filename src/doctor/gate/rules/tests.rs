@@ -1,0 +1,352 @@
+//! There is a test for each row of "What passes" in `docs/ci.md`. The deploy is version 1, in entry 100, at second 0.
+
+use super::AllocStage::*;
+use super::GateState::{Failed, Passed, Unknown};
+use super::*;
+
+const PASSED: GateState = Passed(GateCaveats {
+    is_untried: false,
+    outdated_allocs: 0,
+    has_unread_checks: false,
+    has_unknown_nodes: false,
+    successor: None,
+});
+const LIMIT: i64 = 600;
+
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_second(1_000_000 + second).unwrap()
+}
+
+fn deployment(version: u64, stage: DeploymentStage, changed: u64) -> DeploymentFacts {
+    DeploymentFacts { version, stage, changed: Index(changed) }
+}
+
+fn alloc(version: u64, stage: AllocStage) -> AllocFacts {
+    let tasks = vec![TaskFacts { running_since: (stage == Running).then(|| at(0)), ..TaskFacts::default() }];
+    AllocFacts { version, placed: Index(101), changed: Index(102), stage, tasks, ..AllocFacts::default() }
+}
+
+fn problem(topic: GateTopic, is_error: bool, since: u64) -> GateProblem {
+    GateProblem { topic, is_error, since: Index(since) }
+}
+
+/// Lets the first task crash at `second`, after a run of `lasted` seconds, and start again five seconds later.
+fn crash(job: &mut DeployMoment, second: i64, lasted: i64) {
+    let (now, task) = (job.now, &mut job.allocs[0].tasks[0]);
+    if now >= at(second) {
+        let longest_run = SignedDuration::from_secs(lasted);
+        task.crashes = Some(TaskCrashes { version: 1, count: 1, last: at(second), longest_run });
+        (task.interrupted, task.running_since) = (Some(at(second)), Some(at(second + 5)).filter(|start| *start <= now));
+        job.allocs[0].stage = if now < at(second + 5) { Starting } else { Running };
+    }
+}
+
+/// Asks the gate every second, and returns when and how it ends. `change` gets a service that works, and the second.
+fn run_within(limit: i64, change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
+    let mut memory = GateMemory::default();
+    for second in 0..limit + 100 {
+        let mut moment = DeployMoment {
+            now: at(second),
+            submission: JobSubmission { job_created: Index(10), version: 1, index: Index(100), time: at(0) },
+            deployments: vec![deployment(1, DeploymentStage::Successful, 110)],
+            allocs: vec![alloc(1, Running)],
+            ..DeployMoment::default()
+        };
+        change(&mut moment, second);
+        let clock = GateClock { elapsed: SignedDuration::from_secs(second), limit: SignedDuration::from_secs(limit) };
+        let step = judge(&moment, memory, clock);
+        if step.verdict("pay", None).is_some() {
+            return (second, step.state);
+        }
+        memory = step.memory;
+    }
+    panic!("the gate does not end");
+}
+
+fn run(change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
+    run_within(LIMIT, change)
+}
+
+/// Returns how the gate ends if the job is changed until second 100.
+fn run_changed_at_first(change: impl Fn(&mut DeployMoment)) -> (i64, GateState) {
+    run(|job, second| {
+        if second < 100 {
+            change(job);
+        }
+    })
+}
+
+fn out_of_time(wait: GateWait) -> (i64, GateState) {
+    (LIMIT, Failed(GateFailure::OutOfTime(wait)))
+}
+
+#[test]
+fn a_service_waits_for_its_deployment_its_rolling_update_and_every_task() {
+    let changes: [fn(&mut DeployMoment); 5] = [
+        |job| job.deployments[0].stage = DeploymentStage::Running,
+        |job| job.scheduling = SchedulingStage::Pending,
+        |job| job.allocs.push(alloc(1, Starting)),
+        |job| job.allocs.push(alloc(1, AwaitingReplacement)),
+        |job| job.allocs.push(alloc(0, Stopping)),
+    ];
+    for change in changes {
+        assert_eq!(run_changed_at_first(change), (130, PASSED));
+    }
+    assert_eq!(run(|_, _| {}), (30, PASSED));
+}
+
+#[test]
+fn a_deployment_that_fails_is_rolled_back_or_is_cancelled_fails_at_once() {
+    for stage in [DeploymentStage::Failed, DeploymentStage::RolledBack, DeploymentStage::Cancelled] {
+        let ended = run(|job, second| match second {
+            ..20 => job.deployments[0].stage = DeploymentStage::Running,
+            _ => (job.deployments[0].stage, job.submission.version, job.submission.index) = (stage, 2, Index(110)),
+        });
+        assert_eq!(ended, (20, Failed(GateFailure::Deployment { version: 1, stage })));
+    }
+    assert_eq!(run(|job, _| job.is_rolled_back = true), (0, Failed(GateFailure::RolledBack)));
+    let replaced = run(|job, second| job.submission.job_created = Index(if second < 9 { 10 } else { 200 }));
+    assert_eq!(replaced, (9, Failed(GateFailure::Replaced)));
+}
+
+#[test]
+fn the_good_file_passes_after_a_rollback() {
+    let again = run(|job, _| {
+        job.deployments =
+            vec![deployment(0, DeploymentStage::RolledBack, 80), deployment(1, DeploymentStage::Successful, 90)];
+        job.problems.push(problem(GateTopic::Allocations, true, 80));
+    });
+    assert_eq!(again, (30, PASSED));
+}
+
+fn retry(change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
+    run(|job, second| {
+        job.deployments = vec![deployment(1, DeploymentStage::Failed, 90)];
+        change(job, second);
+    })
+}
+
+#[test]
+fn a_retry_passes_only_if_every_allocation_runs_that_version() {
+    assert_eq!(retry(|_, _| {}), (30, PASSED));
+    let changes: [fn(&mut DeployMoment); 3] =
+        [|job| job.allocs.push(alloc(0, Running)), |job| job.has_manual_health = true, |job| job.lacks_allocs = true];
+    for change in changes {
+        assert_eq!(retry(|job, _| change(job)), (1, Failed(GateFailure::NotResumed)));
+    }
+}
+
+#[test]
+fn a_retry_needs_the_results_of_its_checks() {
+    let with = |checks| retry(|job, _| (job.allocs[0].checks, job.allocs[0].was_healthy) = (checks, true));
+    assert_eq!(with(CheckFacts::Failing), out_of_time(GateWait::Checks));
+    assert_eq!(with(CheckFacts::Unreadable), (30, Failed(GateFailure::UncheckedRetry)));
+    assert_eq!(with(CheckFacts::Unread), (LIMIT, Failed(GateFailure::UncheckedRetry)));
+}
+
+#[test]
+fn a_task_that_crashes_must_run_three_times_as_long_as_before() {
+    assert_eq!(run(|job, _| crash(job, 20, 20)), (25 + 60 + 30, PASSED));
+    assert_eq!(run(|job, _| crash(job, 10, 9999)), (15 + 30 + 30, PASSED), "only the time since the deploy counts");
+    assert_eq!(run(|job, second| crash(job, second.max(25) / 25 * 25, 20)), out_of_time(GateWait::Recovery));
+}
+
+#[test]
+fn a_crash_still_counts_in_a_new_allocation() {
+    let replaced = run(|job, second| match second {
+        ..25 => crash(job, 20, 20),
+        _ => (job.allocs[0].placed, job.allocs[0].tasks[0].running_since) = (Index(120), Some(at(25))),
+    });
+    assert_eq!(replaced, (25 + 60 + 30, PASSED));
+}
+
+#[test]
+fn only_a_single_crash_after_two_minutes_needs_no_longer_run() {
+    let with_crashes = |crashes: &[[i64; 2]]| {
+        run_within(900, |job, second| {
+            job.scheduling = if second < 200 { SchedulingStage::Pending } else { SchedulingStage::Done };
+            crashes.iter().for_each(|[time, lasted]| crash(job, *time, *lasted));
+        })
+    };
+    assert_eq!(with_crashes(&[[200, 200]]), (205 + 30, PASSED));
+    assert_eq!(with_crashes(&[[200, 100]]), (205 + 300 + 30, PASSED));
+    assert_eq!(with_crashes(&[[5, 5], [200, 190]]), (205 + 570 + 30, PASSED));
+}
+
+#[test]
+fn a_crash_before_the_deploy_lengthens_the_watch_but_cannot_fail_it() {
+    assert_eq!(run(|job, _| crash(job, -17, 217)), (205 + 30, PASSED));
+    assert_eq!(run_within(60, |job, _| crash(job, -17, 217)), (30, PASSED));
+    let of_older_version = run(|job, _| {
+        crash(job, 0, 20);
+        job.allocs[0].tasks[0].crashes.iter_mut().for_each(|crashes| crashes.version = 0);
+    });
+    assert_eq!(of_older_version, (5 + 30, PASSED));
+}
+
+#[test]
+fn an_allocation_that_nomad_will_not_replace_fails_before_the_time_limit() {
+    let during_deployment = run(|job, _| {
+        job.deployments[0].stage = DeploymentStage::Running;
+        job.allocs.push(alloc(1, GivenUp));
+    });
+    assert_eq!(during_deployment, (1, Failed(GateFailure::GivenUp)));
+    let for_one_moment = run(|job, second| job.allocs.extend((second == 5).then(|| alloc(1, GivenUp))));
+    assert_eq!(for_one_moment, (6 + 30, PASSED));
+    let long_ago = run(|job, _| job.allocs.push(AllocFacts { changed: Index(50), ..alloc(1, GivenUp) }));
+    assert_eq!(long_ago, (30, PASSED));
+}
+
+#[test]
+fn what_needs_a_person_is_named_and_fails_at_the_time_limit() {
+    type Change = fn(&mut DeployMoment);
+    let cases: [(Change, GateWait); 4] = [
+        (|job| job.deployments[0].stage = DeploymentStage::AwaitingPromotion, GateWait::Promotion),
+        (|job| job.deployments[0].stage = DeploymentStage::Paused, GateWait::Resumption),
+        (|job| job.scheduling = SchedulingStage::Blocked, GateWait::Room),
+        (|job| job.allocs[0].stage = AwaitingTemplate, GateWait::Template),
+    ];
+    for (change, wait) in cases {
+        assert_eq!(run_changed_at_first(change), (130, PASSED));
+        let stuck = run(|job, _| {
+            job.deployments[0].stage = DeploymentStage::Running;
+            change(job);
+        });
+        assert_eq!(stuck, out_of_time(wait));
+    }
+}
+
+#[test]
+fn an_older_version_may_stay_on_a_node_unless_the_new_one_runs_nowhere() {
+    let caveats = GateCaveats { outdated_allocs: 1, ..GateCaveats::default() };
+    assert_eq!(run(|job, _| job.allocs.push(alloc(0, Running))), (30, Passed(caveats)));
+    assert_eq!(run(|job, _| job.allocs = vec![alloc(0, Running)]), (30, Failed(GateFailure::RunsNowhere)));
+    assert_eq!(run(|job, _| job.allocs.clear()), (30, Failed(GateFailure::RunsNowhere)));
+}
+
+#[test]
+fn a_batch_job_passes_when_it_has_succeeded_or_has_run_for_thirty_seconds() {
+    let ending =
+        |end, shape| run(|job, second| job.shape = if second < end { JobShape::UnfinishedBatch } else { shape });
+    assert_eq!(ending(8, JobShape::SucceededBatch), (8, PASSED));
+    assert_eq!(ending(8, JobShape::FailedBatch), (9, Failed(GateFailure::Batch)));
+    assert_eq!(ending(40, JobShape::FailedBatch), (30, PASSED));
+}
+
+#[test]
+fn a_parent_fails_only_for_the_runs_of_its_new_version() {
+    let with = |is_untried, topic| {
+        run(|job, _| {
+            (job.shape, job.allocs, job.deployments) = (JobShape::Parent { is_untried }, Vec::new(), Vec::new());
+            job.problems.push(problem(topic, false, 50));
+        })
+    };
+    let untried = GateCaveats { is_untried: true, ..GateCaveats::default() };
+    assert_eq!(with(true, GateTopic::OlderRuns), (30, Passed(untried)));
+    assert_eq!(with(false, GateTopic::FailedRuns), (1, Failed(GateFailure::Runs)));
+    assert_eq!(with(true, GateTopic::Allocations), out_of_time(GateWait::EndOfProblem));
+}
+
+#[test]
+fn a_job_that_runs_nothing_fails() {
+    assert_eq!(run(|job, _| job.shape = JobShape::Stopped), (0, Failed(GateFailure::Stopped)));
+    assert_eq!(run(|job, _| job.shape = JobShape::WithoutCount), (0, Failed(GateFailure::WithoutCount)));
+}
+
+#[test]
+fn a_check_that_fails_or_is_pending_counts_after_a_successful_deployment() {
+    for checks in [CheckFacts::Failing, CheckFacts::Pending] {
+        assert_eq!(run(|job, _| job.allocs[0].checks = checks), out_of_time(GateWait::Checks));
+    }
+    let once =
+        run(|job, second| job.allocs[0].checks = if second == 20 { CheckFacts::Failing } else { CheckFacts::Fine });
+    assert_eq!(once, (21 + 30, PASSED));
+}
+
+#[test]
+fn a_check_that_has_failed_since_the_deployment_counts_until_it_is_seen_to_pass() {
+    let going_silent = |stage| {
+        run(|job, second| match second {
+            ..8 => (job.allocs[0].checks, job.deployments[0].stage) = (CheckFacts::Failing, stage),
+            _ => job.allocs[0].checks = CheckFacts::Unread,
+        })
+    };
+    assert_eq!(going_silent(DeploymentStage::Successful), out_of_time(GateWait::Checks));
+    assert!(matches!(going_silent(DeploymentStage::Running), (38, Passed(_))));
+}
+
+#[test]
+fn a_newer_version_fails_a_deploy_that_did_not_work_yet() {
+    let replaced = |checks| {
+        run(|job, second| match second {
+            ..8 => job.allocs[0].checks = checks,
+            _ => (job.submission.version, job.allocs[0].version, job.allocs[0].placed) = (2, 2, Index(150)),
+        })
+    };
+    assert_eq!(replaced(CheckFacts::Failing), (8, Failed(GateFailure::Superseded(2))));
+    assert_eq!(replaced(CheckFacts::Fine), (38, Passed(GateCaveats { successor: Some(2), ..GateCaveats::default() })));
+}
+
+#[test]
+fn only_a_successful_deployment_stands_in_for_checks_that_cannot_be_read() {
+    let vouched = Passed(GateCaveats { has_unread_checks: true, ..GateCaveats::default() });
+    assert_eq!(run(|job, _| job.allocs[0].checks = CheckFacts::Unread), (30, vouched));
+    let without_deployment = |checks, was_healthy| {
+        run(|job, _| {
+            (job.deployments, job.allocs[0].checks, job.allocs[0].was_healthy) = (Vec::new(), checks, was_healthy)
+        })
+    };
+    assert_eq!(without_deployment(CheckFacts::Unreadable, true), (30, vouched));
+    assert_eq!(without_deployment(CheckFacts::Unreadable, false), (30, Unknown));
+    assert_eq!(without_deployment(CheckFacts::Unread, false), (LIMIT, Unknown));
+}
+
+#[test]
+fn an_exit_by_design_does_not_begin_the_watch_again() {
+    let worker = |job: &mut DeployMoment, second: i64, checks| {
+        job.allocs[0].tasks[0].running_since = Some(at(second / 5 * 5));
+        (job.allocs[0].stage, job.allocs[0].checks) =
+            if second % 5 == 0 { (BetweenRuns, CheckFacts::Failing) } else { (Running, checks) };
+    };
+    assert_eq!(run(|job, second| worker(job, second, CheckFacts::Fine)), (30, PASSED));
+    assert_eq!(run(|job, second| worker(job, second, CheckFacts::Failing)).0, LIMIT + 1);
+    assert_eq!(run(|job, _| job.allocs[0].stage = BetweenRuns), (30, PASSED));
+    let passed_only_in_deployment = run(|job, second| match second {
+        0 => job.deployments[0].stage = DeploymentStage::Running,
+        _ => worker(job, 0, CheckFacts::Fine),
+    });
+    assert_eq!(passed_only_in_deployment, out_of_time(GateWait::Checks));
+    assert_eq!(run(|job, _| worker(job, 0, CheckFacts::Fine)), out_of_time(GateWait::Checks));
+}
+
+#[test]
+fn any_other_restart_or_a_placement_begins_the_watch_again() {
+    let restart = |job: &mut DeployMoment, second| job.allocs[0].tasks[0].interrupted = Some(at(second));
+    assert_eq!(run(|job, second| restart(job, if second < 20 { -99 } else { 20 })), (50, PASSED));
+    assert_eq!(run(|job, second| job.allocs[0].placed = Index(if second < 20 { 101 } else { 150 })), (50, PASSED));
+    assert_eq!(run(|job, second| restart(job, second / 25 * 25)), (LIMIT, Failed(GateFailure::Unsteady)));
+}
+
+#[test]
+fn a_job_that_works_at_the_time_limit_is_still_watched() {
+    assert_eq!(run_within(5, |_, _| {}), (30, PASSED));
+    let crashing = run_within(5, |job, _| crash(job, 20, 20));
+    assert_eq!(crashing, (20, Failed(GateFailure::OutOfTime(GateWait::Recovery))));
+}
+
+#[test]
+fn a_shortfall_always_counts_and_another_error_only_if_it_is_new() {
+    let with = |problem: GateProblem| run(|job, _| job.problems.push(problem));
+    for counting in [problem(GateTopic::Shortfall, false, 50), problem(GateTopic::Other, true, 100)] {
+        assert_eq!(with(counting), out_of_time(GateWait::EndOfProblem));
+    }
+    let harmless = [
+        problem(GateTopic::Other, true, 99),
+        problem(GateTopic::Other, false, 105),
+        problem(GateTopic::Allocations, true, 105),
+    ];
+    for harmless in harmless {
+        assert_eq!(with(harmless), (30, PASSED));
+    }
+    assert_eq!(run(|job, _| job.lacks_allocs = true), out_of_time(GateWait::Allocations));
+}
