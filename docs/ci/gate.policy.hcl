@@ -1,4 +1,5 @@
-# The ACL policy for gate.sh. Name the namespaces that the pipeline deploys to.
+# The ACL policy for gate.sh, which is superseded. `raftscope doctor --live --wait` needs only wait.policy.hcl.
+# Name the namespaces that the pipeline deploys to.
 namespace "prod" {
   # `list-jobs` is needed only to find a job that is given without its namespace.
   capabilities = ["read-job", "list-jobs"]

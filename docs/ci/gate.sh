@@ -1,4 +1,6 @@
 #!/bin/sh
+# Superseded by `raftscope doctor --live --wait`, which needs no backup. See docs/ci.md.
+#
 # Waits until a job that was just submitted works, or fails with the reason why it does not.
 #
 #     gate.sh JOB [SECONDS]

@@ -38,7 +38,8 @@ jobs:
         run: nomad job run -detach pay.nomad.hcl
         env:
           NOMAD_TOKEN: ${{ secrets.NOMAD_TOKEN }}
+      # If the job has checks in Consul, also set CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN.
       - name: Wait until it works
-        run: sh docs/ci/gate.sh prod/pay 600
+        run: raftscope doctor --live --wait 10m prod/pay
         env:
-          NOMAD_TOKEN: ${{ secrets.GATE_TOKEN }} # a token with gate.policy.hcl
+          NOMAD_TOKEN: ${{ secrets.GATE_TOKEN }} # a token with wait.policy.hcl

@@ -1,4 +1,4 @@
-# Audits a backup each night. Findings appear under "Code scanning", and close when they are gone.
+# Audits the cluster's counts each night. Findings appear under "Code scanning", and close when they are gone.
 name: nomad audit
 on:
   schedule:
@@ -13,7 +13,6 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - uses: hashicorp/setup-nomad@v1.0.0
       - name: Reuse the last build of raftscope
         id: cache
         uses: actions/cache/restore@v4
@@ -32,22 +31,17 @@ jobs:
         with:
           path: ~/.cargo/bin/raftscope
           key: ${{ steps.cache.outputs.cache-primary-key }}
-      - name: Take a snapshot
-        run: nomad operator snapshot save backup.snap
+      # To accept the counts that are wrong today, add `--baseline FILE` to both commands.
+      - name: Audit the cluster
+        run: |
+          raftscope audit --live --exit-zero --format sarif > audit.sarif
+          raftscope audit --live
         env:
           NOMAD_ADDR: ${{ vars.NOMAD_ADDR }}
-          NOMAD_TOKEN: ${{ secrets.NOMAD_TOKEN }}
-      - name: Audit it
-        run: sh docs/ci/audit.sh backup.snap reports
+          NOMAD_TOKEN: ${{ secrets.AUDIT_TOKEN }} # a token with audit.policy.hcl
       - name: Show the findings
         if: always()
         uses: github/codeql-action/upload-sarif@v3
         with:
-          sarif_file: reports/audit.sarif
+          sarif_file: audit.sarif
           category: nomad
-      - name: Keep the reports
-        if: always()
-        uses: actions/upload-artifact@v4
-        with:
-          name: nomad-audit
-          path: reports

@@ -1,6 +1,6 @@
 # Deploys a job, and fails with the reason if it does not work. The runner needs `nomad`, and ~/.cargo/bin on its PATH.
 # Set NOMAD_ADDR, NOMAD_TOKEN, GATE_TOKEN and RAFTSCOPE_GIT_URL in the project's CI/CD variables.
-# GATE_TOKEN is a token with gate.policy.hcl.
+# GATE_TOKEN is a token with wait.policy.hcl. If the job has checks in Consul, also set CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN.
 deploy:
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
@@ -9,4 +9,4 @@ deploy:
   script:
     - cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
     - nomad job run -detach pay.nomad.hcl
-    - NOMAD_TOKEN="$GATE_TOKEN" sh docs/ci/gate.sh prod/pay 600
+    - NOMAD_TOKEN="$GATE_TOKEN" raftscope doctor --live --wait 10m prod/pay

@@ -1,25 +1,17 @@
-# Audits the log each night, on a runner that is a Nomad server. The ledger is cached, so each fault fails only once.
-# The runner's user needs ~/.cargo/bin on its PATH, and read access to Nomad's data directory.
+# Audits the cluster's counts each night. The runner needs ~/.cargo/bin on its PATH.
+# Set NOMAD_ADDR, AUDIT_TOKEN and RAFTSCOPE_GIT_URL in the project's CI/CD variables.
+# AUDIT_TOKEN is a token with audit.policy.hcl.
 nomad-audit:
-  tags: [nomad-server]
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
-  variables:
-    NOMAD_DATA: /opt/nomad/data
   script:
-    # Set RAFTSCOPE_GIT_URL in the project's CI/CD variables.
     - cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
-    - raftscope info "$NOMAD_DATA/server/raft"
-    - sh docs/ci/audit.sh "$NOMAD_DATA/server/raft" reports --fail-on new
+    # To accept the counts that are wrong today, add `--baseline FILE` to both commands.
+    - NOMAD_TOKEN="$AUDIT_TOKEN" raftscope audit --live --exit-zero --format junit > audit.xml
+    - NOMAD_TOKEN="$AUDIT_TOKEN" raftscope audit --live
   allow_failure:
     exit_codes: [3]
   artifacts:
     when: always
-    paths: [reports]
-    exclude: [reports/ledger.db]
     reports:
-      junit: reports/audit.xml
-  cache:
-    key: nomad-audit
-    when: always # a failed job must save the ledger too
-    paths: [reports/ledger.db]
+      junit: audit.xml

@@ -1,6 +1,5 @@
 //! Real Nomad, Prometheus and Alertmanager with the files of `deploy/prometheus/`: one incident pages once.
 
-mod gate;
 mod jobs;
 mod monitoring;
 mod pages;
@@ -11,12 +10,6 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::agent::stdout_of;
-
-const BAD_SCRIPT: &str = "sleep 1; exit 42";
-
-fn job_file() -> String {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/live/jobs/pay.hcl").display().to_string()
-}
 
 #[test]
 #[ignore = "needs promtool and amtool"]

@@ -17,6 +17,8 @@ mod dice;
 mod docker;
 mod doctor;
 mod fleet;
+#[cfg(feature = "live")]
+mod gate;
 mod http;
 mod identities;
 mod process;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token, recorded};
 use super::{diagnosis, problem, text};
-use crate::support::commands::{check_schema, run_to};
+use crate::support::commands::{check_sarif, check_schema, run_to};
 
 #[test]
 fn every_problem_of_the_backup_is_found_with_its_cause_and_its_repair() {
@@ -44,6 +44,27 @@ fn an_audit_finds_the_negative_count_in_the_lists_alone() {
     let is_detail =
         |request: &String| ["/v1/job/", "/v1/node", "/v1/client/"].iter().any(|part| request.contains(part));
     assert_eq!(cluster.requests().into_iter().find(is_detail), None);
+}
+
+#[test]
+fn baselines_and_the_reports_for_pipelines_agree_with_those_of_a_backup() {
+    let (cluster, backup, dir) =
+        (PlayedCluster::new(Token::Recommended), recorded("backup.snap"), tempfile::tempdir().unwrap());
+    let [of_live, of_backup] = ["live.json", "backup.json"].map(|name| dir.path().join(name).display().to_string());
+    cluster.run(1, &format!("audit --write-baseline {of_live}"));
+    run_to(1, &["audit", "--write-baseline", &of_backup, &backup]);
+    cluster.run(0, &format!("audit --baseline {of_backup}"));
+    run_to(0, &["audit", "--baseline", &of_live, &backup]);
+
+    let sarif = [cluster.run(1, "audit --format sarif"), run_to(1, &["audit", "--format=sarif", &backup])]
+        .map(|run| run.json());
+    check_sarif(&sarif[0]);
+    for field in ["ruleId", "level", "partialFingerprints"] {
+        let [live, whole] = sarif.each_ref().map(|log| &log["runs"][0]["results"][0][field]);
+        assert!(live == whole && !live.is_null(), "{field}: {live} {whole}");
+    }
+    let junit = [cluster.run(1, "audit --format junit"), run_to(1, &["audit", "--format=junit", &backup])];
+    assert_eq!(junit.map(|run| run.stdout.matches("<failure ").count()), [1, 1]);
 }
 
 #[test]

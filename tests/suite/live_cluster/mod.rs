@@ -4,6 +4,7 @@ mod answers;
 mod checks;
 mod connections;
 mod server;
+mod waiting;
 
 use serde_json::Value;
 

@@ -145,9 +145,19 @@ fn serve(mut stream: TcpStream, token: Token, seen: &Mutex<Vec<String>>, change:
     }
 }
 
-fn recorded_answer(token: Token, path: &str) -> Answer {
+/// Returns the checks of all allocations, whichever of them a request would ask for.
+pub fn recorded_consul_answer() -> Answer {
+    let paths = Token::Recommended.recording()["answers"].as_object().unwrap().keys();
+    recorded_answer(
+        Token::Recommended,
+        paths.filter(|path| path.starts_with("health/")).max_by_key(|path| path.len()).unwrap(),
+    )
+}
+
+pub fn recorded_answer(token: Token, path: &str) -> Answer {
     let answers = &token.recording()["answers"];
-    let answer = answers.get(path).or(answers.get(path.replace("&stale=true", "").replace("?stale=true", "")));
+    let plain = |path: &str| path.replace("&stale=true", "").replace("?stale=true", "");
+    let answer = answers.as_object().unwrap().iter().find(|(known, _)| plain(known) == plain(path)).map(|(_, own)| own);
     let headers = vec![format!("Date: {}", RECORDING["date"].as_str().unwrap())];
     let (status, body) = match answer {
         Some(answer) => (answer["status"].as_u64().unwrap() as u16, answer["body"].as_str().unwrap().to_owned()),

@@ -2,8 +2,6 @@
 
 mod architecture;
 mod deploy;
-#[cfg(unix)]
-mod gate;
 mod generator;
 mod manual;
 #[cfg(unix)]

@@ -8,8 +8,7 @@ use crate::support::commands::{check_sarif, check_schema, fixture};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// A checkout of a repository that has the script where the page has it, and a `PATH` with raftscope and with a `nomad`
-/// that saves the same snapshot whenever it is asked.
+/// A checkout of a repository that has the script where the page has it, and a `PATH` with raftscope.
 struct Runner {
     dir: TempDir,
 }
@@ -28,8 +27,6 @@ impl Runner {
             assert!(made.success());
         };
         program("raftscope", format!("exec '{}' \"$@\"", env!("CARGO_BIN_EXE_raftscope")));
-        let snapshot = fixture("oracles/real-2.0.5/backup.snap");
-        program("nomad", format!("[ \"$1 $2 $3\" = 'operator snapshot save' ]\ncp '{snapshot}' \"$4\""));
         program(
             "cargo",
             r#"install="install --locked --git $RAFTSCOPE_GIT_URL raftscope"
@@ -168,36 +165,24 @@ fn pipeline(name: &str) -> Value {
     serde_saphyr::from_str(&text).unwrap_or_else(|e| panic!("{e}\n{text}"))
 }
 
+/// `tests/live/gate/pipelines.rs` runs the other commands of these pipelines.
 #[test]
-fn every_command_of_the_deploy_pipelines_runs() {
-    let (github, gitlab) = (pipeline("github-deploy"), pipeline("gitlab-deploy"));
-    let steps = github["jobs"]["deploy"]["steps"].as_array().unwrap().iter().filter_map(|step| step["run"].as_str());
-    let script = gitlab["deploy"]["script"].as_array().unwrap().iter().filter_map(Value::as_str);
-    for lines in [Vec::from_iter(steps), Vec::from_iter(script)] {
+fn each_pipeline_installs_raftscope_and_quotes_no_task() {
+    for name in ["github", "github-deploy", "gitlab", "gitlab-deploy"] {
+        let pipeline = pipeline(name);
+        let job = pipeline.get("jobs").unwrap_or(&pipeline).as_object().unwrap().values().next().unwrap();
+        let steps = job.get("steps").unwrap_or(&job["script"]).as_array().unwrap();
+        let lines = Vec::from_iter(steps.iter().filter_map(|step| step.get("run").unwrap_or(step).as_str()));
         let runner = Runner::without_raftscope();
-        // `gate.rs` tests the gate itself.
-        fs::write(runner.path("docs/ci/gate.sh"), "command -v raftscope >/dev/null && echo \"$@\"").unwrap();
-        fs::write(runner.path("bin/nomad"), "#!/bin/sh\n[ \"$1 $2 $3\" = 'job run -detach' ]").unwrap();
-        let line = |line| runner.run_to(0, &format!("GATE_TOKEN=secret\n{line}"), "");
-        assert_eq!(String::from_iter(lines.into_iter().map(line)), "prod/pay 600\n");
+        runner.run_to(0, lines[0], "");
+        runner.run_to(0, "raftscope --version", "");
+        assert!(lines.concat().contains("--live") && !lines.concat().contains("--task-logs"), "{name}");
     }
 }
 
 #[test]
-fn the_pipelines_are_yaml_and_every_command_in_them_runs() {
-    let [github, gitlab] = ["github", "gitlab"].map(pipeline);
-
-    let steps = github["jobs"]["audit"]["steps"].as_array().unwrap();
-    assert!(steps.iter().all(|step| step["run"].is_string() != step["uses"].is_string()), "{steps:#?}");
-    let runner = Runner::without_raftscope();
-    for line in steps.iter().filter_map(|step| step["run"].as_str()) {
-        runner.run_to(0, line, "");
-    }
-    runner.check_reports();
-    let uploaded = steps.iter().find_map(|step| step["with"]["sarif_file"].as_str()).unwrap();
-    assert!(runner.path(uploaded).exists());
-
-    let job = &gitlab["nomad-audit"];
+fn every_command_of_the_pipeline_on_a_server_runs() {
+    let job = &pipeline("gitlab-server")["nomad-audit"];
     let (runner, data) = (Runner::without_raftscope(), data_dir("oracles/healthy"));
     for line in job["script"].as_array().unwrap() {
         runner.run_to(0, line.as_str().unwrap(), data.path().to_str().unwrap());

@@ -1,7 +1,8 @@
-//! `docs/ci/gate.sh` after good and bad deploys on real servers. The deploys of one test run side by side.
+//! `doctor --live --wait` after good and bad deploys on real servers. The deploys of one test run side by side.
+
+mod pipelines;
 
 use std::fs::{self, File};
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -9,7 +10,6 @@ use std::thread;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{BAD_SCRIPT, job_file};
 use crate::agent::{Agent, eventually, stdout_of, text};
 use crate::process::program;
 use crate::recorder::cluster::Cluster;
@@ -17,30 +17,31 @@ use crate::recorder::cluster::Cluster;
 const VERSION: &str = "1.11.3";
 const GOOD_SCRIPT: &str = "sleep 3600";
 const OTHER_GOOD_SCRIPT: &str = "sleep 3601";
+const BAD_SCRIPT: &str = "sleep 1; exit 42";
 const SECOND: u64 = 1_000_000_000;
 
-/// A gate that runs. Its `nomad` notes each backup that succeeds.
+/// A gate that runs.
 struct Gate {
     process: Child,
     dir: TempDir,
 }
 
+/// Returns a `PATH` with `nomad`, raftscope and the system's programs.
+fn search_path() -> String {
+    let folder = |program: &Path| program.parent().unwrap().display().to_string();
+    format!("{}:{}:/usr/bin:/bin", folder(&program(VERSION)), folder(env!("CARGO_BIN_EXE_raftscope").as_ref()))
+}
+
 impl Gate {
     /// `nomad` is any command with the address and the token that the gate is to use.
-    fn start(nomad: &Command, arguments: &[&str]) -> Self {
+    fn start(nomad: &Command, job: &str, limit: &str) -> Self {
+        Gate::of_command(nomad, Command::new("raftscope").args(["doctor", "--live", "--wait", limit, job]))
+    }
+
+    fn of_command(nomad: &Command, gate: &mut Command) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let (real, counting) = (program(VERSION), dir.path().join("nomad"));
-        let script = format!("#!/bin/sh\n{real:?} \"$@\" || exit\n[ $2 != snapshot ] || echo >>\"$0.backups\"\n");
-        fs::write(&counting, script).unwrap();
-        fs::set_permissions(&counting, fs::Permissions::from_mode(0o755)).unwrap();
-        fs::create_dir(dir.path().join("tmp")).unwrap();
-        let raftscope = Path::new(env!("CARGO_BIN_EXE_raftscope")).parent().unwrap();
-        let mut gate = Command::new("/bin/sh");
-        gate.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ci/gate.sh")).args(arguments).env_clear();
-        gate.envs(nomad.get_envs().filter_map(|(name, value)| Some((name, value?))));
-        gate.env("PATH", format!("{}:{}:/usr/bin:/bin", dir.path().display(), raftscope.display()));
-        gate.env("GATE_INTERVAL", "6").env("TMPDIR", dir.path().join("tmp"));
-        gate.stdout(Stdio::piped()).stderr(File::create(dir.path().join("stderr")).unwrap());
+        gate.env_clear().envs(nomad.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        gate.env("PATH", search_path()).stdout(Stdio::piped()).stderr(File::create(dir.path().join("stderr")).unwrap());
         Gate { process: gate.spawn().unwrap(), dir }
     }
 
@@ -48,23 +49,19 @@ impl Gate {
         fs::read_to_string(self.dir.path().join("stderr")).unwrap()
     }
 
-    /// Waits for its end, and returns how many backups it took.
     #[track_caller]
-    fn backups_until(mut self, code: i32, words: &str) -> usize {
+    fn ends_with(mut self, code: i32, words: &str) {
         let stdout = std::io::read_to_string(self.process.stdout.take().unwrap()).unwrap();
-        let (status, printed) = (self.process.wait().unwrap(), stdout + &self.stderr());
-        assert!(status.code() == Some(code) && printed.contains(words), "{status}: {printed}");
-        assert_eq!(self.dir.path().join("tmp").read_dir().unwrap().count(), 0, "a backup was left behind");
-        fs::read(self.dir.path().join("nomad.backups")).unwrap_or_default().len()
-    }
-
-    #[track_caller]
-    fn ends_with(self, code: i32, words: &str) {
-        assert_eq!(self.backups_until(code, words), 1);
+        let (status, stderr) = (self.process.wait().unwrap(), self.stderr());
+        assert!(
+            status.code() == Some(code) && format!("{stderr}{stdout}").contains(words),
+            "{status}: {stderr}{stdout}"
+        );
+        assert!(stderr.lines().zip(stderr.lines().skip(1)).all(|(one, next)| one != next), "{stderr}");
     }
 }
 
-/// An agent with the namespace `prod`, and a token with the policy of `docs/ci/`.
+/// An agent with the namespace `prod`, and a token with the gate's policy.
 struct Pipeline {
     agent: Agent,
     token: String,
@@ -74,7 +71,7 @@ impl Pipeline {
     fn start() -> Self {
         let mut pipeline = Pipeline { agent: Agent::start(VERSION), token: String::new() };
         pipeline.nomad("namespace apply prod");
-        pipeline.token = pipeline.token_with("gate", include_str!("../../../docs/ci/gate.policy.hcl"));
+        pipeline.token = pipeline.token_with("gate", include_str!("../../docs/ci/wait.policy.hcl"));
         pipeline
     }
 
@@ -93,16 +90,11 @@ impl Pipeline {
     }
 
     fn gate(&self, job: &str) -> Gate {
-        self.gate_within(job, "240")
+        self.gate_within(job, "4m")
     }
 
-    fn gate_within(&self, job: &str, seconds: &str) -> Gate {
-        Gate::start(&self.agent.nomad(&self.token, ""), &[job, seconds])
-    }
-
-    fn gate_on_backups(&self, job: &str, seconds: &str) -> Gate {
-        let token = self.token_with("backups", r#"operator { capabilities = ["snapshot-save"] }"#);
-        Gate::start(&self.agent.nomad(&token, ""), &[job, seconds])
+    fn gate_within(&self, job: &str, limit: &str) -> Gate {
+        Gate::start(&self.agent.nomad(&self.token, ""), job, limit)
     }
 
     fn deploy(&self, job: &Value) -> Gate {
@@ -182,37 +174,47 @@ fn a_rollback_fails_until_the_good_file_is_submitted_again(pipeline: &Pipeline) 
     pipeline.wait_for_version("pay", 0);
     pipeline.deploy(&bad).ends_with(1, "exit code 42");
     pipeline.wait_for_version("pay", 2);
-
-    let on_backups = || pipeline.gate_on_backups("pay", "240");
-    on_backups().backups_until(1, "Nomad rolled its deploy back");
-    pipeline.gate("pay").ends_with(1, "Nomad rolled its deploy back");
-
-    let gate = pipeline.deploy(&good);
-    assert!(on_backups().backups_until(0, "no permission to read pay") >= 2);
-    gate.ends_with(0, "2 of 2 running");
+    pipeline.gate("pay").ends_with(1, "Nomad rolled it back");
+    pipeline.deploy(&good).ends_with(0, "2 of 2 running");
 }
 
 fn a_crash_loop_fails_and_its_repair_passes(pipeline: &Pipeline) {
     let version = |script| restarting(service("cart", script, json!({})));
     pipeline.submit(&version(BAD_SCRIPT));
     pipeline.wait_for_two_restarts("cart");
-    pipeline.gate_within("cart", "0").ends_with(1, "exit code 42");
+    pipeline.gate_within("cart", "0s").ends_with(1, "exit code 42");
     pipeline.deploy(&version(GOOD_SCRIPT)).ends_with(0, "2 of 2 running");
 }
 
 fn a_crash_after_a_successful_deployment_fails(pipeline: &Pipeline) {
     pipeline.submit(&restarting(service("late", "sleep 20; exit 7", json!({}))));
     pipeline.wait_for_version("late", 0);
-    let on_backups = pipeline.gate_on_backups("late", "50");
-    pipeline.gate_within("late", "50").ends_with(1, "exit code 7");
-    on_backups.backups_until(1, "exit code 7");
+    pipeline.gate_within("late", "50s").ends_with(1, "exit code 7");
 }
 
-#[track_caller]
-fn assert_passes_both_ways(pipeline: &Pipeline, job: &Value) {
-    let on_api = pipeline.deploy(job);
-    pipeline.gate_on_backups(text(job, "ID"), "240").backups_until(0, "passes");
-    on_api.backups_until(0, "passes");
+fn workers_that_exit_by_design_pass(pipeline: &Pipeline) {
+    let mut job = restarting(service("consumers", "sleep $((16 + NOMAD_ALLOC_INDEX * 5))", json!({"MaxParallel": 3})));
+    job["TaskGroups"][0]["Count"] = 3.into();
+    pipeline.deploy(&job).ends_with(0, "The deploy of prod/consumers passes.");
+}
+
+/// Nothing listens on the port of the check.
+fn with_failing_check(mut job: Value) -> Value {
+    let check = json!({ "Name": "alive", "Type": "tcp", "Interval": SECOND, "Timeout": SECOND });
+    job["TaskGroups"][0]["Networks"] = json!([{ "DynamicPorts": [{ "Label": "http" }] }]);
+    job["TaskGroups"][0]["Services"] =
+        json!([{ "Name": job["ID"], "Provider": "nomad", "PortLabel": "http", "Checks": [check] }]);
+    job
+}
+
+fn a_failing_check_fails_although_the_deployment_succeeds(pipeline: &Pipeline) {
+    pipeline.submit(&with_failing_check(service("deaf", GOOD_SCRIPT, json!({}))));
+    pipeline.wait_for_version("deaf", 0);
+    pipeline.gate_within("deaf", "10s").ends_with(1, "check \"alive\" of service deaf has the status failure");
+}
+
+fn a_system_job_gets_its_reason_without_the_right_to_read_nodes(pipeline: &Pipeline) {
+    pipeline.deploy(&job("shipper", "system", BAD_SCRIPT, json!({}))).ends_with(1, "exit code 42");
 }
 
 fn earlier_crashes_do_not_fail_a_higher_count(pipeline: &Pipeline) {
@@ -222,7 +224,7 @@ fn earlier_crashes_do_not_fail_a_higher_count(pipeline: &Pipeline) {
     pipeline.submit(&job);
     pipeline.wait_for_two_restarts("site");
     job["TaskGroups"][0]["Count"] = 3.into();
-    assert_passes_both_ways(pipeline, &job);
+    pipeline.deploy(&job).ends_with(0, "passes");
 }
 
 fn a_retry_passes_after_the_missing_variable_was_written(pipeline: &Pipeline) {
@@ -232,7 +234,7 @@ fn a_retry_passes_after_the_missing_variable_was_written(pipeline: &Pipeline) {
     job["TaskGroups"][0]["Tasks"][0]["Templates"] = json!([{ "DestPath": "local/key", "EmbeddedTmpl": template }]);
     pipeline.deploy(&job).ends_with(1, "the deployment of version 0 failed");
     pipeline.nomad("var put nomad/jobs/mail key=value");
-    assert_passes_both_ways(pipeline, &job);
+    pipeline.deploy(&job).ends_with(0, "passes");
 }
 
 fn canaries_wait_for_their_promotion(pipeline: &Pipeline) {
@@ -242,7 +244,7 @@ fn canaries_wait_for_their_promotion(pipeline: &Pipeline) {
     let gate = pipeline.deploy(&version(OTHER_GOOD_SCRIPT));
     let is_ready = |row: &Value| row["JobVersion"] == 1 && row["TaskGroups"]["app"]["HealthyAllocs"] == 1;
     pipeline.wait_for("search", "deployments", is_ready);
-    pipeline.gate_within("prod/search", "10").ends_with(1, "promotion");
+    pipeline.gate_within("prod/search", "10s").ends_with(1, "promotion");
     pipeline.nomad("job promote -detach search");
     gate.ends_with(0, "2 of 2 running");
     assert_eq!(pipeline.running_versions("search"), [1, 1]);
@@ -252,7 +254,9 @@ fn a_system_job_passes_when_every_node_has_the_new_version(pipeline: &Pipeline) 
     let update = json!({ "Update": { "MaxParallel": 1, "Stagger": 35 * SECOND, "MinHealthyTime": 15 * SECOND } });
     pipeline.submit(&job("agent", "system", GOOD_SCRIPT, json!({})));
     eventually(|| (pipeline.running_versions("agent") == [0, 0]).then_some(())).expect("it does not start");
-    pipeline.deploy(&job("agent", "system", OTHER_GOOD_SCRIPT, update)).ends_with(0, "runs on 2 of 2 nodes");
+    pipeline
+        .deploy(&job("agent", "system", OTHER_GOOD_SCRIPT, update))
+        .ends_with(0, "passes, but the token may not read the nodes");
     assert_eq!(pipeline.running_versions("agent"), [1, 1]);
 }
 
@@ -285,18 +289,30 @@ fn a_new_version_of_a_parent_passes_before_it_has_run(pipeline: &Pipeline) {
 
 fn short_jobs_get_their_own_verdicts(pipeline: &Pipeline) {
     pipeline.deploy(&job("migrate-all", "batch", "sleep 8; exit 5", json!({}))).ends_with(1, "exit code 5");
-    pipeline.gate("prod/migrate").ends_with(2, "the cluster has no job prod/migrate");
+    pipeline.gate("prod/migrate").ends_with(2, "the cluster has no job `prod/migrate`");
     pipeline.deploy(&job("migrate", "batch", "true", json!({}))).ends_with(0, "it succeeded");
     let mut idle = service("idle", GOOD_SCRIPT, json!({}));
     idle["TaskGroups"][0]["Count"] = 0.into();
     pipeline.deploy(&idle).ends_with(1, "a count of 0");
-    let stranger = pipeline.token_with("nodes", r#"node { policy = "read" }"#);
-    Gate::start(&pipeline.agent.nomad(&stranger, ""), &["migrate"]).backups_until(2, "no permission to take a backup");
+    let stranger = pipeline.token_with("lists", r#"namespace "prod" { capabilities = ["list-jobs"] }"#);
+    Gate::start(&pipeline.agent.nomad(&stranger, ""), "migrate", "4m").ends_with(2, "\"read-job\"");
+}
+
+fn the_superseded_script_still_works(pipeline: &Pipeline) {
+    let token = pipeline.token_with("script", include_str!("../../docs/ci/gate.policy.hcl"));
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ci/gate.sh");
+    let deploy = |id: &str, task: &str| {
+        pipeline.submit(&service(id, task, json!({})));
+        Gate::of_command(&pipeline.agent.nomad(&token, ""), Command::new("sh").arg(&script).args([id, "240"]))
+    };
+    let (good, bad) = (deploy("old-good", GOOD_SCRIPT), deploy("old-bad", BAD_SCRIPT));
+    bad.ends_with(1, "exit code 42");
+    good.ends_with(0, "2 of 2 running");
 }
 
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
-fn it_passes_each_kind_of_good_deploy_and_fails_a_bad_one_with_one_backup() {
+fn it_passes_each_kind_of_good_deploy_and_fails_a_bad_one() {
     let pipeline = Pipeline::start();
     let _second_node = pipeline.agent.add_client("birch", "");
     let deploys = [
@@ -310,6 +326,10 @@ fn it_passes_each_kind_of_good_deploy_and_fails_a_bad_one_with_one_backup() {
         groups_without_a_deployment_wait_for_each_task,
         a_new_version_of_a_parent_passes_before_it_has_run,
         short_jobs_get_their_own_verdicts,
+        workers_that_exit_by_design_pass,
+        a_failing_check_fails_although_the_deployment_succeeds,
+        a_system_job_gets_its_reason_without_the_right_to_read_nodes,
+        the_superseded_script_still_works,
     ];
     side_by_side(&pipeline, &deploys);
 }
@@ -319,10 +339,12 @@ fn it_passes_each_kind_of_good_deploy_and_fails_a_bad_one_with_one_backup() {
 fn it_survives_the_loss_of_the_leader() {
     let mut cluster = Cluster::start();
     let _client = cluster.add_client("ash");
-    stdout_of(cluster.nomad("job run -detach").arg(job_file()));
+    stdout_of(
+        cluster.nomad("job run -detach").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/live/jobs/pay.hcl")),
+    );
     // The gate asks the leader itself, so its requests fail until that server is back.
-    let (leader, gate) = (cluster.leader(), Gate::start(&cluster.nomad("status"), &["pay", "240"]));
-    eventually(|| gate.stderr().contains("gate: ").then_some(())).expect("the gate does not ask");
+    let (leader, gate) = (cluster.leader(), Gate::start(&cluster.nomad("status"), "pay", "4m"));
+    eventually(|| gate.stderr().contains("pay").then_some(())).expect("the gate does not ask");
     cluster.kill(leader);
     assert_ne!(cluster.leader(), leader);
     eventually(|| gate.stderr().contains("trying again").then_some(())).expect("no request fails");

@@ -1,0 +1,5 @@
+# The ACL policy for `raftscope doctor --live --wait`. Name the namespaces that the pipeline deploys to.
+# It shows the jobs of those namespaces with their environments and templates, and changes nothing.
+namespace "prod" {
+  capabilities = ["list-jobs", "read-job"]
+}

@@ -1,0 +1,131 @@
+//! How `--wait` deals with a cluster that it cannot read. The gate's rules have tests of their own, on small values.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::server::{Answer, Delivery, PlayedCluster, Token, recorded_answer, recorded_consul_answer};
+use super::{diagnosis, problem, text};
+
+/// Changes the first answer of each reading. `change` also gets the number of the reading, from 0.
+fn by_reading(change: impl Fn(usize, &mut Answer) + Send + Sync + 'static) -> PlayedCluster {
+    let readings = AtomicUsize::new(0);
+    PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if path.starts_with("namespaces") {
+            change(readings.fetch_add(1, Ordering::SeqCst), answer);
+        }
+    })
+}
+
+#[test]
+fn a_failed_deploy_ends_with_its_diagnosis_and_the_output_of_its_task() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let report = diagnosis(&cluster.run(1, "doctor --wait 0s --task-logs --json shop/api"));
+    assert!(report["gate"]["outcome"] == "failed" && report["gate"]["version"] == 1, "{}", report["gate"]);
+    assert_eq!(problem(&report, "api")["output"][0]["origin"], "stderr");
+    let printed = cluster.run(1, "doctor --wait 0s shop/api").stdout;
+    assert!(printed.starts_with(text(&report["gate"]["text"])) && printed.contains("exit code 1"), "{printed}");
+}
+
+#[test]
+fn a_check_in_consul_fails_the_deploy_and_is_never_read_from_a_stale_server() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        // The recording has these answers only as parts of the whole lists.
+        let whole = [
+            ("jobs?", "jobs?namespace=%2A"),
+            ("job/search/allocations", "allocations?namespace=%2A&resources=true"),
+            ("job/search/deployments", "deployments?namespace=%2A"),
+            ("job/search/evaluations", "evaluations?namespace=%2A"),
+        ];
+        if let Some((_, list)) = whole.iter().find(|(start, _)| path.starts_with(start)) {
+            *answer = recorded_answer(Token::Recommended, list);
+        } else if path.starts_with("health/") {
+            *answer = recorded_consul_answer();
+        } else if path.starts_with("job/search/services") {
+            answer.set(200, "[]");
+        }
+    });
+    assert!(
+        cluster.run(1, "doctor --wait 0s shop/search").stdout.contains("still waits for its health checks to pass")
+    );
+    assert!(!cluster.requests().iter().find(|request| request.contains("/health/")).unwrap().contains("stale"));
+}
+
+#[test]
+fn an_output_that_ends_early_does_not_pass_a_failed_deploy() {
+    PlayedCluster::new(Token::Recommended).run(1, "doctor --wait 0s --jq halt shop/api");
+}
+
+#[test]
+fn the_verdict_stands_if_the_diagnosis_cannot_be_read() {
+    let cluster = by_reading(|reading, answer| {
+        if reading > 0 {
+            answer.set(500, "the server is leaving");
+        }
+    });
+    let output = cluster.run(1, "doctor --wait 0s --json shop/api");
+    assert!(diagnosis(&output)["gate"]["outcome"] == "failed" && output.stderr.contains("there is no diagnosis"));
+}
+
+#[test]
+fn a_job_that_cannot_be_read_at_the_time_limit_gets_no_verdict() {
+    type Change = fn(&mut Answer);
+    let cases: [(&str, Change); 5] = [
+        ("namespaces", |answer| answer.set(500, "No cluster leader")),
+        ("namespaces", |answer| answer.headers.push("X-Nomad-KnownLeader: false".to_owned())),
+        ("job/web/versions", |answer| answer.set(500, "rpc error")),
+        ("job/web/evaluations", |answer| answer.set(500, "No cluster leader")),
+        ("job/web/allocations", |answer| answer.delivery = Delivery::Half),
+    ];
+    for (wrong_path, change) in cases {
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            if path.starts_with(wrong_path) {
+                change(answer);
+            }
+        });
+        let output = cluster.run(2, "doctor --wait 0s web");
+        assert!(output.stdout.is_empty() && output.stderr.contains("at the time limit"), "{}", output.stderr);
+        assert!(!cluster.requests().iter().any(|request| request.contains("stale")));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn it_waits_through_the_restart_of_a_server_and_says_each_state_once() {
+    let cluster = by_reading(|reading, answer| match reading {
+        0 | 1 => answer.set(500, "No cluster leader"),
+        2 => answer.set(403, "ACL token not found"),
+        _ => {}
+    });
+    let output = cluster.run(0, "doctor --wait 10m web");
+    assert!(output.stdout.starts_with("The deploy of web passes."), "{}", output.stdout);
+    for words in ["No cluster leader", "ACL token not found", "watching web for 30 seconds"] {
+        assert_eq!(output.stderr.matches(words).count(), 1, "{}", output.stderr);
+    }
+}
+
+#[test]
+fn it_does_not_wait_for_a_token_or_for_a_job() {
+    let refusing = by_reading(|_, answer| answer.set(403, "ACL token not found"));
+    assert!(refusing.run(2, "doctor --wait 10m web").stderr.contains("NOMAD_TOKEN"));
+    assert_eq!(refusing.requests().len(), 1);
+    // Both `nomad` and `doctor` would take `we` for a prefix of `web`.
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.ends_with("prefix=we") {
+            answer.set(200, "[]");
+        }
+    });
+    assert!(cluster.run(2, "doctor --wait 10m we").stderr.contains("the cluster has no job `we`"));
+}
+
+#[test]
+fn wrong_arguments_are_refused_before_any_request() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    for (line, words) in [
+        ("doctor --wait 10m", "needs the name of a job"),
+        ("doctor --wait 600 web", "such as 90s or 10m"),
+        ("doctor --wait=-1m web", "such as 90s or 10m"),
+        ("doctor --wait 10m --format prometheus web", "cannot print metrics"),
+    ] {
+        assert!(cluster.run(2, line).stderr.contains(words), "{line}");
+    }
+    assert_eq!(cluster.requests(), [""; 0]);
+}
