@@ -1,5 +1,5 @@
 # All that `raftscope --live` can use. It changes nothing, and cannot read the content of a variable.
-# docs/live.md says what it exposes.
+# docs/evidence.md says what it exposes.
 #
 #   nomad acl policy apply raftscope-read raftscope-read.policy.hcl
 #   nomad acl token create -name raftscope -policy raftscope-read
