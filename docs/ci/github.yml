@@ -18,12 +18,13 @@ jobs:
         uses: actions/cache/restore@v4
         with:
           path: ~/.cargo/bin/raftscope
-          key: raftscope-${{ runner.os }}-${{ runner.arch }}-1 # raise this number to upgrade raftscope
+          key: raftscope-${{ runner.os }}-${{ runner.arch }}-${{ vars.RAFTSCOPE_COMMIT }}
       - name: Install raftscope
         if: steps.cache.outputs.cache-hit != 'true'
-        run: cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
+        run: cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope --rev "${RAFTSCOPE_COMMIT:?}"
         env:
           RAFTSCOPE_GIT_URL: ${{ vars.RAFTSCOPE_GIT_URL }} # set this repository variable
+          RAFTSCOPE_COMMIT: ${{ vars.RAFTSCOPE_COMMIT }} # set this one to the hash of the commit to install
       # The build is saved before the audit, because a finding fails the job.
       - name: Save the build
         if: steps.cache.outputs.cache-hit != 'true'

@@ -1,5 +1,6 @@
 # Audits the log each night, on a runner that is a Nomad server. The ledger is cached, so each fault fails only once.
-# The runner's user needs ~/.cargo/bin on its PATH, and read access to Nomad's data directory.
+# The runner's user needs raftscope on its PATH, and read access to Nomad's data directory.
+# Build raftscope on another machine, so that the build does not compete with Nomad.
 nomad-audit:
   tags: [nomad-server]
   rules:
@@ -7,8 +8,6 @@ nomad-audit:
   variables:
     NOMAD_DATA: /opt/nomad/data
   script:
-    # Set RAFTSCOPE_GIT_URL in the project's CI/CD variables.
-    - cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
     - raftscope info "$NOMAD_DATA/server/raft"
     - sh docs/ci/audit.sh "$NOMAD_DATA/server/raft" reports --fail-on new
   allow_failure:

@@ -183,7 +183,7 @@ fn each_pipeline_installs_raftscope_and_quotes_no_task() {
 #[test]
 fn every_command_of_the_pipeline_on_a_server_runs() {
     let job = &pipeline("gitlab-server")["nomad-audit"];
-    let (runner, data) = (Runner::without_raftscope(), data_dir("oracles/healthy"));
+    let (runner, data) = (Runner::new(), data_dir("oracles/healthy"));
     for line in job["script"].as_array().unwrap() {
         runner.run_to(0, line.as_str().unwrap(), data.path().to_str().unwrap());
     }
