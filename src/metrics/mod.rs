@@ -1,5 +1,5 @@
 //! Exports Prometheus metrics for open incidents, the wanted and actual capacity of each job, and the health of the
-//! follower (`docs/alerts.md`).
+//! follower (`docs/reference.md#metrics`).
 //!
 //! An [`Observation`] is plain data about the cluster at one moment. `cluster.rs` and `health.rs` derive the series,
 //! and `families.rs` writes them in Prometheus's text format.

@@ -32,7 +32,7 @@ fn the_documented_route_keeps_only_dev_from_the_pager() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let config = root.join("deploy/prometheus/alertmanager.yml");
     let shipped = std::fs::read_to_string(&config).unwrap();
-    let manual = std::fs::read_to_string(root.join("docs/alerts.md")).unwrap();
+    let manual = std::fs::read_to_string(root.join("docs/recorder.md")).unwrap();
     let documented = manual.split("```").find_map(|block| block.strip_prefix("yaml\n")).unwrap();
     let mut shipped_lines = shipped.lines();
     for line in documented.lines() {

@@ -326,7 +326,7 @@ fn job_status_shows_the_count_of_the_investigation() {
     let log = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/horizontal_hey");
     for (index, counts) in [("1608", "0        0        12"), ("1609", "1        -1       12")] {
         let summary = format!("Children Job Summary\nPending  Running  Dead\n{counts}\n");
-        assert!(include_str!("../../docs/investigation.md").contains(&summary));
+        assert!(include_str!("../../docs/counts.md").contains(&summary));
         for version in ["1.7.7", "1.11.3"] {
             let output = transcript(&mut at(&[index, log]), version, "job status horizontal_hey").concat();
             assert!(output.contains(&summary) && output.ends_with("exit 0"), "{output}");

@@ -1,7 +1,7 @@
 //! `doctor` against a real cluster, with Nomad's API as the only judge.
 //!
 //! A seed mixes job shapes, healthy activity and faults. Recording a run takes three minutes; judging it takes seconds
-//! and needs no server. `docs/judges.md` has the commands.
+//! and needs no server. `docs/internals/judges.md` has the commands.
 
 mod ailments;
 mod answer;

@@ -1,7 +1,7 @@
 //! The causes and incidents of `doctor`, judged by a generated fleet.
 //!
 //! A real server schedules jobs on simulated clients. A seed picks faults and surrounds them with innocent acts, so the
-//! recording knows who is to blame. `docs/judges.md` has the commands.
+//! recording knows who is to blame. `docs/internals/judges.md` has the commands.
 
 mod answer;
 pub mod clients;

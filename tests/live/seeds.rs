@@ -1,4 +1,4 @@
-//! Seeded runs that are recorded once, and can be judged again without a server. `docs/judges.md`
+//! Seeded runs that are recorded once, and can be judged again without a server. `docs/internals/judges.md`
 //! describes the environment variables.
 
 use std::ffi::OsString;

@@ -1,7 +1,7 @@
 //! `doctor` against real HTTP services. The truth is whether a service answers, and not whether its task runs.
 //!
 //! A seed has 20 situations on one small cluster. Recording it takes two minutes; judging it needs no server.
-//! `docs/judges.md` has the commands.
+//! `docs/internals/judges.md` has the commands.
 
 mod answer;
 mod cluster;

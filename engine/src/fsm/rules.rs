@@ -59,7 +59,7 @@ macro_rules! switches {
             pub version: Version,
             /// The message type that is read as a job restart (`--message-type NUMBER=JobRestartRequestType`).
             pub restart_type: Option<u8>,
-            /// Ignore the status that a new job arrives with. No release does so (docs/reference.md).
+            /// Ignore the status that a new job arrives with. No release does so (docs/counts.md).
             pub reset_child_status: bool,
             $(#[doc = $doc] pub $name: bool,)*
         }

@@ -1,4 +1,5 @@
-//! Decides whether a deploy works, for `doctor --live --wait`. `docs/ci.md` states the rules.
+//! Decides whether a deploy works, for `doctor --live --wait`.
+//! `docs/ci.md` and `docs/internals/gate.md` state the rules.
 //!
 //! - `moment.rs` has the facts about a job that the rules need, and `reading.rs` takes them from the record of health.
 //! - `rules.rs` judges one such moment, given what it remembers of the earlier ones. It reads no clock and no cluster.

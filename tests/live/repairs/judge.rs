@@ -1,7 +1,7 @@
 //! Every repair that `doctor` prints is run, in situations that were not written for it, and must do no harm.
 //!
 //! A real server schedules the jobs on simulated clients. Whether a task works follows from its specification and from
-//! the world outside Nomad, so a repair has no scripted effect. `docs/judges.md` has the commands.
+//! the world outside Nomad, so a repair has no scripted effect. `docs/internals/judges.md` has the commands.
 
 mod diagnosis;
 mod observer;

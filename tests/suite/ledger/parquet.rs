@@ -33,7 +33,7 @@ fn export(code: i32, fleet: &Path, [cluster, server]: [&str; 2], evidence: &str)
     assert!(ran.stderr.contains(&format!("cluster `{cluster}`, server `{server}`")), "{}", ran.stderr);
 }
 
-/// Two clusters in one folder, as `docs/ledger.md` has them.
+/// Two clusters in one folder, as `docs/recorder.md` has them.
 fn two_clusters() -> (tempfile::TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let fleet = dir.path().join("fleet");
@@ -270,7 +270,7 @@ fn every_query_of_the_parquet_page_gives_what_it_says() {
     let (dir, fleet) = two_clusters();
     let third = ["--cluster", "prod-ap", "--server", "s1", "-o", path(&fleet)];
     run_to(0, &[&["export"], &third[..], &[&fixture("oracles/real-2.0.5/s1")]].concat());
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ledger.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/recorder.md");
     let text = fs::read_to_string(&page).unwrap();
     let mut parts = text.split("```sql\n");
     let mut after = parts.next().unwrap().to_owned();

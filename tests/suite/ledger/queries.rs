@@ -1,4 +1,4 @@
-//! The queries of `docs/ledger.md`: each query gives what the page says it gives.
+//! The queries of `docs/recorder.md`: each query gives what the page says it gives.
 
 use crate::support::commands;
 
@@ -33,7 +33,7 @@ fn every_query_of_the_page_gives_what_it_says() {
     let output = file.to_str().unwrap();
     commands::run_to(0, &["audit", "--db", output, &commands::fixture("post-mortem/acl.tar.xz")]);
     let conn = Connection::open_with_flags(&file, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ledger.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/recorder.md");
     let text = fs::read_to_string(&page).unwrap();
     let mut checked = 0;
     let mut after = String::new();

@@ -1,4 +1,4 @@
-//! Adds backups to the snapshots of a log (`docs/reference.md`, "Backups").
+//! Adds backups to the snapshots of a log (`docs/internals/evidence.md`, "Backups").
 //!
 //! A server keeps only its two newest snapshots, so most of its log can lack a state. A backup is a snapshot too. Once
 //! [`fit`] has shown that it belongs to the log, a replay starts from it and is checked against it like any other.

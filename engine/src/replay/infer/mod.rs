@@ -1,4 +1,4 @@
-//! This module infers the version of Nomad from the evidence (docs/reference.md).
+//! This module infers the version of Nomad from the evidence (docs/internals/evidence.md).
 //!
 //! [`survey`] finds the releases that write the keys in the evidence. [`probe`] replays the log, and keeps the releases
 //! whose state fits the later entries and snapshots. `witness` extracts what an entry shows about the state it was

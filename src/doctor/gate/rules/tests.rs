@@ -1,4 +1,5 @@
-//! There is a test for each row of "What passes" in `docs/ci.md`. The deploy is version 1, in entry 100, at second 0.
+//! There is a test for each row of "What passes" in `docs/ci.md`, and of `docs/internals/gate.md`.
+//! The deploy is version 1, in entry 100, at second 0.
 
 use super::AllocStage::*;
 use super::GateState::{Failed, Passed, Unknown};
