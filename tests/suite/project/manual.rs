@@ -1,41 +1,77 @@
-//! Checks the manual's examples, links and numbers.
+//! Checks the manual's examples, links, messages and numbers.
 //!
-//! An example is a `console` block with `$ raftscope …` and its standard output. A line `…` skips lines, and
+//! A session is a `console` block with `$ raftscope …` and its standard output. A line `…` skips lines, and
 //! `; echo $?` after the command adds its exit code. With BLESS set, the blocks without `…` are rewritten.
+//!
+//! The other command lines show no output. Each of them must parse. Those in blocks are also run, unless they need a
+//! cluster or never end.
 
+use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+
+use crate::support::commands::{copy_tree, fixture, run_to};
 use crate::support::run::raftscope;
 
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
+/// The files below these folders that have one of these extensions.
+fn files_below(folders: &[&str], extensions: &[&str]) -> Vec<PathBuf> {
+    let mut folders = Vec::from_iter(folders.iter().map(|folder| root().join(folder)));
+    let mut files = Vec::new();
+    while let Some(folder) = folders.pop() {
+        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() {
+                folders.push(path);
+            } else if extensions.iter().any(|wanted| path.extension().unwrap_or_default() == *wanted) {
+                files.push(path);
+            }
+        }
+    }
+    files.sort();
+    files
+}
+
 /// README.md, CONTRIBUTING.md and every page below `docs/`.
-fn pages() -> Vec<PathBuf> {
-    let folders = ["docs", "docs/nomad"].map(|folder| std::fs::read_dir(root().join(folder)).unwrap());
-    let docs = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
-    let mut pages: Vec<PathBuf> = docs.filter(|path| path.extension().is_some_and(|end| end == "md")).collect();
-    pages.sort();
+fn manual() -> Vec<PathBuf> {
+    let mut pages = files_below(&["docs"], &["md"]);
     pages.splice(0..0, ["README.md", "CONTRIBUTING.md"].map(|page| root().join(page)));
     pages
 }
 
-/// What a command of a session prints.
-fn printed(command: &str) -> String {
-    let (command, with_code) = match command.strip_suffix("; echo $?") {
-        Some(command) => (command, true),
-        None => (command, false),
-    };
-    let ran = raftscope(words(command.strip_prefix("$ raftscope ").unwrap_or_else(|| panic!("{command}"))));
-    if with_code { format!("{}{}\n", ran.stdout, ran.code) } else { ran.stdout }
+/// The manual, the changelog, and the pages that describe single folders.
+fn all_pages() -> Vec<PathBuf> {
+    let others = ["CHANGELOG.md", "fuzz/README.md", "nomad-restart/README.md"].map(|page| root().join(page));
+    [manual(), others.to_vec(), files_below(&["deploy", "fixtures"], &["md"])].concat()
 }
 
-/// Checks one session; gives it back as it should be.
+fn read(page: &str) -> String {
+    fs::read_to_string(root().join(page)).unwrap()
+}
+
+fn events(text: &str) -> Parser<'_> {
+    Parser::new_ext(text, Options::ENABLE_TABLES)
+}
+
+/// What a command of a session prints.
+fn printed(command: &str) -> String {
+    let ran = raftscope(arguments(command).unwrap_or_else(|| panic!("{command}")));
+    if command.ends_with("; echo $?") { format!("{}{}\n", ran.stdout, ran.code) } else { ran.stdout }
+}
+
+/// Checks one session, and returns it as it should be.
 fn session(block: &str, page: &Path) -> String {
     let (command, shown) = block.split_once('\n').unwrap();
     let printed = printed(command);
-    if std::env::var_os("BLESS").is_some() && !shown.contains('…') {
+    let is_shortened = shown.lines().any(|line| line == "…");
+    if !is_shortened {
+        if std::env::var_os("BLESS").is_none() {
+            assert_eq!(shown, printed, "{}: {command}", page.display());
+        }
         return format!("{command}\n{printed}");
     }
     let mut rest = printed.as_str();
@@ -52,8 +88,8 @@ fn session(block: &str, page: &Path) -> String {
 #[ignore = "slow"]
 fn every_session_in_the_manual_is_what_the_program_prints() {
     let mut sessions = 0;
-    for page in pages() {
-        let text = std::fs::read_to_string(&page).unwrap();
+    for page in manual() {
+        let text = fs::read_to_string(&page).unwrap();
         let mut parts = text.split("```console\n");
         let mut blessed = parts.next().unwrap().to_owned();
         for part in parts {
@@ -61,82 +97,354 @@ fn every_session_in_the_manual_is_what_the_program_prints() {
             blessed += &format!("```console\n{}```{after}", session(block, &page));
             sessions += 1;
         }
-        if std::env::var_os("BLESS").is_some() {
-            std::fs::write(&page, blessed).unwrap();
+        if blessed != text {
+            fs::write(&page, blessed).unwrap();
         }
     }
-    assert!(sessions > 15, "{sessions}");
+    assert!(sessions > 25, "{sessions}");
 }
 
-/// A command line's words; single quotes hold one together.
-fn words(line: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    for (place, part) in line.split('\'').enumerate() {
-        if place % 2 == 1 {
-            words.push(part.to_owned());
+/// Splits a line of shell into the words of each command, and drops its comment and its redirections.
+fn commands_in(line: &str) -> Vec<Vec<String>> {
+    let (mut commands, mut words, mut word) = (Vec::new(), Vec::new(), String::new());
+    let mut quote = None;
+    for letter in line.chars().chain([';']) {
+        if quote == Some(letter) {
+            quote = None;
+        } else if quote.is_some() || !" '\"|;&>#".contains(letter) {
+            word.push(letter);
+        } else if "'\"".contains(letter) {
+            quote = Some(letter);
         } else {
-            words.extend(part.split_whitespace().map(str::to_owned));
+            if !word.is_empty() {
+                words.push(std::mem::take(&mut word));
+            }
+            if letter != ' ' {
+                commands.push(std::mem::take(&mut words));
+            }
+            if letter == '#' {
+                break;
+            }
         }
     }
-    words
+    commands
 }
 
-/// As GitHub makes it.
-fn anchor_of(heading: &str) -> String {
-    let letters = heading.trim_start_matches('#').trim().chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
-    String::from_iter(letters).to_lowercase().replace(' ', "-")
+/// The arguments that a line of shell gives to raftscope, or `None` if it does not run raftscope.
+fn arguments(line: &str) -> Option<Vec<String>> {
+    for words in commands_in(line) {
+        let words = Vec::from_iter(words.iter().map(String::as_str));
+        let arguments = match words.as_slice() {
+            ["raftscope" | "ExecStart=/usr/bin/raftscope", rest @ ..]
+            | ["$", "raftscope", rest @ ..]
+            | ["sudo", "$(command -v raftscope)", rest @ ..]
+            | ["ssh", _, _, _, _, "raftscope", rest @ ..]
+            | ["cargo", "run", "--", rest @ ..] => rest,
+            _ => continue,
+        };
+        return Some(arguments.iter().map(|word| (*word).to_owned()).collect());
+    }
+    None
+}
+
+/// A command line of the manual.
+struct Example {
+    page: PathBuf,
+    arguments: Vec<String>,
+    /// True for a line of a block that shows no output. A command in a sentence or a table can be a mere pattern.
+    is_complete: bool,
+}
+
+/// Leaves out `docs/commands.md`, which has the examples of the help. `cli::help_examples` runs those.
+fn examples() -> Vec<Example> {
+    let mut examples = Vec::new();
+    for page in manual().into_iter().filter(|page| !page.ends_with("commands.md")) {
+        let text = fs::read_to_string(&page).unwrap();
+        let mut is_in_block = false;
+        for event in events(&text) {
+            let code = match event {
+                Event::Start(Tag::CodeBlock(_)) | Event::End(TagEnd::CodeBlock) => {
+                    is_in_block = !is_in_block;
+                    continue;
+                }
+                Event::Text(code) if is_in_block => code,
+                Event::Code(code) => code,
+                _ => continue,
+            };
+            for line in code.lines() {
+                let Some(arguments) = arguments(line) else { continue };
+                let is_complete = is_in_block && !line.starts_with("$ ");
+                examples.push(Example { page: page.clone(), arguments, is_complete });
+            }
+        }
+    }
+    examples
+}
+
+/// The program reads the arguments in their order, so it prints the help only if all before `--help` are valid.
+fn parses(arguments: &[String]) -> bool {
+    let own = arguments.iter().map(String::as_str).take_while(|word| *word != "--");
+    raftscope(own.chain(["--help"])).code == 0
 }
 
 #[test]
-fn every_page_that_is_named_is_there() {
-    for page in pages() {
-        let text = std::fs::read_to_string(&page).unwrap();
-        for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            if link.starts_with("http") {
-                continue;
+fn every_command_line_in_the_manual_parses() {
+    let mut parsed = 0;
+    for Example { page, arguments, .. } in examples() {
+        let is_pattern = |word: &String| ["COMMAND", "VERSION", "$last"].contains(&word.as_str());
+        let has_no_command = arguments.first().is_none_or(|first| first == "PATH");
+        if has_no_command || arguments.iter().any(is_pattern) {
+            continue;
+        }
+        assert!(parses(&arguments), "{}: {arguments:?}", page.display());
+        parsed += 1;
+    }
+    assert!(parsed > 100, "{parsed}");
+    for mistake in ["doctor --live --task-log web", "doctor --live --wait soon web", "doctors --live"] {
+        assert!(!parses(&commands_in(mistake)[0]), "{mistake}");
+    }
+}
+
+/// A folder with the files that the examples name. Their cluster is `night-1`, which has a job `web` and a token `ci`.
+fn scene() -> tempfile::TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name);
+    let log = fixture("night-1/server.tar.gz");
+    tar::Archive::new(flate2::read::GzDecoder::new(fs::File::open(&log).unwrap())).unpack(path("data")).unwrap();
+    copy_tree(&path("data/server/raft"), &path("raft"));
+    for (name, recording) in [
+        ("copy.tar.gz", "night-1/server.tar.gz"),
+        ("backup.snap", "reports/two-backups/monday.snap"),
+        ("monday.snap", "reports/two-backups/monday.snap"),
+        ("state.json", "servers/production/snapshot-state.json"),
+        ("nomad-debug.tar.gz", "servers/prints-and-bundles/1.11.3/debug-default.tgz"),
+    ] {
+        fs::copy(fixture(recording), path(name)).unwrap();
+    }
+    run_to(0, &["audit", "--exit-zero", "--db", path("ledger.db").to_str().unwrap(), &log]);
+    dir
+}
+
+/// False for an example that needs a cluster, `nomad`, standard input or an ID of its own, or that never ends.
+fn runs_alone(arguments: &[String]) -> bool {
+    let is_export = arguments[0] == "export";
+    let needs_more =
+        |word: &String| ["--live", "--follow", "-"].contains(&word.as_str()) || word.starts_with("/var/lib/");
+    !["record", "ui", "at"].contains(&arguments[0].as_str())
+        && !arguments.iter().any(needs_more)
+        && (!is_export || cfg!(feature = "parquet"))
+}
+
+#[test]
+#[ignore = "slow"]
+fn every_example_that_needs_no_cluster_gets_an_answer() {
+    let scene = scene();
+    let mut ran = 0;
+    for Example { page, arguments, is_complete } in examples() {
+        if !is_complete || !runs_alone(&arguments) {
+            continue;
+        }
+        let in_scene = |word: &String| match word.strip_prefix("fixtures/") {
+            Some(name) => fixture(name),
+            None => word.replace("/opt/nomad/data", "data").replace("$NOMAD_DATA", "data").replace("03:12", "00:42"),
+        };
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        command.args(arguments.iter().map(in_scene)).current_dir(scene.path()).env_remove("RAFTSCOPE_TZ");
+        let output = command.stdin(Stdio::null()).output().unwrap();
+        // The bundle lacks a namespace, so its answer is incomplete.
+        let answers: &[i32] = if arguments.iter().any(|word| word == "nomad-debug.tar.gz") { &[3] } else { &[0, 1] };
+        let is_answered = output.status.code().is_some_and(|code| answers.contains(&code));
+        assert!(is_answered, "{}: {arguments:?}\n{}", page.display(), String::from_utf8_lossy(&output.stderr));
+        ran += 1;
+    }
+    assert!(ran > 35, "{ran}");
+}
+
+#[test]
+fn the_query_for_counts_finds_the_entry() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("counts.db");
+    run_to(1, &["audit", "--db", ledger.to_str().unwrap(), &fixture("horizontal_hey")]);
+    let page = read("docs/counts.md");
+    let (sql, rest) = page.split_once("```sql\n").unwrap().1.split_once("```\n```text\n").unwrap();
+    let (shown, rest) = rest.split_once("```").unwrap();
+    assert_eq!(crate::ledger::queries::rows(&rusqlite::Connection::open(ledger).unwrap(), sql), shown);
+    assert!(!rest.contains("```sql"), "this test checks only the page's first query");
+}
+
+/// The anchors of a page's headings, as GitHub makes them.
+fn anchors(text: &str) -> Vec<String> {
+    let mut anchors = Vec::new();
+    let mut heading = String::new();
+    for event in events(text) {
+        match event {
+            Event::Start(Tag::Heading { .. }) => heading.clear(),
+            Event::Text(words) | Event::Code(words) => heading += &words,
+            Event::End(TagEnd::Heading(_)) => {
+                let letters = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+                anchors.push(String::from_iter(letters).to_lowercase().replace(' ', "-"));
             }
-            let target = page.parent().unwrap().join(link.split('#').next().unwrap());
-            assert!(target.exists(), "{} links to {link}, which is not there", page.display());
-            if let Some((file, anchor)) = link.split_once('#') {
-                let linked = if file.is_empty() { text.clone() } else { std::fs::read_to_string(target).unwrap() };
-                let mut headings = linked.lines().filter_map(|line| line.strip_prefix('#')).map(anchor_of);
-                assert!(
-                    headings.any(|own| own == anchor),
-                    "{} links to {link}, which has no such heading",
-                    page.display()
-                );
+            _ => {}
+        }
+    }
+    anchors
+}
+
+/// The targets of a page's links and pictures, apart from those on the web.
+fn links(text: &str) -> Vec<String> {
+    let mut links = Vec::new();
+    for event in events(text) {
+        match event {
+            Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => links.push(dest_url.to_string()),
+            Event::Html(html) | Event::InlineHtml(html) => {
+                let values = html.split(" src=\"").skip(1).chain(html.split(" srcset=\"").skip(1));
+                links.extend(values.filter_map(|rest| rest.split('"').next()).map(str::to_owned));
+            }
+            _ => {}
+        }
+    }
+    links.retain(|link| !link.starts_with("http"));
+    links
+}
+
+fn has_anchor(file: &Path, anchor: &str) -> bool {
+    anchor.is_empty() || anchors(&fs::read_to_string(file).unwrap()).iter().any(|own| own == anchor)
+}
+
+#[test]
+fn every_link_leads_to_its_file_and_heading() {
+    let mut linked = Vec::new();
+    let mut broken = Vec::new();
+    for page in all_pages() {
+        for link in links(&fs::read_to_string(&page).unwrap()) {
+            let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.parent().unwrap().join(file) };
+            if !target.exists() || !has_anchor(&target, anchor) {
+                broken.push(format!("{}: {link}", page.display()));
+            } else if !file.is_empty() {
+                linked.push(target.canonicalize().unwrap());
             }
         }
-        let is_path = |name: &&str| {
-            ["docs/", "engine/", "src/", "tests/", "fixtures/"].iter().any(|folder| name.starts_with(folder))
-                && !name.contains([' ', '*', '\n'])
-        };
-        for name in text.split('`').skip(1).step_by(2).filter(is_path) {
-            assert!(root().join(name).exists(), "{} names {name}, which is not there", page.display());
+    }
+    assert!(broken.is_empty(), "these links are broken:\n{}", broken.join("\n"));
+    for file in files_below(&["docs"], &["md", "png"]) {
+        assert!(linked.contains(&file.canonicalize().unwrap()), "no page links to {}", file.display());
+    }
+}
+
+#[test]
+fn every_file_that_the_manual_names_exists() {
+    let folders = ["docs/", "engine/", "src/", "tests/", "fixtures/", "deploy/"];
+    for page in manual() {
+        for event in events(&fs::read_to_string(&page).unwrap()) {
+            let Event::Code(name) = event else { continue };
+            let is_path = folders.iter().any(|folder| name.starts_with(folder)) && !name.contains([' ', '*']);
+            assert!(!is_path || root().join(&*name).exists(), "{} names {name}", page.display());
         }
     }
 }
 
-/// The code cites the pages about Nomad by section, as in `docs/nomad/fsm.md 2.1`.
+/// The help and the messages are in the source, so this covers their citations too.
+#[test]
+fn every_page_that_another_file_cites_exists() {
+    let code = ["src", "engine", "client", "nomad-restart", "tests", "benches", "examples", "fuzz/src"];
+    let extensions = ["rs", "sql", "js", "py", "sh", "json", "yml", "yaml", "hcl", "service", "timer", "toml", ""];
+    let mut files = files_below(&[&code[..], &["docs", "deploy", ".ci", ".github"]].concat(), &extensions);
+    files.extend([root().join("Cargo.toml"), root().join("deny.toml")]);
+    let (mut cited, mut broken) = (0, Vec::new());
+    for file in files {
+        let text = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
+        for rest in text.split("docs/").skip(1) {
+            let end = rest.find(|c: char| !c.is_alphanumeric() && !"-_/.#".contains(c)).unwrap_or(rest.len());
+            let citation = rest[..end].trim_end_matches('.');
+            let (page, anchor) = citation.split_once('#').unwrap_or((citation, ""));
+            if !page.ends_with(".md") {
+                continue;
+            }
+            let page = root().join("docs").join(page);
+            if !page.exists() || !has_anchor(&page, anchor) {
+                broken.push(format!("{}: {citation}", file.display()));
+            }
+            cited += 1;
+        }
+    }
+    assert!(broken.is_empty(), "these citations are broken:\n{}", broken.join("\n"));
+    assert!(cited > 100, "{cited}");
+}
+
+/// The source of the program as one line. Strings that continue on the next line are joined.
+fn source_text() -> String {
+    let files = files_below(&["src", "engine/src", "client/src"], &["rs"]);
+    let files = files.iter().filter(|file| !file.ends_with("tests.rs"));
+    let text = String::from_iter(files.map(|file| fs::read_to_string(file).unwrap()));
+    Vec::from_iter(text.split_whitespace().filter(|word| *word != "\\")).join(" ")
+}
+
+#[test]
+fn every_message_of_the_troubleshooting_page_is_in_the_program() {
+    let (source, page) = (source_text(), read("docs/troubleshooting.md"));
+    let mut messages = 0;
+    for table in page.split("| message | what to do |\n| --- | --- |\n").skip(1) {
+        for row in table.lines().take_while(|line| !line.is_empty()) {
+            for part in row.split('`').nth(1).unwrap().split('…').map(str::trim) {
+                assert!(source.contains(part), "no message has the words {part:?}");
+            }
+            messages += 1;
+        }
+    }
+    assert!(messages > 20, "{messages}");
+}
+
+#[test]
+fn the_alert_rules_agree_with_the_manual_and_the_program() {
+    let rules: serde_json::Value = serde_saphyr::from_str(&read("deploy/prometheus/raftscope.rules.yml")).unwrap();
+    let (page, help) = (read("docs/recorder.md"), raftscope(["help", "doctor"]).expect_code(0).stdout);
+    let rules = rules["groups"][0]["rules"].as_array().unwrap();
+    let alerts = Vec::from_iter(rules.iter().filter(|rule| rule["alert"].is_string()));
+    let table = page.split_once("| alert | fires when | severity |\n| --- | --- | --- |\n").unwrap().1;
+    let rows = Vec::from_iter(table.lines().take_while(|line| !line.is_empty()));
+    assert_eq!(rows.len(), alerts.len());
+    for (row, alert) in rows.iter().zip(alerts) {
+        let (name, severity) = (alert["alert"].as_str().unwrap(), alert["labels"]["severity"].as_str().unwrap());
+        assert!(row.starts_with(&format!("| `{name}` |")) && row.ends_with(&format!("| {severity} |")), "{row}");
+        let description = alert["annotations"]["description"].as_str().unwrap();
+        for option in description.split_whitespace().filter(|word| word.starts_with("--")) {
+            assert!(help.contains(option.trim_end_matches(['.', ','])), "{name} recommends {option}");
+        }
+    }
+}
+
+#[test]
+fn the_index_of_fixtures_describes_every_recording() {
+    let index = read("fixtures/README.md");
+    for group in ["", "history", "incidents", "ledgers", "replay", "reports", "servers"] {
+        for folder in fs::read_dir(root().join("fixtures").join(group)).unwrap().map(|entry| entry.unwrap().path()) {
+            let name = folder.file_name().unwrap().to_str().unwrap();
+            let is_described = index.contains(&format!("`{name}`")) || index.contains(&format!("`{name}/`"));
+            assert!(is_described || !folder.is_dir(), "fixtures/README.md lacks {}", folder.display());
+        }
+    }
+}
+
 #[test]
 fn every_section_that_the_code_cites_is_there() {
     let mut folders = vec![root().join("engine/src"), root().join("src")];
     let mut cited = 0;
     while let Some(folder) = folders.pop() {
-        for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
             if path.is_dir() {
                 folders.push(path);
                 continue;
             }
             // A citation may go on in the next line of a comment.
-            let text = std::fs::read_to_string(&path).unwrap();
+            let text = fs::read_to_string(&path).unwrap();
             let text = text.split_whitespace().filter(|word| !["//", "///", "//!", "#"].contains(word));
             let text = text.collect::<Vec<_>>().join(" ");
             for citation in text.split("docs/nomad/").skip(1) {
                 let (page, rest) = citation.split_once(".md").unwrap();
                 let section: String = rest.chars().skip(1).take_while(|c| c.is_ascii_digit() || *c == '.').collect();
                 let section = section.trim_end_matches('.');
-                let page = std::fs::read_to_string(root().join(format!("docs/nomad/{page}.md"))).unwrap();
+                let page = fs::read_to_string(root().join(format!("docs/nomad/{page}.md"))).unwrap();
                 let starts = [format!("## {section}. "), format!("### {section} "), format!("**{section}")];
                 let is_there = page.lines().any(|line| starts.iter().any(|start| line.starts_with(start)));
                 assert!(section.is_empty() || is_there, "{} cites {section} of:{citation}", path.display());
@@ -152,7 +460,7 @@ fn the_manual_has_the_right_number_of_recorded_logs() {
     let cases = crate::support::cases::folders().len();
     let random = crate::support::cases::random();
     let histories = crate::support::cases::below(random.path()).len();
-    let page = std::fs::read_to_string(root().join("docs/architecture.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/internals/architecture.md")).unwrap();
     let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
     for words in [format!("{cases} recorded cases"), format!("{histories} random histories")] {
         assert!(page.contains(&words), "the manual does not say {words:?}");
