@@ -384,6 +384,11 @@ impl Group {
         Duration::from_nanos(self.shutdown_delay.unwrap_or(0))
     }
 
+    /// Returns the tasks that have a `shutdown_delay` of their own.
+    pub fn delayed_tasks(&self) -> impl Iterator<Item = &str> {
+        self.tasks.iter().filter(|task| task.shutdown_delay > 0).map(|task| &*task.name)
+    }
+
     /// How long its tasks may take to end.
     pub fn shutdown(&self) -> Duration {
         let tasks = self.tasks.iter().map(|task| task.kill_timeout.saturating_add(task.shutdown_delay)).max();

@@ -231,9 +231,28 @@ fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[O
     ];
     let risks: Vec<_> = kinds.into_iter().flatten().map(|kind| Risk { group: name.clone(), kind }).collect();
     risks.iter().for_each(|risk| say.fact("warning", &[], &risk.in_plan()));
-    if !group.shutdown_delay().is_zero() && !settings.scope.replace {
-        let text = "despite its shutdown_delay, Nomad registers its services while they restart; --replace avoids that";
-        say.fact("warning", &[], &format!("{name}: {text}"));
+    for warning in shutdown_delay_warnings(group, &settings.scope) {
+        say.fact("warning", &[], &format!("{name}: {warning}; --replace avoids that"));
     }
     Ok(Plan { total: count, risks })
+}
+
+/// A restart in place honours neither kind of `shutdown_delay` in full.
+fn shutdown_delay_warnings(group: &Group, scope: &Scope) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if scope.replace {
+        return warnings;
+    }
+    if !group.shutdown_delay().is_zero() {
+        warnings.push("despite its shutdown_delay, Nomad registers its services while they restart".to_owned());
+    }
+    let restarted = group
+        .delayed_tasks()
+        .filter(|task| !group.is_brief(task) && (scope.tasks.is_empty() || scope.names_task(task)));
+    warnings.extend(restarted.map(|task| {
+        format!(
+            "a restart in place skips the shutdown_delay of task {task}, so its ports close while they are registered"
+        )
+    }));
+    warnings
 }

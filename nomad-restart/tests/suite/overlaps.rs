@@ -82,6 +82,16 @@ fn a_lost_registration_does_not_block_the_restart_that_repairs_it() {
     assert!(cluster.state().calls[0].starts_with("00000001"), "{text}");
 }
 
+#[test]
+fn the_plan_warns_that_a_restart_in_place_skips_the_delay_of_a_task() {
+    let cluster = Cluster::new("service", 2);
+    cluster.state().task_shutdown_delay = Duration::from_secs(1);
+    let text = start(&cluster, "-batch-size=1").exits(0);
+    has(&text, "front: a restart in place skips the shutdown_delay of task srv");
+    has(&text, "--replace avoids that");
+    lacks(&start(&cluster, "-batch-size=1 --replace").exits(0), "shutdown_delay");
+}
+
 /// `act` happens to allocation 0, which is done, while allocation 1 restarts.
 fn during_a_batch(count: usize, act: impl FnOnce(&mut State)) -> (Cluster, String) {
     let cluster = Cluster::new("service", count);

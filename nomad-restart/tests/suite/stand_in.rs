@@ -116,6 +116,8 @@ pub struct State {
     pub service: Service,
     /// How long a restart waits before it ends the old process.
     pub shutdown_delay: Duration,
+    /// The task's own `shutdown_delay`, which a restart in place skips.
+    pub task_shutdown_delay: Duration,
     /// Every allocation that the program restarted or stopped, in order.
     pub calls: Vec<String>,
     /// The fewest allocations that ever served at once.
@@ -266,6 +268,7 @@ impl State {
             "ShutdownDelay": self.shutdown_delay.as_nanos() as u64,
             "Tasks": [{
                 "Name": "srv", "KillTimeout": 0, "Lifecycle": null,
+                "ShutdownDelay": self.task_shutdown_delay.as_nanos() as u64,
                 "Services": (self.service == Service::OfTask).then_some(&services),
             }],
         })
@@ -366,6 +369,7 @@ impl Cluster {
             can_read_nodes: true,
             service: if kind == "service" { Service::OfGroup } else { Service::None },
             shutdown_delay: Duration::ZERO,
+            task_shutdown_delay: Duration::ZERO,
             calls: Vec::new(),
             lowest: count,
             index: 100,
