@@ -15,12 +15,12 @@ const ROWS: usize = 80;
 /// The minor incidents count as one.
 const FEW_JOBS: usize = 50;
 const WORST_JOBS: usize = 2;
-pub(super) const HEADINGS: [&str; 7] =
-    ["Job", "Fewest working", "Time at that count", "Problems lasted", "From", "To", "Incident"];
+pub(super) const HEADINGS: [&str; 8] =
+    ["Job", "Fewest working", "Time at that count", "Problems lasted", "From", "To", "Symptoms", "Incident"];
 
 /// The cells are not escaped.
 pub(super) struct ImpactTable {
-    pub rows: Vec<[String; 7]>,
+    pub rows: Vec<[String; 8]>,
     /// The sentences that follow the table, with commands in backticks.
     pub notes: String,
 }
@@ -109,9 +109,6 @@ impl<'p> JobImpact<'p> {
         rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
         let mut notes = "An allocation works while its main tasks and sidecars run, unless the log shows that it fails its health checks.".to_owned();
-        if self.jobs.iter().any(|(_, job)| job.lowest().is_none()) {
-            notes += " Where a job has no count, the table names its problem.";
-        }
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
         }
@@ -121,7 +118,7 @@ impl<'p> JobImpact<'p> {
         Some(ImpactTable { rows: shown.to_vec(), notes })
     }
 
-    fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 7] {
+    fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 8] {
         let fewest = match jobs.iter().filter(|job| job.was_down()).count() {
             0 if jobs.iter().all(|job| job.lowest().is_some() && !job.may_have_been_lower()) => "1 or more".to_owned(),
             0 => String::new(),
@@ -148,6 +145,7 @@ impl<'p> JobImpact<'p> {
             lasted.unwrap_or_default(),
             from.unwrap_or_default(),
             to.unwrap_or_default(),
+            String::new(),
             incidents,
         ]
     }
@@ -278,7 +276,7 @@ impl AffectedJob<'_> {
         periods.iter().filter_map(longest).fold(ReportLength::default(), ReportLength::plus)
     }
 
-    fn row(&self, name: &str, clock: ReportClock) -> [String; 7] {
+    fn row(&self, name: &str, clock: ReportClock) -> [String; 8] {
         let now = clock.today;
         let [fewest, length] = match self.lowest() {
             Some(lowest) => {
@@ -293,14 +291,13 @@ impl AffectedJob<'_> {
                 }
                 [count, self.length_at(lowest, now).words()]
             }
-            None => {
-                let checks = BTreeSet::from_iter(self.problems.iter().map(|problem| check_words(&problem.check)));
-                [Vec::from_iter(checks).join(", "), String::new()]
-            }
+            None => Default::default(),
         };
+        let symptoms =
+            Vec::from_iter(BTreeSet::from_iter(self.problems.iter().map(|problem| check_words(&problem.check))));
         let from = self.problems.first().map(|problem| clock.time(problem.since)).unwrap_or_default();
         let to = self.end().map_or_else(|| "still open".to_owned(), |until| clock.time(until));
         let incidents = numbers(self.incidents.iter().copied());
-        [name.to_owned(), fewest, length, self.length(now).words(), from, to, incidents]
+        [name.to_owned(), fewest, length, self.length(now).words(), from, to, symptoms.join(", "), incidents]
     }
 }

@@ -1,7 +1,7 @@
-//! The lengths of outages and stops, in words.
+//! Lengths of time, in words.
 
-use crate::doctor::Mark;
-use crate::words::time_span;
+use crate::doctor::{Mark, ViewPeriod};
+use crate::words::counted;
 
 pub(super) const SECOND: i64 = 1_000_000_000;
 
@@ -26,9 +26,9 @@ impl ReportLength {
         self.is_partial && self.nanos < SECOND
     }
 
-    /// `3 min`, `at least 3 min` or `unknown`.
+    /// `3 min 11 s`, `at least 3 min` or `unknown`.
     pub fn words(self) -> String {
-        match time_span(self.nanos) {
+        match two_units(self.nanos / SECOND) {
             _ if self.is_unknown() => "unknown".to_owned(),
             length if self.is_partial => format!("at least {length}"),
             length => length,
@@ -37,13 +37,26 @@ impl ReportLength {
 
     /// ` for 3 min 11 s`, or nothing if the length is unknown.
     pub fn after(self, preposition: &str) -> String {
-        let (rest, unit) = match self.nanos / SECOND {
-            _ if self.is_unknown() => return String::new(),
-            seconds @ 120..7200 => (seconds % 60, "s"),
-            seconds @ 7200..259_200 => (seconds / 60 % 60, "min"),
-            _ => (0, ""),
-        };
-        let rest = if rest == 0 { String::new() } else { format!(" {rest} {unit}") };
-        format!(" {preposition} {}{rest}", self.words())
+        if self.is_unknown() { String::new() } else { format!(" {preposition} {}", self.words()) }
     }
+}
+
+/// Returns the two largest units of a length, as in `3 min 11 s`. Every table of a report uses this format.
+pub(super) fn two_units(seconds: i64) -> String {
+    let (larger, rest, unit) = match seconds {
+        ..1 => return "under 1 s".to_owned(),
+        1..60 => return format!("{seconds} s"),
+        60..3600 => (format!("{} min", seconds / 60), seconds % 60, "s"),
+        3600..86_400 => (format!("{} h", seconds / 3600), seconds / 60 % 60, "min"),
+        _ => (counted(seconds / 86_400, "day"), seconds / 3600 % 24, "h"),
+    };
+    if rest == 0 { larger } else { format!("{larger} {rest} {unit}") }
+}
+
+/// Returns how long an incident or a problem lasted. If one of its ends is uncertain, the length is only rough.
+pub(super) fn of_period(period: ViewPeriod) -> Option<String> {
+    let is_uncertain = period.since.or_earlier
+        || period.until.is_some_and(|until| until.or_earlier)
+        || period.ended_between().is_some();
+    if is_uncertain { period.length() } else { period.seconds.map(two_units) }
 }

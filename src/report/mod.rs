@@ -28,6 +28,7 @@ pub mod postmortem;
 #[doc(hidden)]
 pub mod review;
 pub mod sarif;
+mod sections;
 mod stops;
 mod thinning;
 mod timeline;

@@ -28,6 +28,28 @@ pub(super) struct NumberedIncident<'p> {
     pub view: IncidentView<'p>,
     /// The incident gets one line in place of a section, and its problems get no rows in the timeline.
     pub is_minor: bool,
+    pub rank: IncidentRank,
+}
+
+/// The order of a report's incidents, in which every open error comes before anything that has ended.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum IncidentRank {
+    Open,
+    /// The incident is minor, because its open errors are in jobs that have never worked.
+    NeverWorked,
+    Ended,
+    /// A summary only counts these minor incidents.
+    Rest,
+}
+
+impl IncidentRank {
+    fn of(incident: &Incident<'_>, is_minor: bool) -> Self {
+        if !is_minor {
+            return if incident.open { IncidentRank::Open } else { IncidentRank::Ended };
+        }
+        let has_open_error = incident.problems.iter().any(|problem| problem.is_open_error());
+        if has_open_error { IncidentRank::NeverWorked } else { IncidentRank::Rest }
+    }
 }
 
 impl<'p> ReportOutline<'p> {
@@ -41,15 +63,20 @@ impl<'p> ReportOutline<'p> {
         ReportOutline { incidents, routine_drains, impact, clock, is_filtered }
     }
 
-    /// Returns at most `most` serious incidents, or minor ones if there are no others.
+    /// If this is true, the details of the incident come first, and no summary repeats them.
+    pub fn has_one_incident(&self) -> bool {
+        self.incidents.len() == 1
+    }
+
+    /// Returns at most `most` of the leading incidents, or of the rest if there are no others.
     pub fn shown_first(&self, most: usize) -> &[NumberedIncident<'p>] {
         let (([], shown) | (shown, _)) = self.split();
         shown.get(..most).unwrap_or(shown)
     }
 
-    /// Returns the serious incidents, and then the minor ones.
+    /// Returns the incidents that are serious or have an open error, and then the rest.
     pub fn split(&self) -> (&[NumberedIncident<'p>], &[NumberedIncident<'p>]) {
-        self.incidents.split_at(self.incidents.partition_point(|one| !one.is_minor))
+        self.incidents.split_at(self.incidents.partition_point(|one| one.rank != IncidentRank::Rest))
     }
 }
 
@@ -81,15 +108,16 @@ impl NumberedIncident<'_> {
     }
 }
 
-/// The minor incidents come last. Apart from that, the order stays.
+/// The incidents are numbered by rank. Apart from that, the order stays.
 fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<NumberedIncident<'p>> {
     let are_many = incidents.len() > FEW_INCIDENTS;
     let is_minor = |incident: &Incident<'_>| are_many && !is_serious(incident);
-    incidents.sort_by_cached_key(is_minor);
+    incidents.sort_by_cached_key(|incident| IncidentRank::of(incident, is_minor(incident)));
     let number = |(incident, number): (Incident<'p>, usize)| NumberedIncident {
         number,
         view: incident.view(mortem.doctor.clock()),
         is_minor: is_minor(&incident),
+        rank: IncidentRank::of(&incident, is_minor(&incident)),
         incident,
     };
     incidents.into_iter().zip(1..).map(number).collect()

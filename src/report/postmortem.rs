@@ -235,6 +235,19 @@ impl PostMortem {
         }
     }
 
+    /// `2026-11-30`, or `2026-11-23 to 2026-11-30`. A log without times has no days to name.
+    pub(super) fn days(&self) -> Option<String> {
+        let ends = self.start.iter().chain([&self.doctor.at]);
+        let mut days = Vec::from_iter(ends.filter_map(|end| Some(TimeStyle::Date.of(end.time?))));
+        days.dedup();
+        (!days.is_empty()).then(|| days.join(" to "))
+    }
+
+    /// Returns true if the review comes first. A report on one job begins with what happened to that job.
+    pub(super) fn begins_with_review(&self) -> bool {
+        self.subject == ReportSubject::Cluster && self.review.as_ref().is_some_and(PeriodReview::covers_time)
+    }
+
     pub(super) fn has_no_entries(&self) -> bool {
         self.doctor.at.index == Index(0) && self.doctor.problems.is_empty()
     }

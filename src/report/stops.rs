@@ -22,7 +22,7 @@ impl JobStop {
         }
     }
 
-    /// `web was purged by ci, and was started again after 86 s`.
+    /// `web was purged by ci, and was started again after 1 min 26 s`.
     pub(super) fn headline(&self, clock: ReportClock) -> String {
         let by = self.act.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
         let rest = match self.until {
@@ -40,17 +40,15 @@ impl JobStop {
         }
     }
 
-    pub(super) fn impact_row(&self, clock: ReportClock) -> [String; 7] {
+    pub(super) fn impact_row(&self, clock: ReportClock) -> [String; 8] {
         [
             job_name(&self.job),
-            self.wanted.map_or_else(
-                || self.participle().to_owned(),
-                |wanted| format!("0 of {wanted} ({})", self.participle()),
-            ),
+            self.wanted.map(|wanted| format!("0 of {wanted}")).unwrap_or_default(),
             self.length(clock).words(),
             String::new(),
             clock.time(self.act.at),
             self.until.map_or_else(|| "not started again".to_owned(), |until| clock.time(until)),
+            self.participle().to_owned(),
             String::new(),
         ]
     }

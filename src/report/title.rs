@@ -1,5 +1,6 @@
 //! The title of a report says what happened to whatever the reader asked about.
 
+use super::length;
 use super::outline::ReportOutline;
 use super::postmortem::{PostMortem, ReportSubject};
 use crate::acts::job_name;
@@ -48,13 +49,8 @@ fn incidents(subject: &ReportSubject, ReportOutline { incidents, impact, .. }: &
     Some(match subject {
         ReportSubject::Sender(sender) => format!("{count} followed acts of {sender}{open}"),
         _ if incidents.len() == 1 && !first.view.is_open => impact.past_outages_of_only_job().unwrap_or_else(|| {
-            headline
-                + &first
-                    .view
-                    .period
-                    .length()
-                    .map(|length| format!("; the incident lasted {length}"))
-                    .unwrap_or_default()
+            let length = length::of_period(first.view.period);
+            headline + &length.map(|length| format!("; the incident lasted {length}")).unwrap_or_default()
         }),
         ReportSubject::Job(job) if !first.view.is_open => {
             impact.past_outages_of_only_job().unwrap_or_else(|| format!("{} had {count}", job_name(job)))

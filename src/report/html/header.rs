@@ -12,7 +12,7 @@ use crate::words::times;
 
 enum Outlook {
     Good,
-    /// Something happened, and no problem is open now.
+    /// The heading gets no sign: its problems have ended, or it names a period.
     Over,
     Unknown,
     Warning,
@@ -65,14 +65,24 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> 
     } else {
         Outlook::Good
     };
-    let mut more = format!("This report {}.", mortem.extent());
-    if let Some(problems) = totals.open_words() {
-        more += &format!(" {problems} {} open.", if totals.open() == 1 { "is" } else { "are" });
-    }
+    let mut more = format!("This report {}.{}", mortem.extent(), open_problems(mortem));
     if is_on_cluster && let Some(ended) = totals.ended_words() {
         more += &format!(" {ended}.");
     }
     html! { (head(page, outlook, title, &more)) @if is_on_cluster { (filter_warning(page)) } }
+}
+
+/// The heading of a review names the period, and the line below it has the `answer` about the incidents.
+pub(super) fn of_review(page: &ReportPage, mortem: &PostMortem, title: &str, answer: &str) -> Markup {
+    let more = format!("{}.{}", visible(answer), open_problems(mortem));
+    html! { (head(page, Outlook::Over, title, &more)) (filter_warning(page)) }
+}
+
+/// Returns a sentence after a space, or nothing if no problem is open.
+fn open_problems(mortem: &PostMortem) -> String {
+    let totals = mortem.doctor.totals();
+    let verb = if totals.open() == 1 { "is" } else { "are" };
+    totals.open_words().map(|problems| format!(" {problems} {verb} open.")).unwrap_or_default()
 }
 
 fn filter_warning(page: &ReportPage) -> Markup {

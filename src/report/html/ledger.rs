@@ -29,11 +29,19 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
     let moments = text::Moments { explained: &text::EntrySet::default(), today: mortem.doctor.at.time };
     let outline = ReportOutline::of(mortem, evidence.is_filtered);
     let title = title::of(mortem, &outline);
+    let review_title = mortem.days().filter(|_| mortem.begins_with_review()).map(|days| format!("Review of {days}"));
     let header = html! {
-        (header::diagnosis(&page, mortem, &title))
+        @match &review_title {
+            Some(review_title) => (header::of_review(&page, mortem, review_title, &title)),
+            None => (header::diagnosis(&page, mortem, &title)),
+        }
         @for gap in evidence.gaps { p.warn { "The ledger lacks " (gap) ". A problem could hide there." } }
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
-        p.quiet { "This page was made from a ledger. The charts and the changes of single entries need the log." }
     };
-    frame(&page, &title, header, story(&page, mortem, &outline, &moments, parts))
+    let main = html! {
+        (story(&page, mortem, &outline, &title, &moments, parts))
+        h2 { "About this page" }
+        p { "This page was made from a ledger. A report on a server's log also explains single entries, and draws Nomad's counts." }
+    };
+    frame(&page, review_title.as_ref().unwrap_or(&title), header, main)
 }

@@ -12,6 +12,7 @@ use crate::report::ReportPage;
 use crate::report::fit::fitted;
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
+use crate::report::sections::ReportSection;
 use crate::report::title;
 
 mod appendix;
@@ -60,7 +61,8 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
     let counts = counts::faults(page, &explained);
     let outline = ReportOutline::of(mortem, full.is_filtered);
-    let problems = story(full, mortem, &outline, &moments, parts);
+    let title = title::of(mortem, &outline);
+    let problems = story(full, mortem, &outline, &title, &moments, parts);
     let findings = html! {
         @if mortem.is_about_counts() { (counts) (problems) } @else {
             (problems)
@@ -72,29 +74,43 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
         }
         @if mortem.subject == ReportSubject::Cluster { (cluster::section(&page.log)) }
     };
-    let title = title::of(mortem, &outline);
     document(page, &title, header::of_problems(page, mortem, &title), findings, &explained)
 }
 
-/// The sections that the pages of a log and of a ledger share. The picture comes first.
+/// The sections that the pages of a log and of a ledger share.
 fn story(
     page: &ReportPage,
     mortem: &PostMortem,
     outline: &ReportOutline<'_>,
+    title: &str,
     moments: &text::Moments<'_>,
     parts: usize,
 ) -> Markup {
-    let sections = [
-        ("#impact", "Impact by job", impact::section(&outline.impact, parts)),
-        ("#review", "Review of the period", review::section(mortem.review.as_ref(), parts)),
-        ("#problems", "Incidents", problems::section(mortem, outline, moments, parts)),
-        ("#timeline", "Timeline", timeline::section(page, mortem, outline, moments, parts)),
+    let is_told = outline.has_one_incident() && !mortem.is_about_counts() && !mortem.begins_with_review();
+    let mut sections = vec![
+        (ReportSection::Summary, overview::section(page, mortem, outline)),
+        (ReportSection::Impact, impact::section(&outline.impact, parts)),
+        (ReportSection::Review, review::section(mortem, parts)),
+        (ReportSection::Incidents, problems::section(mortem, outline, is_told.then_some(title), moments, parts)),
+        (ReportSection::Timeline, timeline::section(page, mortem, outline, moments, parts)),
     ];
+    sections.retain(|(_, markup)| !markup.0.is_empty());
+    sections.sort_by_key(|(section, _)| section.place(mortem, outline));
     html! {
-        nav { @for (link, name, section) in &sections { @if !section.0.is_empty() { a href=(link) { (name) } } } }
-        (overview::section(page, mortem, outline))
-        @for (_, _, section) in sections { (section) }
+        nav { @for (section, _) in sections.iter().skip(1) { (link(*section)) } }
+        @for (_, markup) in sections { (markup) }
     }
+}
+
+fn link(section: ReportSection) -> Markup {
+    let (target, name) = match section {
+        ReportSection::Summary => ("#overview", "Overview"),
+        ReportSection::Impact => ("#impact", "Impact by job"),
+        ReportSection::Incidents => ("#problems", "Incidents"),
+        ReportSection::Review => ("#review", "Review of the period"),
+        ReportSection::Timeline => ("#timeline", "Timeline"),
+    };
+    html! { a href=(target) { (name) } }
 }
 
 fn explained(page: &ReportPage) -> text::EntrySet {

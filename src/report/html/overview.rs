@@ -1,4 +1,4 @@
-//! The first screen: the serious incidents on one time axis, with their causes and repairs, and a short list of them.
+//! The first screen: the serious incidents on one time axis, each with its cause and its repair.
 
 use maud::{Markup, html};
 
@@ -9,17 +9,14 @@ use crate::doctor::{JobStop, Mark};
 use crate::report::ReportPage;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::PostMortem;
-use crate::types::text::cut;
 
-/// With up to this many rows, there is room to write the cause above each bar and the repair below it.
-const FEW_ROWS: usize = 4;
-const MAX_CAPTION_CHARS: usize = 60;
 const MAX_STOPS: usize = 10;
 
 /// An incident, or the stop of a job.
 struct OverviewRow<'p> {
     number: Option<usize>,
-    headline: String,
+    /// `None` if the details of the incident follow the chart at once.
+    headline: Option<String>,
     when: String,
     explanation: Vec<String>,
     /// The CSS class that gives the bar its colour.
@@ -43,7 +40,7 @@ impl<'p> OverviewRow<'p> {
         let ending = view.ending.map(|view| view.ending);
         OverviewRow {
             number: Some(one.number),
-            headline: view.headline.to_string(),
+            headline: Some(view.headline.to_string()),
             when: one.when(clock),
             explanation: one.explanation(clock),
             class: look_of(true, view.severity).class,
@@ -68,7 +65,7 @@ impl<'p> OverviewRow<'p> {
     fn of_stop(stop: &JobStop, clock: ReportClock) -> Self {
         OverviewRow {
             number: None,
-            headline: stop.headline(clock),
+            headline: Some(stop.headline(clock)),
             when: stop.span(clock),
             explanation: Vec::new(),
             class: ENDED.class,
@@ -79,18 +76,27 @@ impl<'p> OverviewRow<'p> {
         }
     }
 
+    fn leave_words_to_details(&mut self) {
+        self.headline = None;
+        self.explanation.clear();
+    }
+
     fn link(&self) -> String {
         self.number.map_or_else(|| "#impact".to_owned(), |number| format!("#incident-{number}"))
     }
 
     fn label(&self) -> String {
-        self.number.map(|number| format!("{number}. ")).unwrap_or_default() + &visible(&self.headline)
+        let Some(headline) = &self.headline else { return "The incident".to_owned() };
+        self.number.map(|number| format!("{number}. ")).unwrap_or_default() + &visible(headline)
     }
 }
 
 pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'_>) -> Markup {
     let shown = outline.shown_first(INCIDENTS);
     let mut rows = Vec::from_iter(shown.iter().map(|one| OverviewRow::of_incident(one, outline.clock)));
+    if outline.has_one_incident() {
+        rows.iter_mut().for_each(OverviewRow::leave_words_to_details);
+    }
     rows.extend(mortem.doctor.stops.iter().take(MAX_STOPS).map(|stop| OverviewRow::of_stop(stop, outline.clock)));
     if rows.is_empty() {
         return html! {};
@@ -100,8 +106,9 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
     let rest = outline.incidents.len() - shown.len();
     html! {
         section #overview aria-label="Overview" {
+            @if mortem.begins_with_review() { h2 { "Overview of the incidents" } }
             (grid.ruler())
-            @for row in &rows { (bar(row, &grid, rows.len() <= FEW_ROWS)) }
+            @for row in &rows { (bar(row, &grid)) }
             p.legend {
                 @for look in [ERROR, WARNING] { span { span.key.(look.class) {} (look.name) } }
                 @if !mortem.doctor.stops.is_empty() { span { span.key.(ENDED.class) {} "stopped" } }
@@ -112,16 +119,8 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
                 span { span.good { "◇" } " other act before the end" }
                 @if grid.has_gaps() { span { "dashed box: missing entries" } }
             }
-            ul {
-                @for row in &rows {
-                    li {
-                        a href=(row.link()) { (row.label()) } " " span.quiet { "(" (row.when) ")" }
-                        p { @for sentence in &row.explanation { (visible(sentence)) ". " } }
-                    }
-                }
-                @if more_stops > 0 { li { a href="#impact" { (counted(more_stops, "more stop")) } } }
-                @if rest > 0 { li { a href="#more-incidents" { (counted(rest, "more incident")) } } }
-            }
+            @if more_stops > 0 { p { a href="#impact" { (counted(more_stops, "more stop")) } } }
+            @if rest > 0 { p { a href="#more-incidents" { (counted(rest, "more incident")) } } }
         }
     }
 }
@@ -138,28 +137,24 @@ fn extent(rows: &[OverviewRow<'_>], now: Mark) -> Vec<Mark> {
     points
 }
 
-fn bar(row: &OverviewRow<'_>, grid: &TimeGrid<'_>, has_captions: bool) -> Markup {
+fn bar(row: &OverviewRow<'_>, grid: &TimeGrid<'_>) -> Markup {
     let left = grid.axis.percent(row.since).min(100.0 - SHORTEST);
     let right = row.until.map_or(100.0, |until| grid.axis.percent(until));
-    let (height, top) = if has_captions { (58, 22) } else { (22, 4) };
     html! {
-        a.span.(row.class) href=(row.link()) title=(row.label()) {
-            span.short[!has_captions] { (row.label()) }
-            svg width="100%" height=(height) aria-hidden="true" {
+        a.span.(row.class) href=(row.link()) {
+            span { span.headline { (row.label()) } " " span.quiet { "(" (row.when) ")" } }
+            svg width="100%" height="22" aria-hidden="true" {
                 (grid.background())
-                rect x=(percent(left)) y=(top) width=(percent((right - left).max(SHORTEST))) height="14" {}
-                @if row.until.is_none() { text.open x="100%" y=(top + 12) { "▸" } }
-                @for (act, class, caption_y) in [(&row.cause, "began", 16), (&row.repair, "ended", 51)] {
+                rect x=(percent(left)) y="4" width=(percent((right - left).max(SHORTEST))) height="14" {}
+                @if row.until.is_none() { text.open x="100%" y="16" { "▸" } }
+                @for (act, class) in [(&row.cause, "began"), (&row.repair, "ended")] {
                     @if let Some(act) = act.as_ref().filter(|act| !grid.axis.begins_after(act.at)) {
-                        @let x = grid.axis.percent(act.at);
-                        text.act.(class) x=(percent(x)) y=(top + 12) { title { (visible(act.text)) } (act.sign) }
-                        @if has_captions {
-                            text.caption x=(percent(x)) y=(caption_y) text-anchor=(if x > 50.0 { "end" } else { "start" }) {
-                                (visible(&cut(act.text, MAX_CAPTION_CHARS)))
-                            }
-                        }
+                        text.act.(class) x=(percent(grid.axis.percent(act.at))) y="16" { title { (visible(act.text)) } (act.sign) }
                     }
                 }
+            }
+            @if !row.explanation.is_empty() {
+                span.explanation { @for sentence in &row.explanation { (visible(sentence)) ". " } }
             }
         }
     }

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::text::{Moments, counted, more, visible};
 use crate::doctor::{IncidentView, Problem, ProblemSeverity, ProblemView, ViewHeadline, ViewPeriod};
 use crate::report::fit::Allowance;
+use crate::report::length;
 use crate::report::outline::{ReportOutline, worst_first};
 use crate::report::postmortem::PostMortem;
 
@@ -35,7 +36,14 @@ pub fn look_of(is_open: bool, severity: ProblemSeverity) -> ProblemLook {
     }
 }
 
-pub fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, moments: &Moments<'_>, parts: usize) -> Markup {
+/// `told` is a headline that the page's heading already has.
+pub fn section(
+    mortem: &PostMortem,
+    outline: &ReportOutline<'_>,
+    told: Option<&str>,
+    moments: &Moments<'_>,
+    parts: usize,
+) -> Markup {
     if mortem.doctor.problems.is_empty() {
         return html! {};
     }
@@ -47,16 +55,16 @@ pub fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, moments: &Momen
     html! {
         section #problems {
             div.columns { h2 { "Incidents" } span.quiet { "How each began and ended" } }
-            @for one in shown { (incident(&one.view, Some(one.number), moments, &mut room)) }
+            @for one in shown { (incident(&one.view, Some(one.number), told, moments, &mut room)) }
             @if !rest.is_empty() {
                 (more(&counted(rest.len(), "more incident"), html! {
-                    div #more-incidents { @for one in folded { (incident(&one.view, Some(one.number), moments, &mut room)) } }
+                    div #more-incidents { @for one in folded { (incident(&one.view, Some(one.number), None, moments, &mut room)) } }
                     (not_listed(left_out.len(), "more incident"))
                 }))
             }
             @if !outline.routine_drains.is_empty() {
                 (more(&counted(outline.routine_drains.len(), "routine drain"), html! {
-                    @for drain in drains { (incident(&drain.view(mortem.doctor.clock()), None, moments, &mut room)) }
+                    @for drain in drains { (incident(&drain.view(mortem.doctor.clock()), None, None, moments, &mut room)) }
                     (not_listed(drains_left_out.len(), "more drain"))
                 }))
             }
@@ -64,18 +72,25 @@ pub fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, moments: &Momen
     }
 }
 
-fn incident(view: &IncidentView<'_>, number: Option<usize>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
+fn incident(
+    view: &IncidentView<'_>,
+    number: Option<usize>,
+    told: Option<&str>,
+    moments: &Moments<'_>,
+    room: &mut Allowance,
+) -> Markup {
     let mut members = Vec::from_iter(view.members());
     members.sort_by_key(|member| worst_first(member.problem));
     let (shown, rest) = members.split_at(members.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
     let look = look_of(view.is_open, view.severity);
+    let headline = (told != Some(&view.headline.to_string())).then_some(&view.headline);
     html! {
         article.incident {
             div {
                 @if let Some(number) = number { h3.quiet id={ "incident-" (number) } { "Incident " (number) } }
                 div.problem.(look.class) {
-                    (account(&look, &view.headline, view.reason.as_deref(), view.lead))
+                    (account(&look, headline, view.reason.as_deref(), view.lead))
                     p.quiet {
                         (period(view.period, moments))
                         @if let Some(start) = view.earlier_start { "; the incident began at " (moments.at(start)) }
@@ -113,7 +128,7 @@ fn member(view: &ProblemView<'_>, moments: &Moments<'_>) -> Markup {
     let look = look(view.problem);
     html! {
         div.problem.(look.class) {
-            (account(&look, &view.headline, view.reason.as_deref(), Some(view.problem)))
+            (account(&look, Some(&view.headline), view.reason.as_deref(), Some(view.problem)))
             p.quiet { (period(view.period, moments)) }
             @for attribution in &view.attributions {
                 @let words = attribution.words(moments.today);
@@ -136,11 +151,18 @@ fn advice(problem: &Problem) -> Markup {
 }
 
 /// The sign, the headline and the reason. The whole text of the `problem` is the tooltip of the headline.
-fn account(look: &ProblemLook, headline: &ViewHeadline, reason: Option<&str>, problem: Option<&Problem>) -> Markup {
+fn account(
+    look: &ProblemLook,
+    headline: Option<&ViewHeadline>,
+    reason: Option<&str>,
+    problem: Option<&Problem>,
+) -> Markup {
     html! {
         span.sign role="img" aria-label=(look.name) { (look.sign) }
-        p title=[problem.map(|problem| visible(&problem.local_text()))] {
-            strong { (visible(&headline.subject)) } (visible(&headline.predicate()))
+        @if let Some(headline) = headline {
+            p title=[problem.map(|problem| visible(&problem.local_text()))] {
+                strong { (visible(&headline.subject)) } (visible(&headline.predicate()))
+            }
         }
         @if let Some(reason) = reason { p { (visible(reason)) } }
     }
@@ -156,7 +178,7 @@ fn period(period: ViewPeriod, moments: &Moments<'_>) -> Markup {
             (None, Some(until)) => { "from " (moments.at(period.since)) " to " (moments.at(until)) }
             (None, None) => { "since " (moments.at(period.since)) }
         }
-        @if let Some(length) = period.length() { " (" (length) ")" }
+        @if let Some(length) = length::of_period(period) { " (" (length) ")" }
     }
 }
 

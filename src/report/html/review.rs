@@ -4,18 +4,18 @@ use maud::{Markup, html};
 
 use super::text::{more, visible, with_code};
 use crate::report::fit::Allowance;
-use crate::report::review::PeriodReview;
+use crate::report::postmortem::PostMortem;
 use crate::report::review::tables::{ReviewTable, TITLE};
 use crate::words::counted;
 
 /// Each table has room for this many jobs, including the folded ones.
 const ROWS: usize = 2000;
 
-pub fn section(review: Option<&PeriodReview>, parts: usize) -> Markup {
-    let Some(review) = review else { return html! {} };
+pub fn section(mortem: &PostMortem, parts: usize) -> Markup {
+    let Some(review) = &mortem.review else { return html! {} };
     html! {
         section #review {
-            h2 { (TITLE) }
+            @if !mortem.begins_with_review() { h2 { (TITLE) } }
             p { (with_code(&review.introduction())) }
             @if let Some(jobs) = review.service_table(Allowance::new(ROWS, parts)) { (subsection(&jobs)) }
             @if let Some(jobs) = review.parent_table(Allowance::new(ROWS, parts)) { (subsection(&jobs)) }
@@ -34,7 +34,8 @@ fn subsection<const N: usize>(jobs: &ReviewTable<N>) -> Markup {
                 @if folded.left_out > 0 { p.quiet { "There is no room for " (counted(folded.left_out, "more job")) "." } }
             }))
         }
-        p.quiet { (with_code(&jobs.notes)) }
+        @if !jobs.notes.is_empty() { p.quiet { (with_code(&jobs.notes)) } }
+        (more("How these figures are counted", html! { p.quiet { (with_code(jobs.definitions)) } }))
     }
 }
 

@@ -8,7 +8,8 @@ use crate::doctor::{
     ProblemView, ViewPeriod,
 };
 use crate::report::fit::Allowance;
-use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
+use crate::report::length;
+use crate::report::outline::{IncidentRank, NumberedIncident, ReportClock, ReportOutline};
 use crate::words::{counted, first_of};
 
 /// At most this many incidents get a section, and as many get a line.
@@ -18,7 +19,8 @@ const PROBLEMS: usize = 5;
 const NAMES: usize = 30;
 const REPAIRS: usize = 3;
 
-pub(super) fn section(outline: &ReportOutline<'_>, parts: usize) -> String {
+/// The only incident of a report does not repeat its headline if that is the `report_title`.
+pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, parts: usize) -> String {
     let &ReportOutline { ref incidents, routine_drains: ref drains, clock, .. } = outline;
     if incidents.is_empty() && drains.is_empty() {
         return String::new();
@@ -27,10 +29,18 @@ pub(super) fn section(outline: &ReportOutline<'_>, parts: usize) -> String {
     let [(major, more_major), (minor, more_minor)] =
         [major, minor].map(|all| Allowance::new(INCIDENTS, parts).take(all));
     let mut text = "## Causes\n".to_owned();
-    text.extend(major.iter().map(|one| details(one, clock)));
-    if !minor.is_empty() {
-        text += "\n### Warnings, and jobs that had not worked before\n\n";
-        text.extend(minor.iter().map(|one| line(one, clock)));
+    let told = outline.has_one_incident().then_some(report_title);
+    for equals in major.chunk_by(|a, b| a.rank == b.rank).chain([minor]) {
+        let heading = match equals.first().map(|one| one.rank) {
+            Some(IncidentRank::NeverWorked) => "Open errors of jobs that have never worked",
+            Some(IncidentRank::Rest) => "Warnings, and jobs that had not worked before",
+            _ => {
+                text.extend(equals.iter().map(|one| details(one, told, clock)));
+                continue;
+            }
+        };
+        text += &format!("\n### {heading}\n\n");
+        text.extend(equals.iter().map(|one| line(one, clock)));
     }
     if let more @ 1.. = more_major.len() + more_minor.len() {
         let open = more_major.iter().chain(more_minor).filter(|one| one.incident.open).count();
@@ -62,9 +72,14 @@ fn title(NumberedIncident { number, incident, view, .. }: &NumberedIncident<'_>)
     format!("Incident {number}: {} ({state})", plain(&subject))
 }
 
-fn details(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
+/// `told` is a headline that the reader has just seen.
+fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -> String {
     let view = &one.view;
-    let mut items = vec![format!("**What:** {}", plain(&view.headline.to_string()))];
+    let headline = view.headline.to_string();
+    let mut items = Vec::new();
+    if Some(&*headline) != told {
+        items.push(format!("**What:** {}", plain(&headline)));
+    }
     items.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
     items.push(format!("**When:** {}{}", period(view.period, clock), earlier.unwrap_or_default()));
@@ -155,7 +170,7 @@ fn problems(members: &[ProblemView<'_>], clock: ReportClock) -> String {
 }
 
 fn period(period: ViewPeriod, clock: ReportClock) -> String {
-    let length = period.length().map(|length| format!(" ({length})")).unwrap_or_default();
+    let length = length::of_period(period).map(|length| format!(" ({length})")).unwrap_or_default();
     if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| clock.at(end))) {
         return format!(
             "from {} to between {earliest}, and {latest}{}{length}",

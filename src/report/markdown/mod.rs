@@ -10,8 +10,8 @@ mod unknown;
 use super::impact::{self, JobImpact};
 use super::outline::ReportOutline;
 use super::postmortem::PostMortem;
+use super::sections::ReportSection;
 use super::title;
-use crate::words::times::TimeStyle;
 use text::{cell, plain, table};
 
 /// The first bytes of every report. Only files that begin like this may be overwritten.
@@ -29,28 +29,23 @@ pub struct ReportSource {
 
 pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
     let outline = ReportOutline::of(mortem, source.is_filtered);
-    let heading = format!("{MARK}{}: {}\n", days(mortem), plain(&title::of(mortem, &outline)));
+    let title = title::of(mortem, &outline);
+    let days = mortem.days().unwrap_or_else(|| "a Nomad cluster".to_owned());
     let write = |parts: usize| {
-        let sections = [
-            heading.clone(),
-            summary::section(mortem, &outline),
-            impact_section(&outline.impact, parts),
-            review::section(mortem.review.as_ref(), parts),
-            incidents::section(&outline, parts),
-            timeline::section(mortem, &outline, parts),
-            unknown::section(mortem, source, &outline.incidents),
+        let mut sections = vec![
+            (ReportSection::Summary, summary::section(mortem, &outline)),
+            (ReportSection::Impact, impact_section(&outline.impact, parts)),
+            (ReportSection::Review, review::section(mortem.review.as_ref(), parts)),
+            (ReportSection::Incidents, incidents::section(&outline, &title, parts)),
+            (ReportSection::Timeline, timeline::section(mortem, &outline, parts)),
         ];
-        Vec::from_iter(sections.into_iter().filter(|section| !section.is_empty())).join("\n")
+        sections.sort_by_key(|(section, _)| section.place(mortem, &outline));
+        let mut texts = vec![format!("{MARK}{days}: {}\n", plain(&title))];
+        texts.extend(sections.into_iter().map(|(_, text)| text).filter(|text| !text.is_empty()));
+        texts.push(unknown::section(mortem, source, &outline.incidents));
+        texts.join("\n")
     };
     [1, 2, 4, 8].into_iter().map(write).find(|text| text.len() < LARGEST).unwrap_or_else(|| write(16))
-}
-
-/// `2026-11-30`, or `2026-11-23 to 2026-11-30`. A log without times has no days to name.
-fn days(mortem: &PostMortem) -> String {
-    let ends = mortem.start.iter().chain([&mortem.doctor.at]);
-    let mut days = Vec::from_iter(ends.filter_map(|end| Some(TimeStyle::Date.of(end.time?))));
-    days.dedup();
-    if days.is_empty() { "a Nomad cluster".to_owned() } else { days.join(" to ") }
 }
 
 fn impact_section(impact: &JobImpact<'_>, parts: usize) -> String {

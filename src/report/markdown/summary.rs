@@ -16,9 +16,10 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     }
     let (incidents, clock) = (&outline.incidents, outline.clock);
     let serious = outline.split().0.len();
-    let items = Vec::from_iter(outline.shown_first(INCIDENTS).iter().map(|one| item(one, clock)));
+    let listed = if outline.has_one_incident() { &[] } else { outline.shown_first(INCIDENTS) };
+    let items = Vec::from_iter(listed.iter().map(|one| item(one, clock)));
     let mut answer = answer(mortem, outline);
-    if items.len() < incidents.len() {
+    if (1..incidents.len()).contains(&items.len()) {
         answer += &match items.len() {
             1 => " This is the only serious incident:".to_owned(),
             count if count == serious => format!(" These are the {count} serious incidents:"),

@@ -1,11 +1,12 @@
 //! The review of a period: how much of the time each service worked, and how the runs of each periodic job ended.
 //!
 //! This file feeds the rows of a ledger to the others, which work on plain data. `coverage.rs` measures the time that
-//! the ledger covers, and `services.rs` divides it among the phases of a job. `deploys.rs` and `runs.rs` count, and
-//! `tables.rs` has the words for both formats. `docs/review.md` defines every figure.
+//! the ledger covers, and `services.rs` divides it among the phases of a job, apart from what `first_start.rs` leaves
+//! out. `deploys.rs` and `runs.rs` count, and `tables.rs` has the words for both formats, which define every figure.
 
 mod coverage;
 mod deploys;
+mod first_start;
 mod runs;
 mod services;
 pub(super) mod tables;
@@ -13,6 +14,8 @@ pub(super) mod tables;
 mod tests;
 
 use std::collections::BTreeMap;
+
+use jiff::Timestamp;
 
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
@@ -41,17 +44,29 @@ impl PeriodReview {
         let names = ledger.services_in(&period)?.into_iter().filter(|job| is_selected(filter, job, None, last));
         let services = names.map(|job| (job, ServiceReview::default())).collect();
         let mut review = PeriodReview { clock: CoveredClock::new(&period), period, services, parents: BTreeMap::new() };
-        review.read_course(ledger)?;
+        let mut logs = review.read_course(ledger)?;
         review.parents.retain(|job, _| is_selected(filter, job, Some(&job.id), last));
         if review.services.is_empty() && review.parents.is_empty() {
             return Ok(None);
         }
-        review.read_problems(ledger)?;
+        review.read_problems(ledger, &mut logs)?;
+        for (service, log) in review.services.values_mut().zip(logs.values_mut()) {
+            let end_of_start = log.first_start.end().and_then(|end| end.time);
+            log.counted_from = end_of_start.map(|time| review.clock.covered_by(time)).unwrap_or_default();
+            log.outages.sort_by_key(|outage| outage.start);
+            service.times = log.times(review.clock.total());
+        }
         review.read_deploys(ledger)?;
         Ok(Some(review))
     }
 
-    fn read_course(&mut self, ledger: &LedgerFile) -> Result<(), LedgerError> {
+    /// Returns false if the ledger knows how the jobs stood at no time of the period.
+    pub(super) fn covers_time(&self) -> bool {
+        self.clock.extent().is_some()
+    }
+
+    /// Returns the phases of each service.
+    fn read_course(&mut self, ledger: &LedgerFile) -> Result<BTreeMap<JobKey, PhaseLog>, LedgerError> {
         let mut runs = RunCounter::new(self.period.first.index);
         let mut logs = BTreeMap::from_iter(self.services.keys().map(|job| (job.clone(), PhaseLog::default())));
         ledger.course(&self.period, &mut |step| match step {
@@ -69,22 +84,20 @@ impl PeriodReview {
             CourseStep::Change { job, at, phase } => {
                 if let Some(log) = logs.get_mut(&job) {
                     log.enter(Some(phase), self.clock.advance(at));
+                    log.first_start.note_phase(phase, at);
                 }
                 runs.note(job, at.index, phase);
             }
         })?;
-        for (service, log) in self.services.values_mut().zip(logs.values()) {
-            service.times = log.times(self.clock.total());
-        }
         self.parents = runs.finish();
         for parent in ledger.unrecorded_parents(&self.period)? {
             self.parents.entry(parent).or_default();
         }
-        Ok(())
+        Ok(logs)
     }
 
     /// The problems are read anew, because a limit or a filter can have removed some from the rest of the report.
-    fn read_problems(&mut self, ledger: &LedgerFile) -> Result<(), LedgerError> {
+    fn read_problems(&mut self, ledger: &LedgerFile, logs: &mut BTreeMap<JobKey, PhaseLog>) -> Result<(), LedgerError> {
         for problem in ledger.problems(self.period.last.index)? {
             let is_earlier = problem.until.is_some_and(|until| until.index < self.period.first.index);
             if is_earlier || problem.object_kind != ProblemObject::Job {
@@ -95,11 +108,15 @@ impl PeriodReview {
             if let Some(parent) = self.parents.get_mut(&job) {
                 parent.has_serious_problem |= is_serious;
             }
-            let Some(service) = self.services.get_mut(&job) else { continue };
+            let (Some(service), Some(log)) = (self.services.get_mut(&job), logs.get_mut(&job)) else { continue };
+            log.first_start.note_problem(problem.since.index);
             service.has_serious_problem |= is_serious;
             if problem.is_outage() && (problem.outage || problem.shortfall.is_some()) {
                 service.outages += 1;
                 service.open_outages += usize::from(problem.open);
+                let since = problem.since.time.map(|time| self.clock.covered_by(time)).unwrap_or_default();
+                let until = problem.until.and_then(|until| until.time).unwrap_or(Timestamp::MAX);
+                log.outages.push(since..self.clock.covered_by(until));
             }
         }
         Ok(())

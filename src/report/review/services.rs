@@ -1,10 +1,12 @@
 //! The figures of one service or system job.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use jiff::SignedDuration;
 
 use super::deploys::DeployCounts;
+use super::first_start::FirstStart;
 use crate::health::timeline::{ServiceState, StateTimes};
 use crate::ledger::JobPhase;
 
@@ -20,7 +22,13 @@ pub(super) struct ServiceReview {
 
 /// The phases of a job on the clock of the covered time.
 #[derive(Debug, Default)]
-pub(super) struct PhaseLog(Vec<PhaseStart>);
+pub(super) struct PhaseLog {
+    starts: Vec<PhaseStart>,
+    pub first_start: FirstStart,
+    /// No earlier time is counted.
+    pub counted_from: SignedDuration,
+    pub outages: Vec<Range<SignedDuration>>,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct PhaseStart {
@@ -35,6 +43,8 @@ pub(super) struct ReviewTimes {
     /// The time in which the job wanted allocations.
     wanted: SignedDuration,
     states: StateTimes,
+    /// The part of the time down that lies in outages.
+    pub down_in_outages: SignedDuration,
     pub stopped: SignedDuration,
     pub without_nodes: SignedDuration,
 }
@@ -53,20 +63,20 @@ impl ServiceReview {
 impl PhaseLog {
     /// `at` is the covered time so far. `None` ends the current phase.
     pub fn enter(&mut self, phase: Option<JobPhase>, at: SignedDuration) {
-        let current = self.0.last().and_then(|start| start.phase);
+        let current = self.starts.last().and_then(|start| start.phase);
         // A stopped job stays stopped when Nomad collects it.
         if phase != current && (current, phase) != (Some(JobPhase::Stopped), Some(JobPhase::Gone)) {
-            self.0.push(PhaseStart { at, phase });
+            self.starts.push(PhaseStart { at, phase });
         }
     }
 
     /// Gives the job this state from a moment on, wherever it wanted allocations.
     pub fn correct(&mut self, state: ServiceState, at: SignedDuration) {
-        let next = self.0.partition_point(|start| start.at <= at);
-        if let Some(&PhaseStart { phase, .. }) = next.checked_sub(1).and_then(|before| self.0.get(before)) {
-            self.0.insert(next, PhaseStart { at, phase });
+        let next = self.starts.partition_point(|start| start.at <= at);
+        if let Some(&PhaseStart { phase, .. }) = next.checked_sub(1).and_then(|before| self.starts.get(before)) {
+            self.starts.insert(next, PhaseStart { at, phase });
         }
-        for start in self.0.iter_mut().skip(next) {
+        for start in self.starts.iter_mut().skip(next) {
             if let Some(JobPhase::Wanted(own)) = &mut start.phase {
                 *own = state;
             }
@@ -75,9 +85,13 @@ impl PhaseLog {
 
     pub fn times(&self, end: SignedDuration) -> ReviewTimes {
         let mut times = ReviewTimes::default();
-        let ends = self.0.iter().skip(1).map(|next| next.at).chain([end]);
-        for (start, end) in self.0.iter().zip(ends) {
-            let length = end - start.at;
+        let ends = self.starts.iter().skip(1).map(|next| next.at).chain([end]);
+        for (start, end) in self.starts.iter().zip(ends) {
+            let range = start.at.max(self.counted_from)..end.max(self.counted_from);
+            let length = range.end - range.start;
+            if start.phase == Some(JobPhase::Wanted(ServiceState::Down)) {
+                times.down_in_outages += self.time_in_outages(range);
+            }
             match start.phase {
                 Some(JobPhase::Wanted(state)) => {
                     times.wanted += length;
@@ -89,6 +103,19 @@ impl PhaseLog {
             }
         }
         times
+    }
+
+    /// The outages must be in the order of their starts. They can overlap.
+    fn time_in_outages(&self, mut range: Range<SignedDuration>) -> SignedDuration {
+        let mut time = SignedDuration::ZERO;
+        for outage in &self.outages {
+            let shared = outage.start.max(range.start)..outage.end.min(range.end);
+            if !shared.is_empty() {
+                time += shared.end - shared.start;
+                range.start = shared.end;
+            }
+        }
+        time
     }
 }
 

@@ -7,6 +7,7 @@ use super::runs::ParentReview;
 use super::services::{ReviewTimes, ServiceReview};
 use crate::acts::job_name;
 use crate::report::fit::Allowance;
+use crate::report::length::two_units;
 use crate::types::JobKey;
 use crate::words::counted;
 use crate::words::times::{self, TimeStyle};
@@ -18,14 +19,14 @@ const NONE: &str = "none";
 const FEW_JOBS: usize = 30;
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
-const SERVICE_NOTES: &str = "\"Worked\" is the share of the covered time in which the job was not down. It leaves out \
-    the time before the job existed, and while it was stopped, purged, scaled to 0 or without an eligible node. A job \
-    is down while one of its groups has no working allocation, and degraded while one has too few. An allocation works \
-    while its main tasks and sidecars run, unless the log shows that it fails its health checks. If a group has only \
-    allocations that are out of contact or that have failed their checks, that time is unknown and left out too. The \
-    outages are those of `raftscope doctor --all`, whether the job was down or degraded. The times also include first \
-    starts and brief replacements. Scalings are not deploys.";
-const PARENT_NOTES: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
+const SERVICE_DEFINITIONS: &str = "A job is down while one of its groups has no working allocation, and degraded while one has \
+    too few. \"Worked\" is the share of the covered time in which the job was not down. It leaves out the time before \
+    the job existed, a first start that took less than a minute and had no problem, and the time in which the job was \
+    stopped, purged, scaled to 0 or without an eligible node. If a group has only allocations that are out of contact or \
+    that have failed their checks, that time is unknown and left out too. The outages are those of \
+    `raftscope doctor --all`, whether the job was down or degraded. A brief replacement is not an outage, so \"Outages\" \
+    gives its own time down if that is shorter. Scalings are not deploys.";
+const PARENT_DEFINITIONS: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
     ended. The last success can be older than the period.";
 
 pub(crate) struct ReviewTable<const N: usize> {
@@ -34,7 +35,9 @@ pub(crate) struct ReviewTable<const N: usize> {
     /// The worst job comes first.
     pub rows: Vec<[String; N]>,
     pub folded: Option<FoldedJobs<N>>,
-    /// The sentences that follow the table, with commands in backticks.
+    /// What the figures mean. Commands are in backticks.
+    pub definitions: &'static str,
+    /// Which jobs the table leaves out. Each sentence begins with a space, and commands are in backticks.
     pub notes: String,
 }
 
@@ -52,7 +55,7 @@ pub(crate) struct FoldedJobs<const N: usize> {
 trait ReviewedJob<const N: usize> {
     const TITLE: &'static str;
     const HEADINGS: [&'static str; N];
-    const NOTES: &'static str;
+    const DEFINITIONS: &'static str;
 
     fn is_notable(&self) -> bool;
     fn row(&self, name: String) -> [String; N];
@@ -132,7 +135,7 @@ impl PeriodReview {
         let is_folding = jobs.len() > FEW_JOBS && self.is_recorded();
         let (notable, quiet): (Vec<_>, Vec<_>) = jobs.into_iter().partition(|(_, job)| !is_folding || job.is_notable());
         let (shown, rest) = room.take(&notable);
-        let mut notes = J::NOTES.to_owned();
+        let mut notes = String::new();
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more job"));
         }
@@ -150,6 +153,7 @@ impl PeriodReview {
             headings: J::HEADINGS,
             rows: shown.iter().map(row).collect(),
             folded,
+            definitions: J::DEFINITIONS,
             notes,
         })
     }
@@ -162,7 +166,7 @@ fn unknown_row<const N: usize>(name: &str) -> [String; N] {
 impl ReviewedJob<7> for ServiceReview {
     const TITLE: &'static str = "Services and system jobs";
     const HEADINGS: [&'static str; 7] = ["Job", "Worked", "Down", "Degraded", "Stopped", "Outages", "Deploys"];
-    const NOTES: &'static str = SERVICE_NOTES;
+    const DEFINITIONS: &'static str = SERVICE_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
         self.had_trouble()
@@ -172,7 +176,11 @@ impl ReviewedJob<7> for ServiceReview {
 
     fn row(&self, name: String) -> [String; 7] {
         let [worked, down, degraded, stopped] = time_cells(&self.times);
-        let outages = with_parts(self.outages, &[(self.open_outages, "open")]);
+        let mut outages = with_parts(self.outages, &[(self.open_outages, "open")]);
+        let in_outages = self.times.down_in_outages;
+        if self.outages > 0 && in_outages >= SECOND && length(in_outages) != down {
+            outages += &format!(" with {} down", length(in_outages));
+        }
         let deploys =
             with_parts(self.deploys.all, &[(self.deploys.failed, "failed"), (self.deploys.reverted, "reverted")]);
         [name, worked, down, degraded, stopped, outages, deploys]
@@ -215,7 +223,7 @@ fn time_cells(times: &ReviewTimes) -> [String; 4] {
 impl ReviewedJob<4> for ParentReview {
     const TITLE: &'static str = "Periodic and parameterized jobs";
     const HEADINGS: [&'static str; 4] = ["Job", "Runs", "Failed", "Last success"];
-    const NOTES: &'static str = PARENT_NOTES;
+    const DEFINITIONS: &'static str = PARENT_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
         self.had_trouble()
@@ -253,16 +261,6 @@ pub(super) fn percent(hundredths: i128) -> String {
     }
 }
 
-/// Returns the two largest units of a length, as in `3 min 11 s`.
 pub(super) fn length(time: SignedDuration) -> String {
-    let seconds = time.as_secs();
-    let (larger, rest, unit) = match seconds {
-        _ if time.is_zero() => return NONE.to_owned(),
-        ..1 => return "under 1 s".to_owned(),
-        1..60 => return format!("{seconds} s"),
-        60..3600 => (format!("{} min", seconds / 60), seconds % 60, "s"),
-        3600..86_400 => (format!("{} h", seconds / 3600), seconds / 60 % 60, "min"),
-        _ => (counted(seconds / 86_400, "day"), seconds / 3600 % 24, "h"),
-    };
-    if rest == 0 { larger } else { format!("{larger} {rest} {unit}") }
+    if time.is_zero() { NONE.to_owned() } else { two_units(time.as_secs()) }
 }

@@ -1,6 +1,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::deploys::DeployCounts;
+use super::first_start::FirstStart;
 use super::services::ReviewTimes;
 use super::tables::{length, percent};
 use super::*;
@@ -57,6 +58,37 @@ fn a_share_leaves_out_stops_and_the_time_before_the_job_existed() {
     let times =
         times(&[(10, Wanted(Down)), (20, Wanted(Degraded)), (30, Wanted(Whole)), (50, Stopped), (70, Gone)], 100);
     assert_eq!((times.share(), times.stopped), (Some(7500), seconds(50)));
+}
+
+#[test]
+fn only_a_short_first_start_without_a_problem_is_left_out() {
+    let start = |first: Mark, end: u32| {
+        let mut start = FirstStart::default();
+        for (phase, at) in
+            [(Wanted(Down), first), (Wanted(Degraded), at(12)), (Wanted(Whole), at(end)), (Wanted(Down), at(99))]
+        {
+            start.note_phase(phase, at);
+        }
+        start
+    };
+    assert_eq!(start(at(10), 15).end(), Some(at(15)));
+    assert_eq!(start(at(10), 80).end(), None);
+    assert_eq!(start(Mark { or_earlier: true, ..at(10) }, 15).end(), None);
+    let mut troubled = start(at(10), 15);
+    troubled.note_problem(Index(99));
+    assert_eq!(troubled.end(), Some(at(15)));
+    troubled.note_problem(Index(10));
+    assert_eq!(troubled.end(), None);
+}
+
+#[test]
+fn outages_that_overlap_have_their_time_down_once() {
+    let mut log =
+        log(&[(0, Wanted(Down)), (5, Wanted(Whole)), (20, Wanted(Down)), (22, Wanted(Whole)), (40, Wanted(Down))]);
+    log.counted_from = seconds(5);
+    log.outages = vec![seconds(40)..seconds(70), seconds(50)..seconds(100)];
+    let times = log.times(seconds(100));
+    assert_eq!([times.known(), times.down(), times.down_in_outages], [95, 62, 60].map(seconds));
 }
 
 #[test]

@@ -257,7 +257,7 @@ fn the_first_screen_has_every_serious_incident_and_links_to_its_details() {
     for words in ["autoscaler drained", "pool edge", "prod/reco-ranker", "task otel", "kernel.version", "upload-hook"] {
         assert!(seen.as_str().unwrap().contains(words), "{words}: {seen}");
     }
-    assert_eq!(browser.eval("document.querySelectorAll('#overview .span rect').length"), 6);
+    assert_eq!(browser.eval("document.querySelectorAll('#overview .span rect').length"), 9);
     browser.eval("document.querySelectorAll('#overview .span')[1].click()");
     let details = browser.eval("document.querySelector(':target').closest('article').innerText");
     assert_eq!(details.as_str().unwrap().matches("is down: 0 of 6").count(), 2, "{details}");

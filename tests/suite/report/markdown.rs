@@ -52,7 +52,7 @@ fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
     let impact = rows(section(&report, "Impact by job"));
     let of =
         |job: &str| impact.iter().find(|row| row[0] == job).unwrap_or_else(|| panic!("{impact:#?}"))[1..6].join(" | ");
-    assert_eq!(of("shop/orders-db"), "0 of 1 | 2 min | 2 min | 19:18:30 | 19:20:47");
+    assert_eq!(of("shop/orders-db"), "0 of 1 | 2 min 17 s | 2 min 17 s | 19:18:30 | 19:20:47");
     assert_eq!(of("shop/search"), "0 of 1 | 11 min | 11 min | 19:22:54 | still open");
     let timeline = Vec::from_iter(rows(section(&report, "Timeline")).iter().map(|row| row[..4].join(" | ")));
     let story = [
@@ -84,7 +84,7 @@ fn the_time_at_the_fewest_is_that_of_the_states() {
     let expected: f64 = at_one.map(|(_, length)| length.as_secs_f64()).sum();
     let row = &rows(section(&markdown(&["checkout", &path]), "Impact by job"))[0];
     assert_eq!(row[..2], ["shop/checkout", "1 of 3"]);
-    let seconds: f64 = row[2].strip_suffix(" s").unwrap().parse().unwrap();
+    let seconds = crate::support::sampled_shares::seconds_in(&row[2]);
     assert!((seconds - expected).abs() <= 1.5, "{seconds} s, not {expected}");
 }
 
@@ -93,7 +93,7 @@ fn the_time_at_the_fewest_is_that_of_the_states() {
 fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task() {
     let report = markdown(&[&fixture("incidents/frozen-server/raft.tar.xz")]);
     let slow = rows(section(&report, "Impact by job")).into_iter().find(|row| row[0] == "slow").unwrap();
-    assert_eq!(slow[1..3], ["0 of 1", "70 s"]);
+    assert_eq!(slow[1..3], ["0 of 1", "1 min 10 s"]);
     assert!(report.contains("task main waits for the prestart task wait-db to finish"), "{report}");
 }
 
@@ -101,7 +101,7 @@ fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task
 #[ignore = "slow"]
 fn no_job_is_short_for_longer_than_its_problem_lasted() {
     let report = markdown(&["payments/invoices", &fixture("vault-night/server.tar.gz")]);
-    assert_eq!(rows(section(&report, "Impact by job"))[0][1..4], ["0 of 1", "95 s", "95 s"]);
+    assert_eq!(rows(section(&report, "Impact by job"))[0][1..4], ["0 of 1", "1 min 35 s", "1 min 35 s"]);
 }
 
 #[test]
@@ -131,6 +131,32 @@ fn it_says_what_a_backup_and_a_gap_leave_unknown() {
     let incomplete = run_to(3, &["report", "--format", "markdown", &fixture("oracles/unknown_types")]).stdout;
     assert!(incomplete.contains("**The evidence is incomplete.**") && !incomplete.contains("No incident is open"));
     assert!(section(&incomplete, "What is unknown").contains("A problem could hide"), "{incomplete}");
+}
+
+#[test]
+fn every_open_error_comes_before_anything_that_has_ended() {
+    let report = markdown(&[&fixture("night-1/server.tar.gz")]);
+    let summary = section(&report, "Summary");
+    assert!(summary.contains("data/analytics") && summary.contains("data/db-backup"), "{summary}");
+    assert!(report.rfind("(open error)") < report.find(", ended)"), "{report}");
+}
+
+#[test]
+fn a_report_on_one_incident_says_each_thing_once() {
+    let log = fixture("night-1/server.tar.gz");
+    let page = run_to(0, &["report", "-o", "-", "payments", &log]).stdout;
+    let page = crate::report::page::text(page.split_once("<body>").unwrap().1);
+    for report in [markdown(&["payments", &log]), page] {
+        assert_eq!(report.matches("is down: 0 of 1 running").count(), 1, "{report}");
+        assert!(report.find("crash-looping").unwrap() < report.find("Fewest working").unwrap(), "{report}");
+    }
+}
+
+#[test]
+fn symptoms_have_their_own_column() {
+    let impact = rows(section(&markdown(&[&fixture("night-1/server.tar.gz")]), "Impact by job"));
+    let batch = impact.iter().find(|row| row[0] == "data/import-ledger").unwrap();
+    assert_eq!([&batch[1], &batch[6]], ["", "final failure, task failure"]);
 }
 
 #[test]

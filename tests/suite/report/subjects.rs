@@ -38,8 +38,9 @@ fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
     run_to(0, &["audit", "--db", &ledger, &log]);
     for path in [&log, &ledger] {
         let report = markdown(&["web", path]);
-        assert_eq!(title(&report), "web was purged by ines, and was started again after 86 s");
-        assert_eq!(rows(section(&report, "Impact by job"))[0][..3], ["web", "0 of 3 (purged)", "86 s"]);
+        assert_eq!(title(&report), "web was purged by ines, and was started again after 1 min 26 s");
+        let row = &rows(section(&report, "Impact by job"))[0];
+        assert_eq!([&row[0], &row[1], &row[2], &row[6]], ["web", "0 of 3", "1 min 26 s", "purged"]);
         assert!(timeline(&report).ends_with(&["378 act", "394 act"].map(String::from)), "{report}");
         assert!(title(&markdown(&["web", "--until", "390", path])).ends_with("has not been started again"));
         assert_eq!(
@@ -73,7 +74,7 @@ fn a_deployment_that_stalled_and_then_failed_lasts_until_its_repair() {
     let report = markdown(&["checkout", &fixture("incidents/docker-deploys/later.tar.xz")]);
     assert!(
         title(&report).ends_with("was degraded for 12 min 6 s")
-            && section(&report, "Summary").contains("(11:05:06 to 11:17:13)"),
+            && section(&report, "Impact by job").contains("| 11:05:06 | 11:17:13 |"),
         "{report}"
     );
     assert_eq!(report.matches("problem began | shop/checkout: stalled deployment").count(), 1, "{report}");

@@ -36,6 +36,7 @@ pub fn seconds_in(cell: &str) -> f64 {
 
 /// Returns a sentence for each figure in `cells` that the samples contradict. They were taken every `interval` seconds.
 pub fn disagreements(job: &str, cells: &[&str], samples: &[ServiceSample], interval: f64) -> Vec<String> {
+    let samples = after_first_start(samples);
     let wanted = time_when(samples, interval, |sample| sample.wanted > 0).seconds;
     let down = time_when(samples, interval, |sample| sample.wanted > 0 && sample.working == 0);
     let degraded = time_when(samples, interval, |sample| (1..sample.wanted).contains(&sample.working));
@@ -51,6 +52,15 @@ pub fn disagreements(job: &str, cells: &[&str], samples: &[ServiceSample], inter
         }
     }
     found
+}
+
+/// The review leaves out a first start that took less than a minute.
+fn after_first_start(samples: &[ServiceSample]) -> &[ServiceSample] {
+    let started = samples.iter().position(|sample| sample.wanted > 0 && sample.working >= sample.wanted);
+    match started {
+        Some(started) if samples[started].second - samples[0].second < 60.0 => &samples[started..],
+        _ => samples,
+    }
 }
 
 fn time_when(samples: &[ServiceSample], interval: f64, holds: fn(&ServiceSample) -> bool) -> SampledTime {

@@ -157,12 +157,15 @@ fn lowest_shortfalls(problems: &[&Problem]) -> Vec<Shortfall> {
 
 fn is_length(cell: &str, seconds: u32) -> bool {
     let cell = cell.trim_start_matches("at least ");
-    if seconds == 0 {
-        return cell == "unknown" || cell == "less than a second";
-    }
-    [(1, "s"), (60, "min"), (3600, "h"), (86_400, "days")]
-        .iter()
-        .any(|(size, unit)| cell == format!("{} {unit}", seconds / size))
+    let expected = match seconds {
+        0 => return cell == "unknown" || cell == "under 1 s",
+        1..3600 => seconds,
+        3600..86_400 => seconds / 60 * 60,
+        _ => seconds / 3600 * 3600,
+    };
+    let days_as_hours = jiff::SpanRelativeTo::days_are_24_hours();
+    let length = cell.parse::<jiff::Span>().and_then(|span| span.to_duration(days_as_hours));
+    length.is_ok_and(|length| length.as_secs() == i64::from(expected))
 }
 
 fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {

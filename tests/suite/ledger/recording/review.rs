@@ -103,6 +103,23 @@ fn the_figures_agree_with_the_api_with_the_story_and_with_doctor() {
 
 #[test]
 #[ignore = "slow"]
+fn the_review_comes_first_and_agrees_with_the_impact() {
+    let ledger = long_day();
+    let report = report(&ledger, &[]);
+    assert_eq!(report.lines().find(|line| line.starts_with("## ")), Some("## Review of the period"));
+    assert_eq!(cells(&report, "web")[1], "none", "its first start is not downtime");
+    let impact = rows(section(&report, "Impact by job"));
+    let at_zero = &impact.iter().find(|row| row[0] == "prod/thumbnails").unwrap()[2];
+    assert_eq!(cells(&report, "thumbnails")[4], format!("1 with {at_zero} down"));
+
+    let page = ledger.run(0, &["report", "-o", "-"]).stdout;
+    let parts =
+        ["Review of 2026-12-28</h1>", "id=\"review\"", "id=\"overview\"", "id=\"impact\"", "made from a ledger"];
+    assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
+}
+
+#[test]
+#[ignore = "slow"]
 fn it_is_about_the_period_and_the_jobs_that_were_asked_for() {
     let ledger = long_day();
     // The job is down from 01:48:20 to 01:50:01 UTC.

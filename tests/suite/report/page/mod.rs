@@ -29,7 +29,7 @@ fn page(code: i32, path: &str, more: &[&str]) -> String {
 }
 
 /// The text of a page: no tags, no scripts, entities resolved.
-fn text(page: &str) -> String {
+pub fn text(page: &str) -> String {
     let mut rest = page.to_owned();
     for element in ["script", "style"] {
         while let Some(from) = rest.find(&format!("<{element}")) {
