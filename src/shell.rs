@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::evidence::Evidence;
+use crate::types::text::is_tricky;
 
 /// Returns `text` as one word of a shell command. Ordinary names and paths stay as they are.
 ///
-/// Control characters are written as `$'\033'`, so that the command is safe to print and to paste.
+/// Control and invisible characters are written as `$'\033'`, so that the command is safe to print and to paste.
 pub fn quote(text: &str) -> Cow<'_, str> {
     match shlex::try_quote(text) {
-        Ok(word) if !text.contains(char::is_control) => word,
+        Ok(word) if !text.contains(is_tricky) => word,
         // shlex passes control characters through, and a terminal would obey them.
         _ => Cow::Owned(format!("$'{}'", text.chars().map(escape).collect::<String>())),
     }
@@ -30,7 +31,7 @@ pub fn backup_options(evidence: &Evidence) -> String {
 }
 
 fn escape(character: char) -> String {
-    if character.is_control() || matches!(character, '\'' | '\\' | '!') {
+    if is_tricky(character) || matches!(character, '\'' | '\\' | '!') {
         character.to_string().bytes().map(|byte| format!("\\{byte:03o}")).collect()
     } else {
         character.to_string()

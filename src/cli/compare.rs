@@ -24,9 +24,12 @@ const SHOWN: usize = 20;
 #[command(
     override_usage = "raftscope compare [OPTIONS] PATH PATH...",
     before_help = "Examples:
+  # Check that three servers agree.
   raftscope compare s1/raft s2/raft s3/raft
+  # Replay their logs as Nomad 2.0.5.
   raftscope compare --rules 2.0.5 s1/raft s2/raft s3/raft
-  raftscope compare --jq '.differences[] | select(.kind == \"corruption\") | .first_index' s1 s2",
+  # Print the first entry of each difference.
+  raftscope compare --jq '.differences[].first_index' s1/raft s2/raft",
     after_help = "`compare` exits with 0 if the logs agree wherever they overlap, and with 1 if they differ or belong to \
 different clusters. It exits with 3 if they do not overlap, or if a part cannot be read."
 )]

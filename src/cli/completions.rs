@@ -10,11 +10,14 @@ use super::terminal::Reporter;
 /// Print the completion script of a shell.
 #[derive(Args, Debug)]
 #[command(before_help = "Examples:
+  # Install the completions for bash.
   raftscope completions bash > ~/.local/share/bash-completion/completions/raftscope
+  # Install them for zsh.
   raftscope completions zsh > ~/.zfunc/_raftscope
+  # Install them for fish.
   raftscope completions fish > ~/.config/fish/completions/raftscope.fish")]
 pub struct CompletionsCommand {
-    /// The shell that is to complete.
+    /// Print the script for this shell.
     #[arg(value_name = "SHELL")]
     shell: Shell,
 }

@@ -22,10 +22,14 @@ use super::terminal::Reporter;
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope export [OPTIONS] -o <DIR> [PATH]",
+    mut_arg("paths", PathArg::with_ledger),
     before_help = "Examples:
+  # Export one server's log.
   raftscope export --cluster prod-eu --server s1 -o fleet/ server/raft
+  # Add a second server, which is named after its archive.
   raftscope export --cluster prod-eu -o fleet/ s2.tar.gz
-  raftscope export --cluster prod-eu --server s1 --rules 1.0.4 --until 2000 -o fleet/ server/raft"
+  # Export only the entries up to 2000.
+  raftscope export --cluster prod-eu --server s1 --until 2000 -o fleet/ server/raft"
 )]
 pub struct ExportCommand {
     #[command(flatten)]

@@ -54,13 +54,17 @@ static FIELDS: &[Field<Hit>] = &[
 #[command(
     override_usage = "raftscope find [OPTIONS] EXPR [JOB] [PATH]",
     before_help = "Examples:
+  # Find the entry at which a count first became negative.
   raftscope find '.JobSummaries[] | .Children.Running < 0' server/raft
-  raftscope find '.Jobs[] | .ID == \"report\" and .Status == \"dead\"' server/raft
-  raftscope find '[.Allocs[] | select(.ClientStatus == \"running\")] | length > 100' server/raft
-  raftscope find --changes '.JobSummaries[] | select(.JobID == \"report\") | .Children.Running' server/raft",
+  # Find when the job web or one of its children was first dead.
+  raftscope find '.Jobs[] | .Status == \"dead\"' web server/raft
+  # Find when the cluster first had more than 100 allocations.
+  raftscope find '.Allocs | length > 100' server/raft
+  # List every change of the running children that web's summary counts.
+  raftscope find --changes '.JobSummaries[].Children.Running' web server/raft",
     after_help = "The expression sees every table of `state`. It is true if any of its outputs is neither null nor false.
 
-Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: they run only on changed rows. All others run on
+Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: they run only on changed rows. All others run on \
 whole tables each time that one of these changes."
 )]
 pub struct FindCommand {

@@ -80,6 +80,14 @@ pub struct PathArg {
 }
 
 impl PathArg {
+    /// Corrects the help for a command that also reads a ledger.
+    pub fn with_ledger(arg: clap::Arg) -> clap::Arg {
+        arg.help(
+            "PATH is a server's data directory, a copy of its log, a backup, a printed state or a ledger. It defaults to \
+             the current directory",
+        )
+    }
+
     /// The one path that `command` takes.
     pub fn one(&self, command: &str) -> Result<PathBuf, Error> {
         one_path(command, &self.paths)
@@ -279,7 +287,8 @@ pub struct RangeFlags {
     /// (1609), or a count from the end (-3 is the third last entry).
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
-    /// This is Nomad's name for --until. As in Nomad, 0 is the last entry and -3 is three entries before it.
+    /// Stop at this index, counted as in Nomad: 0 is the last entry, and -3 is three entries before it. That is one
+    /// entry earlier than --until -3.
     #[arg(long, value_name = "N", allow_hyphen_values = true, conflicts_with = "until", value_parser = nomads_index)]
     last_index: Option<LogMoment>,
     #[command(flatten)]
@@ -532,9 +541,9 @@ impl Output {
         }
     }
 
-    /// Tells a person who pipes the default table into another program how to get JSON. Scripts get no note.
+    /// Says how to get JSON if the default table goes to a pipe or a file.
     pub fn suggest_json(&self, reporter: &Reporter) {
-        if self.is_default && !std::io::stdout().is_terminal() && std::io::stderr().is_terminal() {
+        if self.is_default && !std::io::stdout().is_terminal() {
             reporter.note("this prints a table; for jq, add --json");
         }
     }
@@ -641,7 +650,8 @@ pub struct MessageFlags {
     /// Choose when to show progress.
     #[arg(long, global = true, value_name = "WHEN")]
     pub progress: Option<ProgressWhen>,
-    /// Print no notes and no progress. `audit` then prints nothing if nothing is wrong.
+    /// Print no notes and no progress. `doctor`, `audit` and `compare` also print no text if they exit with 0, so
+    /// `doctor` is silent about warnings and about problems that ended.
     #[arg(short = 'q', long, global = true)]
     pub quiet: bool,
     /// Also say how far each replay went, and how `doctor` chose its causes.

@@ -8,16 +8,17 @@ use clap::builder::PossibleValue;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 
-const GROUPS: [(&str, &[&str]); 3] = [
+const GROUPS: [(&str, &[&str]); 4] = [
     ("Start with these commands", &["doctor", "history", "spec", "report", "ui"]),
     ("Examine the state and the log", &["state", "logs", "audit"]),
     ("More commands", &["why", "record", "at", "diff", "restarts", "timeline", "find", "info", "compare", "export"]),
+    ("Reference and setup", &["rules", "man", "completions"]),
 ];
 
 /// The long names of the options that `COMMAND --help` describes, in order. A command that is not listed here describes
 /// all its options.
 const MAIN_OPTIONS: &[(&str, &str)] = &[
-    ("doctor", "all by since until follow live task-logs wait namespace backup tz format json"),
+    ("doctor", "all by since until follow live task-logs wait namespace backup tz format json quiet"),
     ("history", "all by since until follow namespace tz format json"),
     ("spec", "version until json hcl namespace all output"),
     ("report", "output format by since until live namespace backup tz"),
@@ -46,10 +47,8 @@ pub const WIDEST: usize = 110;
 /// How much a command's help says about the options that are rarely needed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RareOptions {
-    /// `COMMAND -h` only says where to find them.
+    /// `COMMAND --help` only says where to find them.
     Omitted,
-    /// `COMMAND --help` lists their names.
-    Named,
     /// `help COMMAND` describes them.
     Described,
 }
@@ -63,14 +62,14 @@ pub fn text(answer: &clap::Error, command: Command, typed: &[OsString]) -> Strin
         return overview(command);
     };
     let mut before_command = typed.iter().skip(1).take_while(|word| *word != subcommand.get_name());
-    let rare = if before_command.any(|word| word == "help") {
-        RareOptions::Described
-    } else if typed.iter().any(|word| word == "-h") {
-        RareOptions::Omitted
-    } else {
-        RareOptions::Named
-    };
-    arranged(subcommand.clone(), &command, rare).render_help().to_string()
+    let rare = if before_command.any(|word| word == "help") { RareOptions::Described } else { RareOptions::Omitted };
+    rendered(arranged(subcommand.clone(), &command, rare))
+}
+
+/// Prints the examples as they are written. clap would wrap them, and a wrapped command cannot be copied.
+fn rendered(command: Command) -> String {
+    let examples = command.get_before_help().map(|examples| format!("{examples}\n\n")).unwrap_or_default();
+    format!("{examples}{}", command.before_help(None::<&str>).render_help())
 }
 
 /// The answer to `raftscope` without arguments, where there is no log. It fits a terminal of 80 by 24.
@@ -92,30 +91,32 @@ pub fn introduction(command: &Command) -> String {
 /// Describes every option of a command, or gives the overview if `name` is not a command.
 pub fn in_full(command: Command, name: Option<&str>) -> String {
     match name.and_then(|name| command.find_subcommand(name)) {
-        Some(subcommand) => arranged(subcommand.clone(), &command, RareOptions::Described).render_help().to_string(),
+        Some(subcommand) => rendered(arranged(subcommand.clone(), &command, RareOptions::Described)),
         None => overview(command),
     }
 }
 
 fn command_group(command: &Command, heading: &str, names: &[&str]) -> String {
-    let line = |name: &&str| Some(format!("  {name:<9} {}\n", sentence(command.find_subcommand(name)?.get_about()?)));
+    let width = names.iter().map(|name| name.len() + 1).fold(9, usize::max);
+    let line =
+        |name: &&str| Some(format!("  {name:<width$} {}\n", sentence(command.find_subcommand(name)?.get_about()?)));
     format!("{heading}:\n{}\n", String::from_iter(names.iter().filter_map(line)))
 }
 
 fn overview(command: Command) -> String {
     let groups = GROUPS.map(|(heading, names)| command_group(&command, heading, names)).concat();
     let template = format!(
-        "{{before-help}}{{about}}.\n\n{{usage-heading}} {{usage}}\n\n{groups}Options of every command:\n{{options}}{{after-help}}"
+        "{{about}}.\n\n{{usage-heading}} {{usage}}\n\n{groups}Options of every command:\n{{options}}{{after-help}}"
     );
     let version = Arg::new("version").short('V').long("version").action(ArgAction::Version);
-    let mut command = command
+    let command = command
         .next_help_heading(None)
         .mut_args(|arg| described(arg).help_heading(None))
         .disable_help_flag(true)
         .disable_version_flag(true)
         .args([help_flag(), version.help("Print the version.")])
         .help_template(template);
-    command.render_help().to_string()
+    rendered(command)
 }
 
 /// clap's long layout takes three lines for each option, so every kind of help uses the short one.
@@ -130,12 +131,10 @@ fn arranged(subcommand: Command, parent: &Command, rare: RareOptions) -> Command
     if let Some(about) = subcommand.get_long_about().or(subcommand.get_about()).map(sentence) {
         subcommand = subcommand.about(about);
     }
-    let others = subcommand.get_arguments().filter_map(Arg::get_long).filter(|long| place(long).is_none());
-    let mut others = Vec::from_iter(others.map(|long| format!("--{long}")));
-    others.sort();
-    if let Some(pointer) = pointer(&name, &others, rare) {
+    let has_others = subcommand.get_arguments().filter_map(Arg::get_long).any(|long| place(long).is_none());
+    if has_others && rare == RareOptions::Omitted {
         let own = subcommand.get_after_help().map(|text| format!("{text}\n\n")).unwrap_or_default();
-        subcommand = subcommand.after_help(own + &pointer);
+        subcommand = subcommand.after_help(format!("{own}`raftscope help {name}` also describes the other options."));
     }
     let subcommand = subcommand.mut_args(|arg| {
         let arg = match arg.get_long().map(place) {
@@ -146,17 +145,6 @@ fn arranged(subcommand: Command, parent: &Command, rare: RareOptions) -> Command
         described(arg)
     });
     subcommand.disable_help_flag(true).arg(help_flag())
-}
-
-/// Says where the `others` are described, unless this help describes them itself.
-fn pointer(command: &str, others: &[String], rare: RareOptions) -> Option<String> {
-    let describes = format!("`raftscope help {command}` also describes the other options");
-    match rare {
-        _ if others.is_empty() => None,
-        RareOptions::Described => None,
-        RareOptions::Omitted => Some(format!("{describes}.")),
-        RareOptions::Named => Some(format!("{describes}: {}.", others.join(", "))),
-    }
 }
 
 fn help_flag() -> Arg {

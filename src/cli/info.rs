@@ -67,9 +67,13 @@ static BUSIEST: &[Field<BusyName>] = &[
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope info [OPTIONS] [PATH]",
+    mut_arg("paths", PathArg::with_ledger),
     before_help = "Examples:
+  # Show which entries and snapshots a log has.
   raftscope info server/raft
-  raftscope info --types server/raft   shows which jobs and nodes fill the log
+  # Show which jobs and nodes fill the log.
+  raftscope info --types server/raft
+  # List the log's terms.
   raftscope info --jq '.terms[].term' server/raft"
 )]
 pub struct InfoCommand {

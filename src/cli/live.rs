@@ -16,6 +16,7 @@ use raftscope::error::Error;
 use raftscope::evidence::{Evidence, EvidenceError};
 use raftscope::fsm::table::TableName;
 use raftscope::replay::Replay;
+use raftscope::shell::quote;
 
 use super::ask::{self, AskedName};
 use super::flags::Query;
@@ -233,23 +234,39 @@ fn is_url(operand: &Path) -> bool {
         .is_some_and(|text| ["http://", "https://", "unix://"].iter().any(|scheme| text.starts_with(scheme)))
 }
 
-/// Suggests `--live` to somebody who gave an address as PATH, or who has no log but the address of a cluster.
+/// Suggests `--live` to somebody who has no log, and who gave an address or a name, or has set NOMAD_ADDR.
 pub fn suggest(error: Error, typed: &[OsString]) -> Error {
-    let is_not_evidence =
-        matches!(&error, Error::Room(error) if matches!(error.downcast_ref(), Some(EvidenceError::NotEvidence { .. })));
     let text = error.to_string();
     let mut urls = typed.iter().filter(|word| is_url(Path::new(word))).filter_map(|word| word.to_str());
-    let command =
-        typed.get(1).and_then(|word| word.to_str()).filter(|word| ["audit", "state", "report"].contains(word));
-    let command = format!("`raftscope {} {OPTION}`", command.unwrap_or("doctor"));
+    let own_command = typed
+        .get(1)
+        .and_then(|word| word.to_str())
+        .filter(|word| ["doctor", "audit", "state", "report"].contains(word));
+    let command = format!("raftscope {} {OPTION}", own_command.unwrap_or("doctor"));
     // The address is not repeated, because it can have a password.
     if urls.any(|url| text.contains(url)) {
         return Error::Usage(format!(
-            "PATH cannot be an address; to read a running cluster, set NOMAD_ADDR and run {command}"
+            "PATH cannot be an address; to read a running cluster, set NOMAD_ADDR and run `{command}`"
         ));
     }
-    if is_not_evidence && std::env::var_os("NOMAD_ADDR").is_some_and(|address| !address.is_empty()) {
-        return Error::Usage(format!("{text}; to read the cluster at NOMAD_ADDR, run {command}"));
+    let Error::Room(cause) = &error else { return error };
+    let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref() else { return error };
+    if own_command.is_some() && is_lone_name(path, typed) {
+        return Error::Usage(format!("{text}; to ask a running cluster about a job, run `{command} {}`", quote(path)));
+    }
+    if std::env::var_os("NOMAD_ADDR").is_some_and(|address| !address.is_empty()) {
+        return Error::Usage(format!("{text}; to read the cluster at NOMAD_ADDR, run `{command}`"));
     }
     error
+}
+
+/// Returns true if a path that does not exist can be a job's name, and no other operand comes before it.
+fn is_lone_name(path: &str, typed: &[OsString]) -> bool {
+    let first_operand = typed.iter().skip(2).find(|word| !word.to_string_lossy().starts_with('-'));
+    first_operand.is_some_and(|word| word == path)
+        && typed.iter().all(|word| word != "--backup")
+        && !Path::new(path).exists()
+        && !path.contains('.')
+        && !ask::is_spelled_as_path(Path::new(path))
+        && !path.ends_with("raft")
 }

@@ -11,8 +11,11 @@ use super::terminal::{self, Reporter};
 /// Print the manual page, of raftscope or of one command.
 #[derive(Args, Debug)]
 #[command(before_help = "Examples:
+  # Read the main page.
   raftscope man | man -l -
+  # Read the page of one command.
   raftscope man logs | man -l -
+  # Save that page.
   raftscope man logs > raftscope-logs.1")]
 pub struct ManCommand {
     /// The command to describe.

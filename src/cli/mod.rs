@@ -69,9 +69,12 @@ use terminal::Reporter;
 
 const EXAMPLES: &str = "\
 Three examples:
-  raftscope doctor server/raft           shows what is wrong, since when, and why
-  raftscope history report server/raft   shows who did what to the job `report`
-  raftscope spec report server/raft      prints that job as it was submitted";
+  # Show what is wrong, since when, and why.
+  raftscope doctor server/raft
+  # Show who did what to the job web.
+  raftscope history web server/raft
+  # Print that job as it was submitted.
+  raftscope spec web server/raft";
 
 const CLOSING: &str = "\
 PATH is a server's data directory, a copy of its server/raft, a backup, a printed state, or a ledger that `record` wrote. \
@@ -137,16 +140,21 @@ commands! {
     Report(report::ReportCommand),
     Export(export::ExportCommand),
     Info(info::InfoCommand),
-    #[command(hide = true)]
     Rules(rules::RulesCommand),
-    #[command(hide = true)]
     Completions(completions::CompletionsCommand),
-    #[command(hide = true)]
     Man(man::ManCommand),
     #[command(hide = true)]
     Watch(legacy::audit::WatchCommand),
     #[command(hide = true)]
     Blame(legacy::blame::BlameCommand),
+}
+
+impl Commands {
+    /// The other commands judge a job by its allocations and its acts.
+    fn shows_job_status(&self) -> bool {
+        use Commands::{Doctor, History, Report, Restarts, Spec};
+        !matches!(self, Doctor(_) | History(_) | Report(_) | Restarts(_) | Spec(_))
+    }
 }
 
 /// How deep a jq expression may call itself is up to its author, and jaq keeps its calls on the stack. Of this much, in
@@ -203,7 +211,10 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
         Ok(cli) => {
-            let reporter = Reporter::new(&cli.messages);
+            let mut reporter = Reporter::new(&cli.messages);
+            if !cli.command.shows_job_status() {
+                reporter = reporter.without_job_status();
+            }
             let mut first = Some(cli);
             let result = retry::past_compactions(&reporter, || {
                 first.take().map_or_else(|| parse_again(&args), Ok)?.command.run(&reporter)

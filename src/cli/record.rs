@@ -29,8 +29,11 @@ const USAGE: &str = "write `raftscope record LEDGER PATH`";
     override_usage = "raftscope record [OPTIONS] LEDGER PATH",
     mut_arg("metrics_listen", |address| address.requires(Resettable::Reset)),
     before_help = "Examples:
+  # Keep a server's history in ledger.db.
   raftscope record ledger.db /opt/nomad/data
+  # Also keep every version of each job, and keep everything for 90 days.
   raftscope record --keep-specs --retention 90d ledger.db /opt/nomad/data
+  # Also serve metrics for alerts.
   raftscope record --metrics-listen 127.0.0.1:9650 ledger.db /opt/nomad/data"
 )]
 pub struct RecordCommand {

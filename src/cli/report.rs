@@ -51,14 +51,19 @@ const ENTRIES: usize = 60;
 const CHANGES: usize = 24;
 const LETTERS: usize = 160;
 
-/// Write a post-mortem as one HTML page or as Markdown.
+/// Write a post-mortem or a weekly review, as one HTML page or as Markdown.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope report [OPTIONS] -o <FILE> [NAME] [PATH]
        raftscope report [OPTIONS] --format markdown [NAME] [PATH]",
     before_help = "Examples:
+  # Write a page about every incident in a log.
   raftscope report -o report.html server/raft
-  raftscope report -o post-mortem.md report server/raft
+  # Write the post-mortem of the job web as Markdown.
+  raftscope report -o post-mortem.md web server/raft
+  # Review the last week of a ledger: how much of the time each service worked.
+  raftscope report --since 7d -o week.html ledger.db
+  # Print Markdown with local times.
   raftscope report --format markdown --tz Europe/Berlin server/raft"
 )]
 pub struct ReportCommand {
@@ -101,6 +106,16 @@ enum ReportFormat {
     Markdown,
 }
 
+impl ReportFormat {
+    fn of_name(file: &Path) -> Option<Self> {
+        match &*file.extension()?.to_str()?.to_ascii_lowercase() {
+            "html" | "htm" => Some(ReportFormat::Html),
+            "md" | "markdown" => Some(ReportFormat::Markdown),
+            _ => None,
+        }
+    }
+}
+
 struct MadePage {
     text: String,
     complete: bool,
@@ -134,7 +149,12 @@ impl ReportCommand {
         if let Some((name, mut output)) = name.zip(output) {
             let written = output.file.write_all(text.as_bytes()).and_then(|()| output.finish());
             written.map_err(|e| cannot_write(name, e))?;
-            reporter.note(format!("the report is in {}", name.display()));
+            let format = match self.format() {
+                format if ReportFormat::of_name(name) == Some(format) => "",
+                ReportFormat::Html => ", which is an HTML file",
+                ReportFormat::Markdown => ", which is a Markdown file",
+            };
+            reporter.note(format!("the report is in {}{format}", name.display()));
         } else {
             print(text.as_bytes())?;
         }
@@ -146,10 +166,12 @@ impl ReportCommand {
         Ok(if complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
+    fn format(&self) -> ReportFormat {
+        self.format.or(self.output.as_deref().and_then(ReportFormat::of_name)).unwrap_or(ReportFormat::Html)
+    }
+
     fn is_markdown(&self) -> bool {
-        let extension = self.output.as_deref().and_then(Path::extension).unwrap_or_default();
-        let is_named_so = ["md", "markdown"].iter().any(|known| extension.eq_ignore_ascii_case(known));
-        self.format.map_or(is_named_so, |format| format == ReportFormat::Markdown)
+        self.format() == ReportFormat::Markdown
     }
 
     fn of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {

@@ -91,16 +91,23 @@ fn alloc(step: &RestartStep) -> &str {
     alloc.get(..8).unwrap_or(alloc)
 }
 
+const OPERANDS: &str = "NAME is a job, as in `web` or `shop/web`, or a node. PATH is a server's data directory, a copy of \
+                        its log or a backup; it defaults to the current directory";
+
 /// List job restarts, with their batches and the fewest running allocations.
 ///
 /// A running allocation may not be serving yet: the log has no results of checks.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope restarts [OPTIONS] [NAME] [PATH]",
+    mut_arg("operands", |operands| operands.help(OPERANDS)),
     before_help = "Examples:
+  # List every restart.
   raftscope restarts server/raft
+  # Print the steps of one restart.
   raftscope restarts --id web@80 server/raft
-  raftscope restarts --min-running 75% --format json web server/raft"
+  # Show how long web ran less than 75% of its allocations.
+  raftscope restarts --min-running 75% web server/raft"
 )]
 pub struct RestartsCommand {
     #[command(flatten)]

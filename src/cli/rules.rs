@@ -33,17 +33,20 @@ fn yes_or_no(has: Option<bool>) -> Cell {
     if has == Some(true) { "yes".into() } else { Cell::toned("no", Tone::Dim) }
 }
 
-/// The switches in which Nomad versions differ, with pull requests.
+/// List the rules in which versions of Nomad differ, with their pull requests.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope rules [OPTIONS] [A [B]]",
     before_help = "Examples:
+  # List every rule.
   raftscope rules
+  # Show what changed between two versions.
   raftscope rules 1.0.3 1.0.4
+  # Print the pull requests behind the changes.
   raftscope rules 1.9.5 2.0.5 --jq '.[].pull_requests[]' -r"
 )]
 pub struct RulesCommand {
-    /// With one version, which switches it has; with two, in which they differ. `reset-child-status` counts as a version.
+    /// Give one version to see which rules it has, or two to see where they differ. `reset-child-status` counts as a version.
     #[arg(value_name = "VERSION", num_args = 0..=2)]
     versions: Vec<RulesName>,
     #[command(flatten)]

@@ -34,11 +34,17 @@ use tags::VersionTags;
     override_usage = "raftscope spec [OPTIONS] JOB [PATH]\n       raftscope spec [OPTIONS] --all -o DIR [PATH]",
     disable_version_flag = true,
     before_help = "Examples:
-  raftscope spec web server/raft                     prints the latest version
-  raftscope spec web --json server/raft > web.json   saves it for `nomad job run -json web.json`
+  # Print the latest version of the job web.
+  raftscope spec web server/raft
+  # Save it for `nomad job run -json web.json`.
+  raftscope spec web --json server/raft > web.json
+  # Print an earlier version.
   raftscope spec web --version 1 server/raft
+  # Print the job as it was after entry 200.
   raftscope spec web --until 200 server/raft
-  raftscope spec --all -o jobs backup.snap           writes every job to a file
+  # Write every job of a backup to a file.
+  raftscope spec --all -o jobs backup.snap
+  # Print the job as it was at some time, from a ledger.
   raftscope spec web --until '2026-11-30 15:30' ledger.db",
     after_help = "`spec` prints the submitted file if running it gives the same job again. Otherwise, as for a job that \
 was run with -var, it prints JSON for `nomad job run -json` and says why.

@@ -36,9 +36,12 @@ use super::terminal::Reporter;
 #[command(
     override_usage = "raftscope state [OPTIONS] [JOB] [PATH]",
     before_help = "Examples:
+  # Print the state after entry 1608.
   raftscope state --last-index 1608 server/raft
-  raftscope state --tables Jobs,JobSummaries --format table report server/raft
-  raftscope state --jq '.JobSummaries[] | select(.Children.Running < 0) | .JobID' server/raft"
+  # Print two tables for the job web and its children.
+  raftscope state --tables Jobs,JobSummaries --format table web server/raft
+  # Print the summaries that have a negative count.
+  raftscope state --jq '.JobSummaries[] | select(.Children.Running < 0)' server/raft"
 )]
 pub struct StateCommand {
     #[command(flatten)]
@@ -80,6 +83,9 @@ impl StateCommand {
         if self.tables.is_empty() {
             tables.retain(|table| table.printed() != Printed::OnRequest || self.jq_can_reach(*table));
         }
+        if self.output.style.format == Format::Table {
+            columns::sort_for_people(&mut tables);
+        }
         if self.output.style.format == Format::Csv && tables.len() != 1 && !self.claims {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
         }
@@ -103,7 +109,10 @@ impl StateCommand {
         let wanted = choice.first(self.query.rows.limit.unwrap_or(usize::MAX), &tables)?;
         let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
         match self.output.style.format {
-            Format::Table => columns::print_tables(&self.output, &wanted, printer)?,
+            Format::Table => {
+                columns::print_moment(&self.output, &replay)?;
+                columns::print_tables(&self.output, &wanted, printer)?;
+            }
             Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,
             Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
             _ => json::print(&self.output, &wanted, &limited_tables(&tables, replay.state()), printer)?,

@@ -55,6 +55,8 @@ pub struct Reporter {
     /// The least level that is shown; `None` for silence.
     least: Option<Level>,
     verbose: bool,
+    /// False if the answer does not show the status that Nomad stored for a job.
+    shows_job_status: bool,
     color: bool,
     progress: ProgressWhen,
     /// With `--quiet`, warnings wait here until it is known whether the command succeeds.
@@ -81,6 +83,7 @@ impl Reporter {
         Reporter {
             least: Some(least),
             verbose: flags.verbose,
+            shows_job_status: true,
             color,
             progress,
             held: flags.quiet.then(Rc::default),
@@ -94,6 +97,7 @@ impl Reporter {
         Reporter {
             least: Some(Level::Note),
             verbose: false,
+            shows_job_status: true,
             color: false,
             progress: ProgressWhen::Never,
             held: None,
@@ -105,6 +109,11 @@ impl Reporter {
     /// A copy of this reporter that prints warnings and errors, but no notes or progress.
     pub fn quieter(&self) -> Self {
         Reporter { least: self.least.map(|_| Level::Warning), progress: ProgressWhen::Never, ..self.clone() }
+    }
+
+    /// A copy of this reporter that prints notes about the stored status of jobs only with `--verbose`.
+    pub fn without_job_status(&self) -> Self {
+        Reporter { shows_job_status: false, ..self.clone() }
     }
 
     /// For a command without an end: no warning waits for one, and there is no progress.
@@ -247,6 +256,12 @@ fn with<'s>(progress: &'s mut Progress, others: &'s mut [&mut dyn Subscriber]) -
 impl Notes for &Reporter {
     fn add(&mut self, level: Level, text: String) {
         self.say(level, &text);
+    }
+
+    fn note_on_job_status(&mut self, text: String) {
+        if self.shows_job_status || self.verbose {
+            self.say(Level::Note, &text);
+        }
     }
 }
 

@@ -54,8 +54,11 @@ fn count(row: &TimelineRow, counter: fn(Children) -> i64) -> Cell {
 #[command(
     override_usage = "raftscope timeline [OPTIONS] [JOB] [PATH]",
     before_help = "Examples:
-  raftscope timeline report server/raft
-  raftscope timeline --filter parent=report --since 1600 --limit 20 server/raft
+  # List the changes of the job web and its children.
+  raftscope timeline web server/raft
+  # List 20 changes of its children, beginning at entry 1600.
+  raftscope timeline --filter parent=web --since 1600 --limit 20 server/raft
+  # Print every change as JSON, under the rules of Nomad 1.0.4.
   raftscope timeline --format ndjson --rules 1.0.4 server/raft"
 )]
 pub struct TimelineCommand {

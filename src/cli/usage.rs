@@ -4,10 +4,16 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::error::{ContextKind, ErrorKind};
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::filter::Filter;
 use raftscope::replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::shell::quote;
 use raftscope::types::suggest;
+
+/// Commands of other tools, each with the command that does the same here.
+const SYNONYMS: [(&str, &str); 5] =
+    [("status", "doctor"), ("health", "doctor"), ("check", "doctor"), ("inspect", "spec"), ("events", "history")];
 
 /// The line for a usage error. `command` is the whole tree, and `typed` what the user typed.
 pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString]) -> String {
@@ -15,7 +21,9 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
     let name = subcommand.map_or(command.get_name(), clap::Command::get_name);
     match error.kind() {
         ErrorKind::InvalidSubcommand => no_such_command(&invalid(error, ContextKind::InvalidSubcommand), command),
-        ErrorKind::UnknownArgument => no_such_option(&invalid(error, ContextKind::InvalidArg), command, subcommand),
+        ErrorKind::UnknownArgument => {
+            no_such_option(&invalid(error, ContextKind::InvalidArg), command, subcommand, typed)
+        }
         ErrorKind::InvalidValue => bad_value(error),
         ErrorKind::ValueValidation => {
             let argument = invalid(error, ContextKind::InvalidArg);
@@ -41,7 +49,13 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
                 Some((others, last)) => format!("{others} and {last} are"),
                 None => format!("{missing} is"),
             };
-            format!("{subject} missing; see `{called} --help`")
+            // In `restarts`, --job is an option of --plan.
+            let working =
+                subcommand.filter(|_| missing == "--plan").and_then(|own| with_selection("--job", own, typed));
+            match working {
+                Some(line) => format!("{subject} missing; to select a job, run `{line}`"),
+                None => format!("{subject} missing; see `{called} --help`"),
+            }
         }
         _ => first_line(error),
     }
@@ -97,7 +111,10 @@ fn is_current(command: &clap::Command) -> bool {
 
 fn no_such_command(typed: &str, command: &clap::Command) -> String {
     let names = || command.get_subcommands().filter(|one| is_current(one)).map(clap::Command::get_name);
-    let hint = suggest::hint(typed, names());
+    let hint = match SYNONYMS.iter().find(|(synonym, _)| *synonym == typed) {
+        Some((_, name)) => format!("; did you mean `{name}`?"),
+        None => suggest::hint(typed, names()),
+    };
     let path = Path::new(typed);
     if (path.exists() || typed == "-" || hint.is_empty() && typed.contains(['/', '.']))
         && let Err(error) = replay::open(path)
@@ -108,7 +125,35 @@ fn no_such_command(typed: &str, command: &clap::Command) -> String {
     format!("there is no command `{typed}`{}", if hint.is_empty() { format!("; there are {list}") } else { hint })
 }
 
-fn no_such_option(typed: &str, command: &clap::Command, subcommand: Option<&clap::Command>) -> String {
+/// Rewrites a command line in which `option` is a key of `--filter`, as in `--parent web`, so that it works.
+fn with_selection(option: &str, subcommand: &clap::Command, line: &[OsString]) -> Option<String> {
+    let key = option.strip_prefix("--")?;
+    let words = Vec::from_iter(line.iter().skip(1).map(|word| word.to_string_lossy()));
+    let at = words.iter().position(|word| word.split('=').next() == Some(option))?;
+    let (value, end) = match words.get(at)?.split_once('=') {
+        Some((_, value)) => (value, at + 1),
+        None => (&**words.get(at + 1).filter(|value| !value.starts_with('-'))?, at + 2),
+    };
+    let mut quoted = Vec::from_iter(words.iter().map(|word| quote(word).into_owned()));
+    quoted.drain(at..end);
+    let operands = subcommand.get_positionals().next().and_then(|operands| operands.get_value_names()?.first());
+    let has_filter = subcommand.get_arguments().any(|arg| arg.get_long() == Some("filter"));
+    if key == "job" && operands.is_some_and(|names| names.starts_with("JOB") || names.starts_with("NAME")) {
+        quoted.insert(quoted.iter().position(|word| word == subcommand.get_name())? + 1, quote(value).into_owned());
+    } else if has_filter && Filter::parse([&*format!("{key}={value}")], &MessageTypes::new()).is_ok() {
+        quoted.insert(at, format!("--filter {key}={}", quote(value)));
+    } else {
+        return None;
+    }
+    Some(format!("raftscope {}", quoted.join(" ")))
+}
+
+fn no_such_option(
+    typed: &str,
+    command: &clap::Command,
+    subcommand: Option<&clap::Command>,
+    line: &[OsString],
+) -> String {
     let longs = |c: &clap::Command| -> Vec<String> {
         c.get_arguments().filter_map(|a| a.get_long()).map(|long| format!("--{long}")).collect()
     };
@@ -120,6 +165,8 @@ fn no_such_option(typed: &str, command: &clap::Command, subcommand: Option<&clap
     let called = called(command, subcommand);
     if typed == "--live" {
         return format!("{called} needs a log or a backup; --live is an option of {others}");
+    } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, line)) {
+        hint = format!("; run `{working}`");
     } else if !others.is_empty() {
         hint = format!("; it is an option of {others}");
     } else if hint.is_empty() {

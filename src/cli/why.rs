@@ -47,9 +47,12 @@ const WHAT: &str = "WHAT is an entry, a job, a node, the ID of an allocation, ev
     override_usage = "raftscope why [OPTIONS] WHAT [PATH]",
     mut_arg("operands", |operands| operands.value_name("WHAT PATH").help(WHAT)),
     before_help = "Examples:
-  raftscope why 1609 server/raft                   shows what an entry did, and who sent it
-  raftscope why 34b015a4 server/raft               traces an allocation from start to end
-  raftscope why 'max claims reached' server/raft   lists the requests with this error"
+  # Show what an entry did, and who sent it.
+  raftscope why 1609 server/raft
+  # Trace an allocation from start to end.
+  raftscope why 34b015a4 server/raft
+  # List the requests that ended with this error.
+  raftscope why 'max claims reached' server/raft"
 )]
 pub struct WhyCommand {
     #[command(flatten)]
@@ -82,6 +85,9 @@ impl WhyCommand {
         let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
         self.filter.check(&replay.evidence)?;
+        if PanicClue::is_about_missing_entry(&what) {
+            return self.missing_entries(&replay, reporter);
+        }
         if let Some(clue) = &panic {
             return self.panic_in_log(clue, replay, reporter);
         }

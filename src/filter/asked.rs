@@ -86,10 +86,10 @@ impl Filter {
     }
 
     fn one_value(&self, key: Key) -> Option<&str> {
-        match &self.conditions.iter().find(|condition| condition.key == key && !condition.negated)?.values[..] {
-            [Value::Text(pieces)] if pieces.len() == 1 => pieces.first().map(String::as_str),
-            _ => None,
-        }
+        let condition = self.conditions.iter().find(|condition| condition.key == key && !condition.negated)?;
+        let [value] = &condition.values[..] else { return None };
+        let [text] = value.pieces()? else { return None };
+        Some(text)
     }
 
     #[doc(hidden)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use super::parse::list_advice;
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
 use crate::acts::{decode, senders};
 use crate::coverage::of_unknown_name;
@@ -60,6 +61,22 @@ impl Filter {
     /// To be called before [`Filter::matches`].
     pub fn check(&self, evidence: &Evidence) -> Result<(), Error> {
         self.check_numbers(evidence)?;
+        let required = self.conditions.iter().filter(|condition| condition.must_exist);
+        let padded = Vec::from_iter(required.flat_map(|condition| &condition.values).filter_map(|value| match value {
+            Value::Padded { is_exact, .. } => Some(is_exact),
+            _ => None,
+        }));
+        if !padded.is_empty() {
+            padded.iter().for_each(|is_exact| is_exact.set(true));
+            if self.check_names(evidence).is_ok() {
+                return Ok(());
+            }
+            padded.iter().for_each(|is_exact| is_exact.set(false));
+        }
+        self.check_names(evidence)
+    }
+
+    fn check_names(&self, evidence: &Evidence) -> Result<(), Error> {
         // A valid status that no job has is no mistake.
         let named = self.conditions.iter().filter(|c| c.must_exist && c.key.needs_body() && c.key != Key::Status);
         let mut sought: Vec<Sought<'_>> = named
@@ -123,7 +140,10 @@ impl Filter {
         let Some(Sought { condition, value, others }) = sought.first() else { return Ok(()) };
         let key = condition.key.name();
         let Some(typed) = value.typed() else { return Ok(()) };
-        let hint = suggest::hint(&typed, others.iter().map(String::as_str));
+        let hint = match list_advice(&typed) {
+            Some(advice) => format!("; {advice}"),
+            None => suggest::hint(&typed, others.iter().map(String::as_str)),
+        };
         if let Some(coverage) = restored_coverage(evidence)? {
             let table = match condition.key {
                 Key::Alloc => TableName::Allocs,

@@ -14,11 +14,12 @@
 //! - `KEY!=VALUE` holds if no fact of that key has the value, even if the row has no such fact. Several `KEY!=`
 //!   conditions must all hold.
 //! - IDs match by prefix, as everywhere in Nomad.
-//! - A job or parent can be prefixed with its namespace, as in `shop/web`, and a node can be given by name.
+//! - A job or parent can have its namespace, as in `shop/web` or `web@shop`, and a node can be given by name.
+//! - Whitespace around a name is ignored, unless the evidence has that very name.
 //! - Keys, types, statuses, IDs and node names are case-insensitive. Other names are case-sensitive.
 
 use std::borrow::Cow;
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 
 use clap::ValueEnum;
@@ -87,8 +88,7 @@ impl Key {
     fn fits_job(self, value: &Value, job: &JobFact<'_>) -> bool {
         let Some(text) = self.of_job(job) else { return false };
         let namespace = Key::Namespace.of_job(job).filter(|_| matches!(self, Key::Job | Key::Parent));
-        value.fits(text)
-            || namespace.is_some_and(|namespace| value.is_in(namespace) && value.fits(&format!("{namespace}/{text}")))
+        value.fits(text) || namespace.is_some_and(|namespace| value.fits_in_namespace(text, namespace))
     }
 
     fn is_id(self) -> bool {
@@ -113,6 +113,12 @@ impl Key {
 enum Value {
     /// The text between the stars; one piece has to fit exactly.
     Text(Vec<String>),
+    /// A name with whitespace around it. It fits with and without that whitespace, unless it `is_exact`.
+    Padded {
+        typed: Vec<String>,
+        trimmed: Vec<String>,
+        is_exact: Cell<bool>,
+    },
     Type(EntryType),
     /// Both ends belong to it.
     Numbers(u64, u64),
@@ -121,37 +127,40 @@ enum Value {
 }
 
 impl Value {
-    fn fits(&self, text: &str) -> bool {
-        let Value::Text(pieces) = self else { return false };
-        let [first, middle @ .., last] = pieces.as_slice() else {
-            return pieces.first().is_some_and(|exact| exact == text);
-        };
-        let Some(mut text) = text.strip_prefix(first.as_str()) else { return false };
-        for piece in middle {
-            let Some((_, after)) = text.split_once(piece.as_str()) else { return false };
-            text = after;
+    /// Returns the text between the stars, or `None` if the value is not text.
+    fn pieces(&self) -> Option<&[String]> {
+        match self {
+            Value::Text(pieces) => Some(pieces),
+            Value::Padded { typed, trimmed, is_exact } => Some(if is_exact.get() { typed } else { trimmed }),
+            _ => None,
         }
-        text.ends_with(last.as_str())
     }
 
-    /// Whether it begins with the namespace and a slash.
-    fn is_in(&self, namespace: &str) -> bool {
-        let Value::Text(pieces) = self else { return false };
-        pieces.first().and_then(|first| first.strip_prefix(namespace)).is_some_and(|rest| rest.starts_with('/'))
+    fn fits(&self, text: &str) -> bool {
+        self.pieces().is_some_and(|pieces| pieces_fit(pieces, text))
+            || matches!(self, Value::Padded { typed, .. } if pieces_fit(typed, text))
+    }
+
+    /// True if the value is `NAMESPACE/NAME` or `NAME@NAMESPACE`. A star cannot stand for the namespace.
+    fn fits_in_namespace(&self, name: &str, namespace: &str) -> bool {
+        let pieces = self.pieces().unwrap_or_default();
+        let after_namespace = pieces.first().and_then(|first| first.strip_prefix(namespace));
+        let before_namespace = pieces.last().and_then(|last| last.strip_suffix(namespace));
+        (after_namespace.is_some_and(|rest| rest.starts_with('/')) && self.fits(&format!("{namespace}/{name}")))
+            || (before_namespace.is_some_and(|rest| rest.ends_with('@')) && self.fits(&format!("{name}@{namespace}")))
     }
 
     fn typed(&self) -> Option<String> {
-        if let Value::Text(pieces) = self { Some(pieces.join("*")) } else { None }
+        self.pieces().map(|pieces| pieces.join("*"))
     }
 
     fn is_pattern(&self) -> bool {
-        matches!(self, Value::Text(pieces) if pieces.len() > 1)
+        self.pieces().is_some_and(|pieces| pieces.len() > 1)
     }
 
     /// True for the beginning of an ID.
     fn begins(&self, id: &str) -> bool {
-        let Value::Text(pieces) = self else { return false };
-        let [prefix] = pieces.as_slice() else { return false };
+        let Some([prefix]) = self.pieces() else { return false };
         !prefix.is_empty() && id.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
     }
 
@@ -163,6 +172,18 @@ impl Value {
             _ => (u64::MAX, 0),
         }
     }
+}
+
+fn pieces_fit(pieces: &[String], text: &str) -> bool {
+    let [first, middle @ .., last] = pieces else {
+        return pieces.first().is_some_and(|exact| exact == text);
+    };
+    let Some(mut text) = text.strip_prefix(first.as_str()) else { return false };
+    for piece in middle {
+        let Some((_, after)) = text.split_once(piece.as_str()) else { return false };
+        text = after;
+    }
+    text.ends_with(last.as_str())
 }
 
 /// All conditions of one key and one sign.

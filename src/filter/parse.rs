@@ -1,5 +1,7 @@
 //! `KEY=VALUE` and `KEY!=VALUE`, read and checked.
 
+use std::cell::Cell;
+
 use clap::ValueEnum;
 
 use super::{Condition, EntryType, Filter, Key, Value};
@@ -14,8 +16,8 @@ impl Filter {
     pub fn parse<'s>(arguments: impl IntoIterator<Item = &'s str>, types: &MessageTypes) -> Result<Self, String> {
         let mut filter = Filter::default();
         for given in arguments {
-            let (key, negated, values) =
-                condition(given, types).map_err(|detail| format!("--filter {given}: {detail}"))?;
+            let (key, negated, values) = condition(given, types)
+                .map_err(|detail| format!("--filter {given}: {}", list_advice(given).unwrap_or(&detail)))?;
             match filter.conditions.iter_mut().find(|condition| condition.key == key && condition.negated == negated) {
                 Some(condition) => condition.values.extend(values),
                 None => filter.conditions.push(Condition::new(key, negated, values)),
@@ -44,8 +46,14 @@ impl StatusOwner {
         if values.iter().all(|value| value.fits("") || statuses.iter().any(|status| value.fits(status))) {
             return Ok(());
         }
-        Err(format!("`{argument}` names no status of a {owner}; use one of {}", statuses.join(", ")))
+        let advice = list_advice(argument).map_or_else(|| format!("use one of {}", statuses.join(", ")), str::to_owned);
+        Err(format!("`{argument}` names no status of a {owner}; {advice}"))
     }
+}
+
+/// Returns the advice for a text that has failed as a condition, if it looks like a list of them.
+pub(super) fn list_advice(text: &str) -> Option<&'static str> {
+    text.contains(',').then_some("a comma does not separate conditions, so repeat --filter for each one")
 }
 
 fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>), String> {
@@ -63,21 +71,29 @@ fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>
         let hint = if hint.is_empty() { format!("; there are {}", names.join(", ")) } else { hint };
         return Err(format!("there is no key `{name}`{hint}"));
     };
+    let trimmed = value.trim();
     let values = match key {
-        Key::Type => type_values(value, types)?,
-        Key::Index => vec![indexes(value)?],
+        Key::Type => type_values(trimmed, types)?,
+        Key::Index => vec![indexes(trimmed)?],
         Key::Term => {
-            let term = parse_number(value).ok_or_else(|| format!("`{value}` is no term; a term is a number"))?;
+            let term = parse_number(trimmed).ok_or_else(|| format!("`{value}` is no term; a term is a number"))?;
             vec![Value::Numbers(term, term)]
         }
-        _ if key == Key::Status || key.is_id() => vec![text(&value.trim().to_ascii_lowercase())],
+        _ if key == Key::Status || key.is_id() => vec![text(&trimmed.to_ascii_lowercase())],
+        _ if trimmed != value && !trimmed.is_empty() => {
+            vec![Value::Padded { typed: pieces(value), trimmed: pieces(trimmed), is_exact: Cell::new(false) }]
+        }
         _ => vec![text(value)],
     };
     Ok((key, negated, values))
 }
 
 fn text(value: &str) -> Value {
-    Value::Text(value.split('*').map(str::to_owned).collect())
+    Value::Text(pieces(value))
+}
+
+fn pieces(value: &str) -> Vec<String> {
+    value.split('*').map(str::to_owned).collect()
 }
 
 /// `5`, `5..9`, `5..`, `..9`, `~10`.
@@ -112,7 +128,7 @@ fn type_values(value: &str, types: &MessageTypes) -> Result<Vec<Value>, String> 
     if value.parse::<u64>().is_ok() {
         return Err(format!("{value} is no message type; they run from 0 to {MAX_NUMBER}"));
     }
-    let (pattern, is_pattern) = (text(&value.trim().to_ascii_lowercase()), value.contains('*'));
+    let (pattern, is_pattern) = (text(&value.to_ascii_lowercase()), value.contains('*'));
     let fits = |name: &str| pattern.fits(&name.to_ascii_lowercase());
     let is_raft = |(_, name): &(LogType, &str)| fits(name) || fits(name.trim_start_matches("Log"));
     let is_any_command = !is_pattern && is_raft(&LogType::NAMED[0]);

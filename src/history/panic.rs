@@ -59,6 +59,12 @@ impl PanicClue {
         (is_panic || !calls.is_empty()).then_some(PanicClue::Calls(calls))
     }
 
+    /// Returns true for the panic of a server that starts, and lacks an entry after its newest snapshot.
+    #[doc(hidden)]
+    pub fn is_about_missing_entry(text: &str) -> bool {
+        text.contains("panic: log not found")
+    }
+
     /// A stack trace has no names, so a call fits only if it has both the index of the entry and the size of its body.
     pub(crate) fn fits_call(calls: &[Vec<u64>], index: Index, bytes: usize) -> bool {
         let body = bytes.saturating_sub(1) as u64;

@@ -42,13 +42,23 @@ pub(crate) struct Search<'t> {
     names: BTreeSet<String>,
     /// True if the evidence has no entries, only a state.
     is_backup: bool,
+    /// The log that was searched. The user may not know which it is, because PATH has a default.
+    path: Option<String>,
     coverage: Option<StateCoverage>,
 }
 
 impl<'t> Search<'t> {
     pub fn new(text: &'t str, namespace: Option<&'t str>) -> Self {
         let namespace = namespace.filter(|namespace| *namespace != "*");
-        Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new(), is_backup: false, coverage: None }
+        Search {
+            text,
+            namespace,
+            found: BTreeMap::new(),
+            names: BTreeSet::new(),
+            is_backup: false,
+            path: None,
+            coverage: None,
+        }
     }
 
     pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
@@ -71,6 +81,7 @@ impl<'t> Search<'t> {
     fn log(&mut self, replay: &Replay) -> Result<(), Error> {
         let bodies = LogBodies::of(&replay.evidence);
         self.is_backup = replay.evidence.log.bounds().is_none();
+        self.path = Some(replay.evidence.window.path.clone());
         self.coverage = replay.state().coverage().cloned();
         let mut senders = Senders::out_of(&bodies);
         senders.up_to_base(replay);
@@ -292,7 +303,8 @@ impl<'t> Search<'t> {
                 let (evidence, limit) =
                     if self.is_backup { ("this backup", BACKUP_LACKS_THE_PAST) } else { ("this log", "") };
                 let place = self.namespace.map_or(evidence.to_owned(), |namespace| format!("namespace {namespace}"));
-                Err(Error::Usage(format!("nothing in {place} has the name or ID `{text}`{limit}{hint}")))
+                let path = self.path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
+                Err(Error::Usage(format!("{path}nothing in {place} has the name or ID `{text}`{limit}{hint}")))
             }
             [only] => Ok((*only).clone()),
             [Subject::Token(_, name), ..] if found.iter().all(is_namesake) => {

@@ -5,10 +5,11 @@
 use std::borrow::Cow;
 use std::io::Write;
 
-use super::text::{is_printable_ascii, is_tricky};
+use super::text::is_printable_ascii;
 use super::{io, member_of};
 use crate::entry::json_text::members;
 use crate::error::Error;
+use crate::types::text::is_tricky;
 
 /// Writes a column for each key of the rows' JSON objects.
 pub struct CsvRows<'w> {

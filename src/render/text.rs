@@ -6,19 +6,8 @@ use textwrap::core::Fragment;
 use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
+use crate::types::text::is_tricky;
 use crate::words::times::TimeStyle;
-
-/// True for characters that move the cursor, hide text or turn its direction round.
-pub(super) fn is_tricky(c: char) -> bool {
-    matches!(c,
-        '\0'..='\x1f' | '\x7f'..='\u{9f}'      // C0, DEL and C1 controls
-        | '\u{ad}'                             // soft hyphen
-        | '\u{61c}' | '\u{200b}'..='\u{200f}'  // zero width and direction marks
-        | '\u{2028}'..='\u{202e}'              // line separators, bidirectional embedding and override
-        | '\u{2060}'..='\u{206f}'              // invisible operators, bidirectional isolates
-        | '\u{feff}' | '\u{fff9}'..='\u{fffb}' // byte order mark, interlinear annotation
-        | '\u{e0000}'..='\u{e007f}') // tags
-}
 
 /// Without an early exit, so that the compiler checks many bytes at once.
 pub(super) fn is_printable_ascii(text: &[u8]) -> bool {

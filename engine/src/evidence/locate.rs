@@ -111,6 +111,14 @@ pub struct LocateFailure {
     pub file: Option<File>,
 }
 
+impl LocateFailure {
+    /// Puts the damage of the archive at `path` first, because a new copy helps more than salvaging this one.
+    fn in_cut_file(self, path: &str) -> Self {
+        let detail = format!("the file is cut off or damaged, so copy it again ({})", self.error);
+        LocateFailure { error: EvidenceError::Unreadable { path: path.into(), detail }, ..self }
+    }
+}
+
 pub type LocateResult = Result<Located, LocateFailure>;
 
 impl From<EvidenceError> for LocateFailure {
@@ -166,6 +174,8 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
     let io = |source| EvidenceError::Io { path: path.clone(), source };
     let head = file.read_up_to(0, HEAD).map_err(io)?;
     if let Some(packing) = parcel::packing(&head) {
+        // Whatever a cut file holds is cut too, so only the outermost damage is reported.
+        let is_whole = remarks.doubts.is_empty();
         let parcel = match packing {
             _ if layer >= MOST_LAYERS => {
                 let detail = format!("it is packed more than {MOST_LAYERS} times over; unpack it first");
@@ -173,9 +183,16 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
             }
             Packing::Tar => parcel::open_tar(&file, &mut remarks).map_err(io)?,
             Packing::Zip => parcel::open_zip(&file, &mut remarks)?,
-            _ => return in_file(parcel::unpack(&file, packing, &mut remarks)?, beside, layer + 1, numbers, remarks),
+            _ => {
+                let unpacked = parcel::unpack(&file, packing, &mut remarks)?;
+                let is_cut = is_whole && !remarks.doubts.is_empty();
+                let located = in_file(unpacked, beside, layer + 1, numbers, remarks);
+                return located.map_err(|failure| if is_cut { failure.in_cut_file(&path) } else { failure });
+            }
         };
-        return in_dir(&Dir::Parcel(Arc::new(parcel), String::new()), layer + 1, numbers, remarks);
+        let is_cut = is_whole && parcel.files.values().any(File::is_cut);
+        let located = in_dir(&Dir::Parcel(Arc::new(parcel), String::new()), layer + 1, numbers, remarks);
+        return located.map_err(|failure| if is_cut { failure.in_cut_file(&path) } else { failure });
     }
     if is_bolt(&file) {
         let store = open_raft_db(file.clone()).map_err(|error| LocateFailure { error, file: Some(file) })?;

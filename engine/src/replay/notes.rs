@@ -29,6 +29,12 @@ pub trait Notes {
     fn warn(&mut self, text: impl Into<String>) {
         self.add(Level::Warning, text.into());
     }
+
+    /// Adds a note that matters only if the answer shows the status that Nomad stored for a job.
+    #[doc(hidden)]
+    fn note_on_job_status(&mut self, text: String) {
+        self.add(Level::Note, text);
+    }
 }
 
 /// Nobody listens.
@@ -39,5 +45,9 @@ impl Notes for () {
 impl<N: Notes> Notes for &mut N {
     fn add(&mut self, level: Level, text: String) {
         (**self).add(level, text);
+    }
+
+    fn note_on_job_status(&mut self, text: String) {
+        (**self).note_on_job_status(text);
     }
 }

@@ -178,11 +178,16 @@ impl VersionStretch {
         (2..=MAX_RANGES).contains(&self.parts().len())
     }
 
+    fn differs_only_in_job_status(&self) -> bool {
+        self.dissents.iter().flat_map(|dissent| &dissent.entries).all(|(_, kind)| *kind == DissentKind::JobStatus)
+    }
+
     /// What to say if other fitting versions would answer differently. `scope` says which entries are meant.
     fn doubt(&self, scope: &str) -> Option<String> {
         let mut camps: BTreeMap<(Index, DissentKind), Vec<Version>> = BTreeMap::new();
         for dissent in &self.dissents {
-            let refusal = dissent.entries.iter().find(|(_, kind)| *kind != DissentKind::Counts);
+            let refusal =
+                dissent.entries.iter().find(|(_, kind)| matches!(kind, DissentKind::Refuses | DissentKind::Accepts));
             camps.entry(*refusal.or(dissent.entries.first())?).or_default().extend(&dissent.versions);
         }
         let clause = |((index, kind), versions): ((Index, DissentKind), Vec<Version>)| {
@@ -190,6 +195,7 @@ impl VersionStretch {
                 DissentKind::Refuses => "refuse",
                 DissentKind::Accepts => "accept",
                 DissentKind::Counts => "count differently at",
+                DissentKind::JobStatus => "give a job another status at",
             };
             format!("{} would {verb} entry {index}", ranges(&versions))
         };
@@ -267,8 +273,10 @@ pub(super) struct Dissent {
 pub(super) enum DissentKind {
     Refuses,
     Accepts,
-    /// Another status, version or count.
+    /// Another version or count, or another status of an allocation or evaluation.
     Counts,
+    /// Only the status of a job differs.
+    JobStatus,
 }
 
 /// The rules in force, and why.
@@ -350,29 +358,35 @@ impl Chosen {
         if self.stretches.len() > 1 {
             notes.note(format!("the servers changed their version: Nomad {}", self.versions()));
         }
-        self.doubts().into_iter().for_each(|doubt| notes.note(doubt));
+        for (stretch, doubt) in self.doubts() {
+            if stretch.differs_only_in_job_status() {
+                notes.note_on_job_status(doubt);
+            } else {
+                notes.note(doubt);
+            }
+        }
     }
 
-    /// Returns a sentence for each stretch in which other fitting versions would answer differently.
-    fn doubts(&self) -> Vec<String> {
+    /// Returns each stretch in which other fitting versions would answer differently, with a sentence that says so.
+    fn doubts(&self) -> Vec<(&VersionStretch, String)> {
         let ends = self.upgrades().map(|next| Some(next.prev())).chain([None]);
-        let doubt = |(stretch, last): (&VersionStretch, Option<Index>)| {
+        let doubts = self.stretches.iter().zip(ends).filter_map(|(stretch, last)| {
             let scope = match (stretch.first_index, last) {
                 (Index(0), None) => String::new(),
                 (Index(0), Some(last)) => format!("up to entry {last} "),
                 (first, None) => format!("from entry {first} "),
                 (first, Some(last)) => format!("entries {first} to {last} "),
             };
-            stretch.doubt(&scope)
-        };
-        self.stretches.iter().zip(ends).filter_map(doubt).collect()
+            Some((stretch, stretch.doubt(&scope)?))
+        });
+        doubts.collect()
     }
 }
 
 /// The rules in use, and which others would answer differently.
 impl fmt::Display for Chosen {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let doubts = self.doubts();
+        let doubts = Vec::from_iter(self.doubts().into_iter().map(|(_, doubt)| doubt));
         match doubts.as_slice() {
             [] => write!(f, "replaying as Nomad {}", self.versions()),
             _ => f.write_str(&doubts.join("; ")),

@@ -30,8 +30,11 @@ use child::run_with_api;
 #[command(
     override_usage = "raftscope at [OPTIONS] MOMENT [PATH] [-- COMMAND...]",
     before_help = "Examples:
-  raftscope at 1609 server/raft   opens a shell in which nomad sees entry 1609
-  raftscope at 14:05 server/raft -- nomad job status report
+  # Open a shell in which nomad sees the cluster after entry 1609.
+  raftscope at 1609 server/raft
+  # Show the job web as it was at 14:05.
+  raftscope at 14:05 server/raft -- nomad job status web
+  # List the nodes in a backup.
   raftscope at -1 backup.snap -- nomad node status",
     after_help = "`at` serves Nomad's read API on a private Unix socket, and sets NOMAD_ADDR. It exits as the command does."
 )]

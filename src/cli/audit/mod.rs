@@ -39,21 +39,26 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
                        term entry until until_entry type ignore_flag partial last_index detail committed leader_change \
                        cause known";
 
-/// Find jobs whose counts of children are wrong, and the entry that broke them.
+/// Find wrong counts in Nomad's job summaries, and the entries that caused them.
 ///
-/// Nomad counts the pending, running and dead children of each periodic or parameterized job. `audit` replays the log,
-/// and compares those counts with the children after every entry. With JOB, it also explains each count that
-/// `nomad job status` shows.
+/// A summary counts the allocations of each group, and the children of a periodic or parameterized job. `audit` replays
+/// the log, and checks those counts after every entry. It also reports entries that crash a server, and snapshots that
+/// disagree with the log. With JOB, it explains each count that `nomad job status` shows.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
     mut_arg("format", |format| format.value_parser(flags::formats(|_| true))),
     mut_arg("metrics_listen", |address| address.requires("db")),
     before_help = "Examples:
+  # Check the counts of every job.
   raftscope audit server/raft
+  # Check the most up-to-date log of three servers.
   raftscope audit s1/raft s2/raft s3/raft
-  raftscope audit --all --rules 1.0.4 report server/raft
+  # Explain all faults of one job, under the rules of Nomad 1.0.4.
+  raftscope audit --all --rules 1.0.4 web server/raft
+  # Fail a pipeline even for a count that has healed.
   raftscope audit --fail-on ever --format sarif server/raft > audit.sarif
+  # Keep checking a running server.
   raftscope audit --follow server/raft"
 )]
 pub struct AuditCommand {

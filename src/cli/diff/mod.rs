@@ -61,9 +61,13 @@ struct RulesDocument<'d> {
        raftscope diff [OPTIONS] [JOB] PATH PATH
        raftscope diff [OPTIONS] --rules A --rules B [JOB] [PATH]",
     before_help = "Examples:
+  # Show what entry 1609 changed.
   raftscope diff 1608 1609 server/raft
+  # Print the latest changes to two tables as JSON.
   raftscope diff -10 -1 --tables Jobs,JobSummaries --json server/raft
+  # Compare two backups.
   raftscope diff monday.snap tuesday.snap
+  # Show where two versions of Nomad count differently.
   raftscope diff --rules 1.0.3 --rules 2.0.5 --tables JobSummaries server/raft"
 )]
 pub struct DiffCommand {

@@ -38,13 +38,20 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
     override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",
     mut_arg("format", |format| format.value_parser(flags::formats_and_metrics())),
     before_help = "Examples:
-  raftscope doctor server/raft                       shows what is wrong now
-  raftscope doctor --all report server/raft          shows every problem that the job `report` had
-  raftscope doctor -v report server/raft             shows why each act was blamed or cleared
-  raftscope doctor --until 14:05 server/raft         shows what was wrong at that time
-  raftscope doctor --live --task-logs report         asks a running cluster why `report` fails
-  raftscope doctor --live --wait 10m report          waits until the deploy of `report` works or has failed
-  raftscope doctor --format prometheus server/raft   prints metrics for alerts",
+  # Show what is wrong now.
+  raftscope doctor server/raft
+  # Show every problem that the job web had.
+  raftscope doctor --all web server/raft
+  # Show why each act was blamed or cleared.
+  raftscope doctor -v web server/raft
+  # Show what was wrong at 14:05.
+  raftscope doctor --until 14:05 server/raft
+  # Ask a running cluster why web fails.
+  raftscope doctor --live --task-logs web
+  # Wait until the deploy of web works or has failed.
+  raftscope doctor --live --wait 10m web
+  # Print metrics for alerts.
+  raftscope doctor --format prometheus server/raft",
     after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics. With --wait, it exits with 1 if the deploy fails, with 2 if the job cannot be read, and with 3 if nothing shows whether it passes its checks."
 )]
 pub struct DoctorCommand {

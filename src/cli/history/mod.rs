@@ -30,10 +30,14 @@ pub use lines::EventLines;
     override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
     mut_arg("since", |since| since.value_parser(follow::since)),
     before_help = "Examples:
-  raftscope history server/raft            shows what people and tools did to the cluster
-  raftscope history web server/raft        shows what happened to the job `web`
-  raftscope history 34b015a4 server/raft   does the same for an ID, such as that of an allocation
-  raftscope history --by 'Bootstrap Token' server/raft   shows what this token did"
+  # Show what people and tools did to the cluster.
+  raftscope history server/raft
+  # Show what happened to the job web.
+  raftscope history web server/raft
+  # Show what happened to an allocation, or to another object with this ID.
+  raftscope history 34b015a4 server/raft
+  # Show what one token did.
+  raftscope history --by 'Bootstrap Token' server/raft"
 )]
 pub struct HistoryCommand {
     #[command(flatten)]

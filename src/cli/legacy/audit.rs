@@ -34,8 +34,11 @@ pub struct OldAuditFlags {
 #[command(
     override_usage = "raftscope watch [OPTIONS] [PATH]",
     before_help = "Examples:
+  # Keep checking a running server.
   raftscope watch server/raft
-  raftscope watch --interval 30s --filter parent=report server/raft
+  # Check the children of one job every 30 seconds.
+  raftscope watch --interval 30s --filter parent=web server/raft
+  # Print the findings as JSON, and mark the known ones.
   raftscope watch --format ndjson --baseline known.json server/raft"
 )]
 pub struct WatchCommand {

@@ -26,7 +26,10 @@ impl ChartFlags {
 
     pub fn check(&self, tracks: &Tracks) -> Result<(), Error> {
         match self.job.iter().find(|job| !tracks.parents.keys().any(|parent| *parent.id == ***job)) {
-            Some(job) => Err(Error::Usage(format!("--job {job}: this log has no such periodic or parameterized job"))),
+            Some(job) => Err(Error::Usage(format!(
+                "--job {job}: this log has no such periodic or parameterized job; for a report on one job, leave out \
+                 --job, and give the name before PATH"
+            ))),
             None => Ok(()),
         }
     }

@@ -37,9 +37,12 @@ use unattributed::Unattributed;
 #[command(
     override_usage = "raftscope logs [OPTIONS] [JOB] [PATH]",
     before_help = "Examples:
-  raftscope logs --filter type=JobRegister report server/raft
+  # List the registrations of the job web and its children.
+  raftscope logs --filter type=JobRegister web server/raft
+  # Print five minutes of entries with their bodies.
   raftscope logs --since 14:05 --until 14:10 --format ndjson server/raft
-  raftscope logs --jq '.[] | select(.CommandType == \"JobRegisterRequestType\") | [.Index, .Body.Job.ID]' server/raft"
+  # Print the ID of each job that was registered.
+  raftscope logs --filter type=JobRegister --jq '.[].Body.Job.ID' server/raft"
 )]
 pub struct LogsCommand {
     #[command(flatten)]
@@ -75,7 +78,6 @@ impl LogsCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.rows.take_job("logs", &self.operands.operands)?;
         self.look_up_job(&path, reporter)?;
-        self.output.suggest_json(reporter);
         if self.follow {
             return follow::print(self, &path, reporter);
         }
@@ -179,6 +181,7 @@ struct Pass<'p> {
 
 impl<'p> Pass<'p> {
     fn new(command: &'p LogsCommand, last: Index, out: RowWriter<'p, LogRow>, reporter: &'p Reporter) -> Self {
+        command.output.suggest_json(reporter);
         let decoder = RowDecoder::new(command.output.redactor(), command.output.style.format == Format::Table);
         Pass {
             command,

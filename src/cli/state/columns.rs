@@ -1,17 +1,43 @@
 //! A state as tables for people, or one of its tables as CSV.
 
 use raftscope::error::Error;
+use raftscope::fsm::table::TableName;
 use raftscope::questions::diff::TableRows;
 use raftscope::render::csv::CsvRows;
 use raftscope::render::table::{Heading, Table};
 use raftscope::render::{Cell, Tone};
+use raftscope::replay::Replay;
+use raftscope::replay::clock::EntryTime;
 use raftscope::rows::TablePrinter;
+use raftscope::words::times;
 use serde_json::Value;
 
 use crate::cli::flags::Output;
 
 /// The columns that a narrow terminal does not show.
 const SPARE: [&str; 7] = ["CreateIndex", "DesiredStatus", "NodeID", "TriggeredBy", "StatusDescription", "Stop", "Type"];
+
+/// People look for these tables first. The summaries lead, because they name each job beside its counts.
+const FIRST_TABLES: [TableName; 6] = [
+    TableName::JobSummaries,
+    TableName::Jobs,
+    TableName::Nodes,
+    TableName::Deployments,
+    TableName::Allocs,
+    TableName::Evals,
+];
+
+pub fn sort_for_people(tables: &mut [TableName]) {
+    tables.sort_by_key(|table| FIRST_TABLES.iter().position(|first| first == table).unwrap_or(FIRST_TABLES.len()));
+}
+
+/// Says which state the tables show.
+pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
+    let index = replay.reached.index;
+    let time = EntryTime::at(&*replay.evidence.log, index)?;
+    let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
+    output.text(&format!("The state {time}after entry {index}\n"))
+}
 
 /// Rows leave out what does not apply, so any of them can have a further column.
 pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
@@ -27,9 +53,8 @@ pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrint
 
 /// A heading and columns for each table that has rows.
 pub fn print_tables(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
-    for (i, (table, rows)) in tables.iter().filter(|(_, rows)| !rows.is_empty()).enumerate() {
-        let break_before = if i > 0 { "\n" } else { "" };
-        output.ready_text(&format!("{break_before}{} ({})\n\n", table.name(), rows.len()))?;
+    for (table, rows) in tables.iter().filter(|(_, rows)| !rows.is_empty()) {
+        output.ready_text(&format!("\n{} ({})\n\n", table.name(), rows.len()))?;
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');
             Heading { text, is_number: text != column, is_spare: SPARE.contains(&text) }

@@ -19,8 +19,11 @@ use super::terminal::Reporter;
 #[command(
     override_usage = "raftscope ui [OPTIONS] [PATH]",
     before_help = "Examples:
-  raftscope ui server/raft                 prints a URL that shows the latest state
+  # Print a URL that shows the latest state.
+  raftscope ui server/raft
+  # Begin with the cluster as it was at 03:12.
   raftscope ui --until 03:12 server/raft
+  # Browse a backup.
   raftscope ui backup.snap",
     after_help = "`ui` takes the pages from the `nomad` program, which must be installed. It serves them on 127.0.0.1 \
                   until you press Ctrl-C."

@@ -4,8 +4,9 @@ use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::history::panic::{PanicCandidate, PanicClue};
 use raftscope::ledger::LedgerFile;
-use raftscope::render::{Cell, Field};
+use raftscope::render::{Cell, Field, Format};
 use raftscope::replay::Replay;
+use raftscope::replay::base::{Holdings, Hole};
 use raftscope::replay::range::{LogMoment, Range};
 
 use super::WhyCommand;
@@ -44,6 +45,33 @@ impl WhyCommand {
             (several, _) => self.list(several, clue, reporter)?,
         }
         Ok(self.replay.judge(replay, reporter))
+    }
+
+    /// Explains the panic of a server that could not read every entry after its newest snapshot.
+    pub(super) fn missing_entries(&self, replay: &Replay, reporter: &Reporter) -> Result<Exit, Error> {
+        let Holdings { bounds, holes, snapshots } = &replay.holdings;
+        let needed = snapshots.last().copied().unwrap_or_default().next();
+        let lack = match (bounds, holes.iter().find(|hole| hole.last >= needed)) {
+            (Some((first, _)), _) if *first > needed => format!(
+                "its log begins at entry {first}, and no snapshot that can be used covers entries {needed} to {}",
+                first.prev()
+            ),
+            (_, Some(Hole { first, last, .. })) => {
+                format!("its log lacks entries {first} to {last}, and no snapshot that can be used covers them")
+            }
+            _ => {
+                let text =
+                    "this log lacks no entry after its newest snapshot; use the files of the server that panicked";
+                return Ok(not_found(text, reporter));
+            }
+        };
+        if self.output.style.format != Format::Table {
+            return Ok(not_found(&format!("the server cannot start: {lack}"), reporter));
+        }
+        self.output.text(&format!(
+            "The server cannot start: {lack}.\nThis assumes that PATH has all of the server's snapshots.\n"
+        ))?;
+        Ok(Exit::Findings)
     }
 
     pub(super) fn panic_in_ledger(

@@ -37,12 +37,15 @@ pub struct Heading {
 struct Column {
     heading: Heading,
     widest_cell: usize,
+    /// The width of the column in a pipe.
+    widest_aligned_cell: usize,
     widest_word: usize,
 }
 
 impl Column {
     fn new(heading: Heading) -> Self {
-        Column { heading, widest_cell: heading.text.width(), widest_word: heading.text.width() }
+        let width = heading.text.width();
+        Column { heading, widest_cell: width, widest_aligned_cell: width, widest_word: width }
     }
 
     /// True if the cell reports an error in a column that a narrow terminal would leave out.
@@ -54,7 +57,11 @@ impl Column {
         if self.could_hide_error(cell) {
             self.heading.is_spare = false;
         }
-        self.widest_cell = self.widest_cell.max(cell.text.width());
+        let width = cell.text.width();
+        self.widest_cell = self.widest_cell.max(width);
+        if width <= piped::WIDEST_ALIGNED {
+            self.widest_aligned_cell = self.widest_aligned_cell.max(width);
+        }
         self.widest_word = terminal::words(&cell.text).map(|word| word.width()).fold(self.widest_word, usize::max);
     }
 }

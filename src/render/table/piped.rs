@@ -7,11 +7,14 @@ use super::{Column, GAP, painted};
 use crate::render::Cell;
 use crate::render::text::columns_of;
 
+/// A longer cell does not widen its column, because it would widen every row.
+pub(super) const WIDEST_ALIGNED: usize = 72;
+
 /// A cell that is wider than its column pushes the rest of the row to the right.
 pub(super) fn write_row(out: &mut dyn Write, columns: &[Column], cells: &[Cell], color: bool) -> io::Result<()> {
-    let mut line = String::with_capacity(columns.iter().map(|column| column.widest_cell + GAP.len()).sum());
+    let mut line = String::with_capacity(columns.iter().map(|column| column.widest_aligned_cell + GAP.len()).sum());
     for (cell, column) in cells.iter().zip(columns).filter(|(_, column)| column.widest_cell > 0) {
-        let padding = column.widest_cell.saturating_sub(columns_of(&cell.text));
+        let padding = column.widest_aligned_cell.saturating_sub(columns_of(&cell.text));
         let (before, after) = if column.heading.is_number { (padding, 0) } else { (0, padding) };
         line.extend(repeat_n(' ', before));
         if color {

@@ -7,24 +7,28 @@ use std::process::Command;
 
 use crate::support::commands::{fixture, run_to};
 use crate::support::declared;
-use crate::support::run::raftscope;
+use crate::support::run::{raftscope, run_with_variables};
 
-/// The examples at the top of a help text, and whether it says that there are three.
+/// Returns the commands at the top of a help text. Each must follow a comment that fits a narrow terminal.
 fn examples(help: &str) -> Vec<String> {
     let mut lines = help.lines();
     let first = lines.next().unwrap_or_default();
     assert!(["Examples:", "Three examples:"].contains(&first), "help begins with {first:?}");
-    let mut commands: Vec<String> = Vec::new();
-    for line in lines.take_while(|line| !line.is_empty()) {
-        match commands.last_mut() {
-            // The help breaks long lines between words.
-            Some(open) if open.matches('\'').count() % 2 == 1 => *open += &format!(" {}", line.trim_start()),
-            _ if line.starts_with("  raftscope ") => commands.push(line.trim_start().to_owned()),
-            _ => {}
-        }
-    }
-    // What stands behind two blanks says what the example is for.
-    commands.iter().map(|line| line.split("  ").next().unwrap().to_owned()).collect()
+    let lines = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+    let command = |pair: &[&str]| {
+        assert!(pair[0].starts_with("  # ") && pair[0].len() <= 80 && pair[1].starts_with("  raftscope "), "{pair:?}");
+        pair[1].trim_start().to_owned()
+    };
+    lines.chunks(2).map(command).collect()
+}
+
+fn examples_of(command: &str) -> Vec<String> {
+    examples(&raftscope([command, "--help"]).expect_code(0).stdout)
+}
+
+/// Returns true for an example that ends only on Ctrl-C.
+fn is_endless(command: &str, line: &str) -> bool {
+    line.contains("--follow") || ["record", "watch", "ui"].contains(&command)
 }
 
 /// A place with everything that the examples name.
@@ -55,7 +59,7 @@ fn scene(of: &str) -> tempfile::TempDir {
     // The parent of the investigation under the name that the examples have.
     let log = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("horizontal_hey")]).stdout;
     let mut entries: Vec<serde_json::Value> =
-        log.replace("horizontal_hey", "report").lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        log.replace("horizontal_hey", "web").lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     entries.iter_mut().for_each(|entry| entry["AppendedAt"] = "2026-11-30T14:05:00Z".into());
     let log: String = entries.iter().map(|entry| format!("{entry}\n")).collect();
     fs::write(path("server/raft"), log).unwrap();
@@ -87,7 +91,7 @@ fn help_begins_with_three_worked_examples_that_work() {
     assert_eq!(three.len(), 3);
     let dir = scene("help");
     let told: Vec<(i32, String)> = three.iter().map(|line| run_in(dir.path(), line)).collect();
-    assert!(told[0].0 == 1 && told[0].1.contains("report: Running is -18, should be 0"), "{told:?}");
+    assert!(told[0].0 == 1 && told[0].1.contains("web: Running is -18, should be 0"), "{told:?}");
     assert!(told[1].0 == 0 && told[1].1.contains("periodic-1610940918"), "{}", told[1].1);
     assert!(told[2].0 == 0 && told[2].1.contains("\"Periodic\""), "{}", told[2].1);
 }
@@ -101,12 +105,57 @@ fn the_manual_has_the_examples_of_the_help() {
         let shown = lines.replace("\\&", "").replace("\\-", "-").replace("\\(aq", "'").replace("\\e", "\\");
         let help = raftscope([&command.name, "--help"]).expect_code(0).stdout;
         let told = help.strip_prefix("Examples:\n").unwrap().split("\n\n").next().unwrap();
-        // The help breaks long lines between words.
-        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        assert_eq!(words(&shown), words(told), "{}", command.name);
-        let begun = |text: &str| text.lines().filter(|line| line.trim_start().starts_with("raftscope ")).count();
-        assert_eq!(begun(&shown), begun(told), "{}: each example has a line of its own", command.name);
+        assert_eq!(
+            Vec::from_iter(shown.lines()),
+            Vec::from_iter(told.lines().map(str::trim_start)),
+            "{}",
+            command.name
+        );
         assert!(shown.lines().count() >= 3, "{}", command.name);
+    }
+}
+
+#[test]
+fn a_narrow_terminal_breaks_no_example() {
+    let program = Path::new(env!("CARGO_BIN_EXE_raftscope"));
+    for command in declared::commands() {
+        let narrow = run_with_variables(program, &[("COLUMNS", "40")], [&command.name, "--help"]).stdout;
+        assert_eq!(examples(&narrow), examples_of(&command.name));
+    }
+}
+
+/// The tests of these commands run them to the end. Here each gets as far as the first file that is missing.
+#[test]
+fn the_endless_examples_have_valid_options() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("bin")).unwrap();
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_raftscope"), dir.path().join("bin/raftscope")).unwrap();
+    fs::copy(fixture("released/base.json"), dir.path().join("known.json")).unwrap();
+    for command in declared::commands().iter().map(|command| &*command.name) {
+        for line in examples_of(command).iter().filter(|line| is_endless(command, line)) {
+            let line = line.replace("/opt/nomad/data", "server/raft").replace(":9650", ":0");
+            let (code, text) = run_in(dir.path(), &line);
+            let path = line.rsplit(' ').next().unwrap();
+            let lacks_nomad = command == "ui" && text.contains("the `nomad` program");
+            let lacks_log = text.contains(&format!("{path}: no such file or directory"));
+            assert!(code == 2 && (lacks_log || lacks_nomad), "{line}\n{text}");
+        }
+    }
+}
+
+#[cfg(feature = "live")]
+#[test]
+fn the_examples_that_read_a_cluster_work() {
+    use crate::live_cluster::server::{PlayedCluster, Token};
+
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let all = declared::commands().into_iter().flat_map(|command| examples_of(&command.name));
+    for line in all.filter(|line| line.contains(" --live")) {
+        // In the recording, this is the job whose deploy has failed.
+        let line = line.replace("raftscope ", "").replace(" --live", "").replace(" web", " shop/api");
+        // A recording never changes, so there is nothing to wait for.
+        let line = line.replace("--wait 10m", "--wait 0s");
+        assert!(cluster.run(1, &line).stdout.contains("exit code 1"), "{line}");
     }
 }
 
@@ -115,17 +164,15 @@ fn the_manual_has_the_examples_of_the_help() {
 fn the_examples_of_every_command_work() {
     let (one, other) = (scene("help"), scene("restarts"));
     for command in declared::commands().iter().map(|command| &*command.name) {
-        let lines = examples(&raftscope([command, "--help"]).expect_code(0).stdout);
+        let lines = examples_of(command);
         assert!(lines.len() >= 3, "{command}: {lines:?}");
-        for line in lines.into_iter().take(if crate::support::full() { usize::MAX } else { 1 }) {
-            // It ends on Ctrl-C only; its own tests run it.
-            if line.contains("--follow")
-                || ["record", "watch", "ui"].contains(&command)
-                || command == "export" && !cfg!(feature = "parquet")
-            {
+        for line in lines {
+            let has_own_test = is_endless(command, &line) || line.contains(" --live");
+            if has_own_test || (command == "export" && !cfg!(feature = "parquet")) {
                 continue;
             }
-            let is_other = ["history", "restarts", "spec"].contains(&command) || line.contains("34b015a4");
+            let is_other = ["history", "restarts", "spec"].contains(&command)
+                || ["34b015a4", "ledger.db"].iter().any(|word| line.contains(word));
             let dir = if is_other { other.path() } else { one.path() };
             let (code, text) = run_in(dir, &line);
             // Nothing found and nothing wrong are answers; a message that something cannot be is none.

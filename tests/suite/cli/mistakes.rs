@@ -45,6 +45,23 @@ fn a_slip_in_a_filter() {
 }
 
 #[test]
+fn a_filter_forgives_whitespace_and_explains_commas() {
+    let listed = |filter: &str| run_to(0, &["logs", "--limit", "9", "--filter", filter, &hey()]).stdout;
+    for filter in ["parent = horizontal_hey", "parent=horizontal_hey\r", "parent=horizontal_hey@default"] {
+        assert_eq!(listed(filter), listed("parent=horizontal_hey"), "{filter:?}");
+    }
+    for filter in ["parent=horizontal_hey,type=JobRegister", "type=JobRegister,term=2", "status=dead,job=web"] {
+        refused(&["logs", "--filter", filter, &hey()], &["repeat --filter"]);
+    }
+}
+
+#[test]
+fn a_name_with_whitespace_around_it_is_found_as_it_is() {
+    let (_dir, log) = crate::report::page::log_of("web\t");
+    assert!(run_to(0, &["logs", "--filter", "job=web\t", &log]).stdout.contains("web\\t"));
+}
+
+#[test]
 fn a_slip_in_the_name_of_a_job() {
     // An audit of a job that does not exist must not pass for a clean one.
     for command in ["logs", "timeline", "audit", "state", "restarts"] {
@@ -133,7 +150,7 @@ fn a_backup_is_asked_about_the_past() {
 
 #[test]
 fn a_unix_time_needs_an_at_sign() {
-    one_message(&run_to(0, &["logs", "--until", "1610940919", "--limit", "1", &hey()]), &["write @1610940919"]);
+    one_message(&run_to(0, &["logs", "--until", "1610940919", "--format=csv", "--limit", "1", &hey()]), &["write @1610940919"]);
     one_message(&run_to(2, &["logs", "--since", "1610940919", &hey()]), &["write @1610940919"]);
     let last = |moment| run_to(0, &["logs", "--until", moment, "--jq", ".[-1].Index", &hey()]).stdout;
     assert_eq!(last("@1610940919"), last("2021-01-18T03:35:19Z"));

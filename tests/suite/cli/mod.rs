@@ -16,5 +16,6 @@ mod output_safety;
 mod outputs;
 #[cfg(unix)]
 mod record;
+mod reference;
 mod terminal;
 mod usage;

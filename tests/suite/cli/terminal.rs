@@ -211,6 +211,19 @@ fn a_narrow_table_wraps_then_drops_spare_columns_then_breaks_words() {
 }
 
 #[test]
+fn one_long_cell_does_not_widen_a_piped_table() {
+    let table = run(&["history", &fixture("night-1/server.tar.gz")]).stdout;
+    let heading = table.lines().find(|line| line.ends_with(" By")).unwrap();
+    assert!(heading.len() < 130 && table.lines().any(|line| line.len() > 150), "{table}");
+}
+
+#[test]
+fn a_quoted_name_survives_being_made_visible() {
+    let quoted = raftscope::shell::quote("a\u{202e}b");
+    assert_eq!(raftscope::render::text::visible(&quoted), r"$'a\342\200\256b'");
+}
+
+#[test]
 fn a_long_table_is_streamed_and_its_numbers_stay_whole() {
     let mut rows = vec![(1, "a"); 1001];
     rows.push((100, "b"));

@@ -72,14 +72,24 @@ fn a_command_describes_its_main_options_and_help_describes_all() {
         let headings = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
         headings.filter_map(|line| Some(line.split_once("--")?.1.split(' ').next()?.to_owned())).collect()
     };
-    let main = ["all", "by", "since", "until", "follow", "namespace", "backup", "tz", "format", "json", "help"];
-    assert_eq!(described(&["doctor", "--help"]), main);
+    let main = "all by since until follow live task-logs wait namespace backup tz format json quiet help";
+    assert_eq!(described(&["doctor", "--help"]).join(" "), main);
     for command in crate::support::declared::commands() {
         let (main, all) = (described(&[&command.name, "-h"]), described(&["help", &command.name]));
         assert!(command.options.iter().all(|option| all.contains(&option.name)), "{}: {all:?}", command.name);
         let is_old = ["watch", "blame", "rules"].contains(&&*command.name);
-        assert!(is_old || main.len() <= 12 && !main.contains(&"patch".into()), "{}: {main:?}", command.name);
+        assert!(is_old || main.len() <= 15 && !main.contains(&"patch".into()), "{}: {main:?}", command.name);
     }
+}
+
+#[test]
+fn the_help_says_what_each_command_does_today() {
+    let help = |command: &str| Vec::from_iter(run_to(0, &[command, "--help"]).stdout.split_whitespace()).join(" ");
+    assert!(!help("restarts").contains("ledger") && !help("restarts").contains("--batch-size"));
+    assert!(["export", "info"].iter().all(|command| help(command).contains("a printed state or a ledger")));
+    assert!(help("doctor").contains("silent about warnings") && help("report").contains("--since 7d"));
+    let overview = run_to(0, &["--help"]).stdout;
+    assert!(["rules", "man", "completions"].iter().all(|command| overview.contains(&format!("\n  {command}  "))));
 }
 
 #[test]

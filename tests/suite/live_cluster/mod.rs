@@ -3,7 +3,7 @@
 mod answers;
 mod checks;
 mod connections;
-mod server;
+pub mod server;
 mod waiting;
 
 use serde_json::Value;

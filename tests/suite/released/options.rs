@@ -169,8 +169,8 @@ fn a_diff_of_rules_lists_the_jobs_that_differ() {
 
 #[test]
 fn the_short_help_leaves_old_options_out() {
-    let (short, long) = (run(0, "audit -h").stdout, run(0, "audit --help").stdout);
-    for option in ["--baseline", "--write-baseline", "--preview-reconcile", "--append", "--from-index", "--verbose"] {
+    let (short, long) = (run(0, "audit --help").stdout, run(0, "help audit").stdout);
+    for option in ["--preview-reconcile", "--append", "--from-index", "--verbose"] {
         assert!(!short.contains(option) && long.contains(option), "{option}");
     }
     let commands = run(0, "-h").stdout;

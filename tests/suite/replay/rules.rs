@@ -1,6 +1,6 @@
 //! `rules`: the list of switches, and what differs between two versions.
 
-use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, refused, run, run_to};
 use serde_json::json;
 
 #[test]
@@ -49,6 +49,16 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
             assert!(!told.contains("replaying as"), "{case}: {told}");
         }
         assert!(!run_to(0, &[command, "--rules", "1.0.4", &hey]).stderr.contains("replaying as"));
+    }
+}
+
+#[test]
+fn a_version_that_differs_only_in_a_status_is_mentioned_where_the_status_is_shown() {
+    let log = fixture("reports/group-down/raft.tar.xz");
+    let has_note = |args: &[&str]| run(&[args, &[&log]].concat()).stderr.contains("would give a job another status");
+    assert!(has_note(&["state"]) && has_note(&["timeline"]) && has_note(&["doctor", "--verbose"]));
+    for args in [&["doctor"][..], &["history"], &["spec", "shop"], &["report", "--format=markdown"]] {
+        assert!(!run(&[args, &[&log]].concat()).stderr.contains("replaying as"), "{args:?}");
     }
 }
 

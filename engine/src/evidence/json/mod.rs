@@ -18,6 +18,7 @@ use super::file::{File, Pieces};
 use super::log::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Record, Remarks};
 use super::sequence::{BadEntry, Sequence};
 use crate::types::{Index, IndexSpan, Term};
+use split::ObjectFault;
 
 /// The message type whose body has maps as keys.
 const BATCH_DEREGISTER: u8 = 26;
@@ -130,6 +131,7 @@ impl JsonLog {
         let (mut strangers, mut first_stranger) = (0, 0);
         // The problem with the first object that is meant to be an entry, if no good one precedes it.
         let mut bad_start = None;
+        let mut first_too_long = None;
         split::objects(&log.file, |offset, object| {
             let detail = match object.map(|text| (text, serde_json::from_slice::<Head<'_>>(text))) {
                 Ok((text, Ok(head))) if head.index > Index(0) => {
@@ -154,7 +156,12 @@ impl JsonLog {
                     detail
                 }
                 Ok(_) => format!("the entry at byte {offset} has index 0"),
-                Err(why) => why,
+                Err(fault) => {
+                    if fault == ObjectFault::TooLong {
+                        first_too_long.get_or_insert_with(|| fault.words(offset));
+                    }
+                    fault.words(offset)
+                }
             };
             if log.lost.len() < MOST_LOST {
                 log.lost.push((before, Damage { offset: Some(offset), ..Damage::somewhere(detail) }));
@@ -162,7 +169,7 @@ impl JsonLog {
         })?;
         if log.entries.is_empty() {
             let error = |why| io::Error::new(io::ErrorKind::InvalidData, format!("no entry can be read: {why}"));
-            return bad_start.map_or(Ok(None), |why| Err(error(why)));
+            return bad_start.or(first_too_long).map_or(Ok(None), |why| Err(error(why)));
         }
         let Remarks { notes, doubts } = &mut log.remarks;
         notes.extend(bad_start.map(|why| format!("the first entry cannot be read: {why}")));

@@ -12,9 +12,29 @@ const LARGEST: usize = 32 << 20;
 
 pub const FIRST_KEY: &[u8] = b"\"LogType\"";
 
+/// Why the text at an offset is not an object that can be read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ObjectFault {
+    LacksBeginning,
+    TooLong,
+    BreaksOff,
+}
+
+impl ObjectFault {
+    pub fn words(self, at: u64) -> String {
+        match self {
+            ObjectFault::LacksBeginning => format!("the object around byte {at} does not begin"),
+            ObjectFault::TooLong => {
+                format!("the object at byte {at} is longer than {} MiB, which is the limit for an entry", LARGEST >> 20)
+            }
+            ObjectFault::BreaksOff => format!("the JSON breaks off at byte {at}"),
+        }
+    }
+}
+
 /// Calls `found` with the offset of each object that is not inside another, and its text or what is wrong with it. What
 /// stands between them (an array's brackets, commas, line ends) is passed over.
-pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], String>)) -> io::Result<()> {
+pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], ObjectFault>)) -> io::Result<()> {
     let mut pieces = Pieces::new(file.clone());
     let (mut at, mut least) = (0, 1);
     // A colon comes next before it: it is a field of an object whose own brace is damaged.
@@ -31,7 +51,7 @@ pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], String>)) -
         // A prompt such as `Password:` can precede an entry.
         let is_entry = || text.get(1..).is_some_and(|fields| fields.trim_ascii_start().starts_with(FIRST_KEY));
         if std::mem::take(&mut is_field) && !is_entry() {
-            found(at, Err(format!("the object around byte {at} does not begin")));
+            found(at, Err(ObjectFault::LacksBeginning));
         }
         let is_all = text.len() as u64 == file.len() - at;
         let end = match end_of(text) {
@@ -44,15 +64,15 @@ pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], String>)) -
                 continue;
             }
             ObjectEnd::Beyond if !is_all => {
-                found(at, Err(format!("the object at byte {at} is longer than {} MiB", LARGEST >> 20)));
+                found(at, Err(ObjectFault::TooLong));
                 text.len()
             }
             ObjectEnd::Beyond => {
-                found(at, Err(format!("the JSON breaks off at byte {at}")));
+                found(at, Err(ObjectFault::BreaksOff));
                 text.len()
             }
             ObjectEnd::Missing(next) => {
-                found(at, Err(format!("the JSON breaks off at byte {at}")));
+                found(at, Err(ObjectFault::BreaksOff));
                 next
             }
         };

@@ -40,6 +40,12 @@ impl State {
         }
     }
 
+    /// Does what [`State::agrees_on`] does, but lets the status of a job differ.
+    pub(crate) fn agrees_apart_from_job_status(&self, change: &RowChange, other: &State) -> bool {
+        let RowChange::Job { key, .. } = change else { return self.agrees_on(change, other) };
+        same(self.job(key), other.job(key), |a, b| (a.version, a.stop) == (b.version, b.stop))
+    }
+
     pub(in crate::fsm) fn journal_changes_since(&mut self, old: &State) {
         self.journal = self.changes_since(old);
     }

@@ -7,7 +7,7 @@ use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::fsm::Fsm;
-use crate::fsm::outcome::{FsmStep, Outcome};
+use crate::fsm::outcome::{FsmStep, Outcome, RowChange};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, differences};
 use crate::replay::rules::{Dissent, DissentKind};
@@ -19,6 +19,8 @@ struct Answer {
     index: Index,
     /// Equal for branches that agree with each other.
     camp: usize,
+    /// Equal for branches that agree on everything but the status of jobs.
+    wider_camp: usize,
     is_refused: bool,
 }
 
@@ -124,22 +126,30 @@ impl Probe {
     }
 
     fn note_disagreement(&mut self, index: Index, steps: &[FsmStep]) {
+        let camps = self.camps(steps, State::agrees_on);
+        if camps.iter().all(|camp| *camp == 0) {
+            return;
+        }
+        let wider_camps = self.camps(steps, State::agrees_apart_from_job_status);
+        for ((branch, step), (camp, wider_camp)) in
+            self.branches.iter_mut().zip(steps).zip(camps.into_iter().zip(wider_camps))
+        {
+            let is_refused = matches!(step.outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_));
+            branch.answers.push(Answer { index, camp, wider_camp, is_refused: is_refused || step.outcome.crashes() });
+        }
+    }
+
+    /// Returns, for each branch, the position of the first branch that agrees with it on this entry.
+    fn camps(&self, steps: &[FsmStep], agrees: fn(&State, &RowChange, &State) -> bool) -> Vec<usize> {
         let results = || self.branches.iter().map(|branch| branch.fsm.state()).zip(steps);
         let camp = |(ours, our_step): (&State, &FsmStep)| {
             results().position(|(theirs, their_step)| {
                 let mut changes = our_step.changes.iter().chain(&their_step.changes);
                 our_step.outcome.word() == their_step.outcome.word()
-                    && changes.all(|change| ours.agrees_on(change, theirs))
+                    && changes.all(|change| agrees(ours, change, theirs))
             })
         };
-        let camps: Vec<usize> = results().filter_map(camp).collect();
-        if camps.iter().all(|camp| *camp == 0) {
-            return;
-        }
-        for ((branch, step), camp) in self.branches.iter_mut().zip(steps).zip(camps) {
-            let is_refused = matches!(step.outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_));
-            branch.answers.push(Answer { index, camp, is_refused: is_refused || step.outcome.crashes() });
-        }
+        results().filter_map(camp).collect()
     }
 
     /// The versions that nothing has ruled out, oldest first.
@@ -158,6 +168,7 @@ impl Probe {
             let entries = differing.map(|(ours, theirs)| match (ours.is_refused, theirs.is_refused) {
                 (false, true) => (ours.index, DissentKind::Refuses),
                 (true, false) => (ours.index, DissentKind::Accepts),
+                _ if ours.wider_camp == theirs.wider_camp => (ours.index, DissentKind::JobStatus),
                 _ => (ours.index, DissentKind::Counts),
             });
             Dissent { versions: other.fsm.versions().collect(), entries: entries.collect() }

@@ -50,14 +50,17 @@ struct BlameDocument<'d> {
     units: &'d [CountUnit],
 }
 
-/// The entries that a parent's counters come from.
+/// List the entries that a parent's counts of children come from.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope blame [OPTIONS] JOB [PATH]",
     before_help = "Examples:
-  raftscope blame report server/raft
-  raftscope blame report --namespace default --until 1700 server/raft
-  raftscope blame report --jq '.units[] | select(.change < 0) | .index' server/raft"
+  # List the entries behind the counts of the job web.
+  raftscope blame web server/raft
+  # List those up to entry 1700.
+  raftscope blame web --namespace default --until 1700 server/raft
+  # Print the entries that lowered a count.
+  raftscope blame web --jq '.units[] | select(.change < 0) | .index' server/raft"
 )]
 pub struct BlameCommand {
     /// The ID of a periodic or parameterized job, then the log, `.` by default.

@@ -1,0 +1,191 @@
+//! Makes `docs/commands.md` from the help of each command. `BLESS=1` rewrites the page.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::path::Path;
+
+use crate::support::commands::run_to;
+use crate::support::declared;
+
+const INTRODUCTION: &str = "\
+# Commands
+
+This page has every command and every option of `raftscope`. A test makes it from the program's help, so do not edit it by hand.
+
+`raftscope COMMAND --help` lists the main options of a command, and `raftscope help COMMAND` describes them all. \
+An option that is marked \"not in `--help`\" is rarely needed, or is kept from an earlier release. It works all the same. \
+The options that many commands have are described once, under [Shared options](#shared-options).
+";
+
+/// An option is described under "Shared options" if this many commands describe it in the same words.
+const SHARED_BY: usize = 4;
+
+/// An operand or an option.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct HelpItem {
+    /// `-o, --output <FILE>`
+    spelling: String,
+    description: String,
+}
+
+#[derive(Default)]
+struct CommandHelp {
+    name: String,
+    examples: Vec<String>,
+    about: Vec<String>,
+    usage: Vec<String>,
+    operands: Vec<HelpItem>,
+    main_options: Vec<HelpItem>,
+    other_options: Vec<HelpItem>,
+    closing: Vec<String>,
+}
+
+impl HelpItem {
+    fn long_name(&self) -> &str {
+        self.spelling.split(' ').find(|word| word.starts_with("--")).unwrap()
+    }
+
+    fn line(&self, mark: &str) -> String {
+        format!("- `{}`{mark}: {}\n", self.spelling, with_code(&self.description))
+    }
+}
+
+impl CommandHelp {
+    fn of(name: &str) -> Self {
+        let mut help = CommandHelp { name: name.to_owned(), ..CommandHelp::default() };
+        for paragraph in run_to(0, &["help", name]).stdout.split("\n\n") {
+            let (first, rest) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
+            match first {
+                "Examples:" => help.examples = rest.lines().map(|line| line.trim().to_owned()).collect(),
+                "Arguments:" => help.operands = items(rest),
+                "Options:" => help.main_options = items(rest),
+                "Other options:" => help.other_options = items(rest),
+                _ if first.starts_with("Usage:") => {
+                    help.usage = paragraph.lines().map(|line| one_line(line.trim_start_matches("Usage:"))).collect();
+                }
+                _ if help.usage.is_empty() => help.about.push(one_line(paragraph)),
+                _ => help.closing.push(one_line(paragraph)),
+            }
+        }
+        help.main_options.retain(|option| option.long_name() != "--help");
+        help
+    }
+
+    fn options(&self) -> impl Iterator<Item = &HelpItem> {
+        self.main_options.iter().chain(&self.other_options)
+    }
+
+    fn section(&self, is_listed: bool, shared: &[&HelpItem]) -> String {
+        let mut blocks = Vec::from_iter(self.about.iter().map(|paragraph| with_code(paragraph) + "\n"));
+        if !is_listed {
+            blocks
+                .push("This command is kept from the first release, and `raftscope --help` does not list it.\n".into());
+        }
+        blocks.push(code_block("text", &self.usage));
+        blocks.extend(self.operands.iter().map(|operand| with_code(&operand.description) + "\n"));
+        blocks.push(code_block("sh", &self.examples));
+        let (mut own, mut names) = (String::new(), String::new());
+        for (options, mark) in [(&self.main_options, ""), (&self.other_options, " (not in `--help`)")] {
+            let (common, rest): (Vec<_>, Vec<_>) = options.iter().partition(|option| shared.contains(option));
+            own.extend(rest.iter().map(|option| option.line(mark)));
+            if !common.is_empty() {
+                let list = Vec::from_iter(common.iter().map(|option| format!("`{}`", option.long_name())));
+                writeln!(names, "- [Shared options](#shared-options){mark}: {}.", list.join(", ")).unwrap();
+            }
+        }
+        blocks.push(own + &names);
+        blocks.extend(self.closing.iter().map(|paragraph| with_code(paragraph) + "\n"));
+        format!("\n## {}\n\n{}", self.name, blocks.join("\n"))
+    }
+}
+
+fn one_line(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+fn code_block(language: &str, lines: &[String]) -> String {
+    format!("```{language}\n{}\n```\n", lines.join("\n"))
+}
+
+/// Writes options and variables as code, unless they are part of a longer piece of code.
+fn with_code(text: &str) -> String {
+    let word_with_code = |word: &str| {
+        let core = word.trim_end_matches([',', '.', ';', ':']);
+        if core.starts_with("--") || core.starts_with('$') {
+            word.replacen(core, &format!("`{core}`"), 1)
+        } else {
+            word.to_owned()
+        }
+    };
+    let parts = text.split('`').enumerate().map(|(place, part)| {
+        if place % 2 == 1 { part.to_owned() } else { Vec::from_iter(part.split(' ').map(word_with_code)).join(" ") }
+    });
+    Vec::from_iter(parts).join("`")
+}
+
+/// Reads clap's list of two columns.
+fn items(list: &str) -> Vec<HelpItem> {
+    let mut items: Vec<HelpItem> = Vec::new();
+    for line in list.lines() {
+        let text = line.trim_start();
+        if line.len() - text.len() <= 6 {
+            let (spelling, description) = text.split_once("  ").unwrap_or((text, ""));
+            items.push(HelpItem { spelling: spelling.to_owned(), description: one_line(description) });
+        } else {
+            let item = items.last_mut().unwrap();
+            item.description = one_line(&format!("{} {text}", item.description));
+        }
+    }
+    items
+}
+
+/// Returns the most common description of each option that enough commands have, in the order of the names.
+fn shared_options(commands: &[CommandHelp]) -> Vec<&HelpItem> {
+    let mut counts = BTreeMap::<&HelpItem, usize>::new();
+    for option in commands.iter().flat_map(CommandHelp::options) {
+        *counts.entry(option).or_default() += 1;
+    }
+    let mut candidates = Vec::from_iter(counts.into_iter().filter(|(_, count)| *count >= SHARED_BY));
+    candidates.sort_by_key(|(option, count)| (option.long_name(), std::cmp::Reverse(*count)));
+    candidates.dedup_by_key(|(option, _)| option.long_name());
+    candidates.into_iter().map(|(option, _)| option).collect()
+}
+
+fn page() -> String {
+    let (overview, declared) = (run_to(0, &["--help"]).stdout, declared::commands());
+    let place = |name: &str| overview.find(&format!("\n  {name}  "));
+    let mut commands = Vec::from_iter(declared.iter().map(|command| CommandHelp::of(&command.name)));
+    for (help, command) in commands.iter().zip(&declared) {
+        for name in command.options.iter().map(|option| format!("--{}", option.name)).filter(|name| name != "--help") {
+            assert!(help.options().any(|option| option.long_name() == name), "{} lacks {name}", help.name);
+        }
+    }
+    commands.sort_by_key(|command| place(&command.name).unwrap_or(usize::MAX));
+    let shared = shared_options(&commands);
+
+    let mut page = format!("{INTRODUCTION}\n| command | what it does |\n| --- | --- |\n");
+    for CommandHelp { name, about, .. } in commands.iter().filter(|command| place(&command.name).is_some()) {
+        writeln!(page, "| [`{name}`](#{name}) | {} |", about[0]).unwrap();
+    }
+    for paragraph in overview.split_once("Options of every command:").unwrap().1.split("\n\n").skip(1) {
+        writeln!(page, "\n{}", with_code(&one_line(paragraph))).unwrap();
+    }
+    page.extend(commands.iter().map(|command| command.section(place(&command.name).is_some(), &shared)));
+    page +=
+        "\n## Shared options\n\nEvery command also takes `--help`, and `raftscope --version` prints the version.\n\n";
+    page.extend(shared.iter().map(|option| option.line("")));
+    page
+}
+
+#[test]
+fn the_command_reference_is_made_from_the_help() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/commands.md");
+    if std::env::var_os("BLESS").is_some() {
+        std::fs::write(&file, page()).unwrap();
+    } else {
+        assert!(
+            std::fs::read_to_string(&file).unwrap() == page(),
+            "docs/commands.md is stale; run this test with BLESS=1"
+        );
+    }
+}
