@@ -153,9 +153,9 @@ impl<'q> DiagnosisQuestion<'q> {
         }
     }
 
-    /// A report on a part of the cluster also says when its jobs were stopped.
+    /// A report also says when jobs were stopped, if it is about them or their stop caused a problem.
     pub fn for_report(filter: &'q Filter, path: &'q Path) -> Self {
-        DiagnosisQuestion { wants_stops: !filter.is_empty(), ..Self::about_problems(filter, path) }
+        DiagnosisQuestion { wants_stops: true, ..Self::about_problems(filter, path) }
     }
 
     /// The object that the name or the filter asks about, if it is to get a verdict.

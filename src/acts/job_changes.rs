@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::hidden_values::{HiddenSetting, HiddenValue};
-use super::job_settings::{ChangedSettings, SettingsDiff};
+use super::job_settings::{ChangedSettings, SettingChange, SettingEdit, SettingsDiff};
 use crate::entry::redact::{CredentialVariables, Redactor, Secrecy};
 use crate::rows::Row;
 
@@ -79,6 +79,17 @@ impl JobChange {
             JobChange::Block { settings, .. } | JobChange::Field { settings, .. } => Some(settings),
             _ => None,
         }
+    }
+
+    /// Returns true if the change leaves out its old and new values, because they are secret.
+    pub fn hides_values(&self) -> bool {
+        let mut settings = self.settings().into_iter().flat_map(|settings| &settings.listed);
+        matches!(self, JobChange::Key { .. }) || settings.any(|setting| setting.how == SettingEdit::Changed)
+    }
+
+    /// Returns true if Nomad made the change by itself, because of one that the user made.
+    pub fn is_derived(&self) -> bool {
+        self.settings().is_some_and(|all| !all.is_empty() && all.listed.iter().all(SettingChange::is_derived))
     }
 
     /// Returns the fields that lead to the change from its job, group or task. Settings have paths of their own.
@@ -210,6 +221,7 @@ pub(super) fn changes_and_values(before: &Row, after: &Row) -> (Vec<JobChange>, 
     diff.object(before, after, Secrecy::ROW, JobPlace::default());
     let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
     diff.changes.extend(diff.others.into_iter().take(NAMED_FIELDS));
+    diff.changes.sort_by_key(JobChange::is_derived);
     diff.changes.extend((unnamed > 0).then_some(JobChange::Others(unnamed)));
     (diff.changes, diff.values)
 }
@@ -275,7 +287,10 @@ impl JobDiff<'_> {
                 self.object(old, new, secrecy, inside);
             }
             (_, _, Some(block)) => {
-                let settings = self.settings.compare(&path, old, new, secrecy);
+                let mut settings = self.settings.compare(&path, old, new, secrecy);
+                if let Some(derived) = settings.split_off_derived() {
+                    self.changes.push(JobChange::Block { within: within.clone(), block, settings: derived });
+                }
                 self.changes.push(JobChange::Block { within, block, settings });
                 self.values.push(HiddenValue { setting: HiddenSetting::Block(block), value: new.clone() });
             }

@@ -25,6 +25,17 @@ const LABELS: [&str; 6] = ["Name", "Label", "DestPath", "GetterSource", "Volume"
 /// A number whose name ends with one of these words is a duration in nanoseconds.
 const DURATIONS: &str = "After Deadline Delay Disconnect Duration Grace Interval Splay Stagger TTL Time Timeout Wait";
 
+/// Nomad adds constraints that begin like these to a group that has a bridge network, a service, a `vault` block or a
+/// signal for its templates.
+const DERIVED_CONSTRAINTS: [&str; 6] = [
+    "${attr.plugins.cni.version.",
+    "${attr.consul.version} semver >=",
+    "${attr.vault.version} semver >=",
+    "${attr.nomad.service_discovery} = true",
+    "${attr.nomad.version} semver >= 1.4.0",
+    "${attr.os.signals} set_contains",
+];
+
 /// The changed settings of one block. Both fields are empty in what 0.4.0 and earlier stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ChangedSettings {
@@ -62,7 +73,24 @@ pub(crate) enum SettingEdit {
     Changed,
 }
 
+impl SettingChange {
+    /// Returns true for a constraint of a kind that Nomad derives from other settings.
+    pub fn is_derived(&self) -> bool {
+        let [SettingStep { field, item: Some(rule) }] = &self.path[..] else { return false };
+        field == "Constraints" && DERIVED_CONSTRAINTS.iter().any(|start| rule.starts_with(start))
+    }
+}
+
 impl ChangedSettings {
+    /// Takes the derived settings out, if there are others too.
+    pub(super) fn split_off_derived(&mut self) -> Option<Self> {
+        if self.listed.iter().all(SettingChange::is_derived) {
+            return None;
+        }
+        let listed = Vec::from_iter(self.listed.extract_if(.., |setting| setting.is_derived()));
+        (!listed.is_empty()).then_some(ChangedSettings { listed, unlisted: 0 })
+    }
+
     pub fn is_empty(&self) -> bool {
         self.listed.is_empty()
     }

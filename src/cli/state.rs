@@ -110,7 +110,10 @@ impl StateCommand {
         let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
         match self.output.style.format {
             Format::Table => {
-                columns::print_moment(&self.output, &replay)?;
+                // Somebody who names the tables for a pipe gets only those.
+                if self.tables.is_empty() || self.output.style.width.is_some() {
+                    columns::print_moment(&self.output, &replay)?;
+                }
                 columns::print_tables(&self.output, &wanted, printer)?;
             }
             Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,

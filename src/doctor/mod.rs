@@ -6,6 +6,7 @@
 //! | folder | its question |
 //! | --- | --- |
 //! | `cluster/` | What does the cluster look like now, and what do its errors say? |
+//! | `settings/` | Which setting of a job explains what Nomad does? |
 //! | `checks/` | Which symptoms are there? |
 //! | `severity/` | Should somebody act now? |
 //! | `causes/` | Which act explains a symptom, and how surely? |
@@ -34,6 +35,7 @@ mod limits;
 #[cfg(test)]
 mod manual;
 mod problems;
+mod settings;
 mod severity;
 mod view;
 mod watch;
@@ -52,6 +54,7 @@ use crate::health::TrackedRequest;
 #[doc(hidden)]
 pub use crate::health::live_checks::LiveChecks;
 use crate::health::outages::ShortfallQueue;
+use crate::health::resources::TaskAccounting;
 use crate::health::stored::StoredValues;
 use crate::health::timeline::JobAvailability;
 use crate::replay::clock::{self, EntryTime};
@@ -106,7 +109,7 @@ pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, Vi
 pub use view::lookup::IdPrefix;
 pub use view::report::DoctorReport;
 #[doc(hidden)]
-pub use view::screen::{IncidentDetail, share_lines};
+pub use view::screen::{IncidentClaim, IncidentDetail, share_lines};
 #[doc(hidden)]
 pub use view::verdict::JobCondition;
 use view::verdict::StandingLog;
@@ -142,6 +145,7 @@ impl<'b> Doctor<'b> {
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         // The entries before the base can use tokens that are older than the log.
         let (mut stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
+        stored.accounting = TaskAccounting::of(replay.chosen.rules.version);
         stored.learn_variables(replay.state());
         tracker.load_tokens(replay.state(), &stored);
         Doctor {

@@ -17,7 +17,7 @@ use super::problems::identity::{ProblemKey, assign_ids};
 use super::problems::problem::Problem;
 use super::problems::wrong_count;
 use super::view::report::DoctorReport;
-use super::{Doctor, incidents};
+use super::{Doctor, advice, incidents};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
 use crate::health::thresholds::DECISION_MEMORY;
@@ -28,7 +28,8 @@ use quiet::{QuietClock, QuietTime};
 pub struct IncidentWatch {
     /// For suggested commands.
     path: PathBuf,
-    /// The ended problems of the incidents that are open, or that a later problem can still continue.
+    /// The ended problems of the incidents that are open, or that a later problem can still continue. It also has those
+    /// on which the repair of an open problem rests.
     earlier: BTreeMap<String, Problem>,
     /// The open problems of the last report.
     open: Vec<Problem>,
@@ -121,7 +122,8 @@ impl IncidentWatch {
         };
         let unfinished: HashSet<_> = report.problems.iter().filter(may_go_on).map(|one| &one.incident).collect();
         let needed = report.problems.iter().filter(|problem| unfinished.contains(&problem.incident));
-        let needed: HashSet<_> = needed.map(|problem| &problem.id).collect();
+        let recoveries = advice::recoveries(&report.problems);
+        let needed: HashSet<_> = needed.map(|problem| &problem.id).chain(&recoveries).collect();
         self.earlier.retain(|id, _| needed.contains(id));
         report.suggesting_backups(&replay.evidence)
     }

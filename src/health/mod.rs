@@ -22,6 +22,7 @@ mod client_clock;
 pub mod constraints;
 pub mod counts;
 pub mod evals;
+pub mod group_settings;
 mod hindsight;
 pub mod jobs;
 pub mod joint_exits;

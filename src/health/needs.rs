@@ -130,7 +130,7 @@ impl VolumeNeed {
         node.host_volumes.iter().map(|(name, id)| (&**name, &**id)).filter(|(name, _)| self.is_met_by(name))
     }
 
-    fn is_met_on(&self, node: &TrackedNode) -> bool {
+    pub fn is_met_on(&self, node: &TrackedNode) -> bool {
         self.offers(node).any(|(name, _)| self.is_read_only || !node.read_only_volumes.iter().any(|own| own == name))
     }
 }

@@ -6,6 +6,7 @@ pub use crate::acts::resource::Resource;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::{Reader, Result};
 use crate::rows::Row;
+use crate::types::Version;
 
 /// Memory and disk are in MB, and CPU is in MHz.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -16,13 +17,48 @@ pub struct ResourceAmounts {
     disk: i64,
 }
 
+/// How the scheduler adds up the tasks of a group, which do not all run at the same time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TaskAccounting {
+    /// An allocation needs as much as its largest phase: before the main tasks, beside them, or after them.
+    #[default]
+    ByPhase,
+    /// Poststart tasks are free, and prestart sidecars also count beside the poststop tasks.
+    WithoutPoststart,
+}
+
+impl TaskAccounting {
+    /// hashicorp/nomad#24297 changed the accounting.
+    pub fn of(version: Version) -> Self {
+        if version < Version::new(1, 9, 2) { TaskAccounting::WithoutPoststart } else { TaskAccounting::ByPhase }
+    }
+
+    fn total(self, group: &Row, field: &str) -> i64 {
+        let sum = |is_counted: &dyn Fn(&str, bool) -> bool| {
+            let tasks = group.list("Tasks").iter().filter(|task| {
+                is_counted(task["Lifecycle"].text("Hook"), task["Lifecycle"]["Sidecar"] == Row::Bool(true))
+            });
+            tasks.map(|task| task["Resources"].int(field)).fold(0, i64::saturating_add)
+        };
+        let is_old = self == TaskAccounting::WithoutPoststart;
+        let before = sum(&|hook, _| hook == "prestart");
+        let beside = sum(&|hook, is_sidecar| match hook {
+            "prestart" => is_sidecar,
+            "poststart" => !is_old,
+            _ => hook.is_empty(),
+        });
+        let after = sum(&|hook, is_sidecar| hook == "poststop" || (is_old && hook == "prestart" && is_sidecar));
+        before.max(beside).max(after)
+    }
+}
+
 impl ResourceAmounts {
-    /// What one allocation of a group asks for. `group` is a part of the job's row.
-    pub fn of_group(group: &Row) -> Self {
-        let total =
-            |name| group.list("Tasks").iter().map(|task| task["Resources"].int(name)).fold(0, i64::saturating_add);
-        let disk = group["EphemeralDisk"].int("SizeMB");
-        ResourceAmounts { memory: total("MemoryMB"), cpu: total("CPU"), cores: total("Cores"), disk }
+    /// Returns what one allocation of a group asks for. `group` is a part of the job's row.
+    pub(super) fn of_group(group: &Row, accounting: TaskAccounting) -> Self {
+        // Each task gets cores of its own, whenever it runs.
+        let cores = group.list("Tasks").iter().map(|task| task["Resources"].int("Cores")).fold(0, i64::saturating_add);
+        let [memory, cpu] = ["MemoryMB", "CPU"].map(|field| accounting.total(group, field));
+        ResourceAmounts { memory, cpu, cores, disk: group["EphemeralDisk"].int("SizeMB") }
     }
 
     pub fn of(self, resource: Resource) -> i64 {

@@ -6,8 +6,9 @@ use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::group_settings::GroupSettings;
 use super::needs::JobNeeds;
-use super::resources::ResourceAmounts;
+use super::resources::{ResourceAmounts, TaskAccounting};
 use crate::entry::body::details::JobDetails;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
@@ -22,9 +23,12 @@ pub struct StoredValues<'b> {
     bodies: &'b dyn Bodies,
     /// The credentials that are attached to the rows of jobs. They must be learned before a row is built.
     pub variables: CredentialVariables,
+    /// This must be set before the first demand is read.
+    pub accounting: TaskAccounting,
     jobs: Cache<Origin, Option<Rc<Row>>>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>>,
     demands: Cache<(Origin, Arc<str>), ResourceAmounts>,
+    settings: Cache<(Origin, Arc<str>), Option<Rc<GroupSettings>>>,
     /// For each job, the groups whose reschedule policy is unlimited.
     unlimited_groups: Cache<Origin, Rc<[String]>>,
     has_failed: Cell<bool>,
@@ -68,9 +72,11 @@ impl<'b> StoredValues<'b> {
         StoredValues {
             bodies,
             variables: CredentialVariables::default(),
+            accounting: TaskAccounting::default(),
             jobs: Cache::new(256),
             versions: Cache::new(256),
             demands: Cache::new(4096),
+            settings: Cache::new(4096),
             unlimited_groups: Cache::new(4096),
             has_failed: Cell::new(false),
         }
@@ -101,8 +107,17 @@ impl<'b> StoredValues<'b> {
 
     /// Returns what one allocation of a group asks for.
     pub fn demand(&self, job: Origin, group: &Arc<str>) -> ResourceAmounts {
-        let read = || ResourceAmounts::of_group(named(&self.job(job).unwrap_or_default(), "TaskGroups", group));
-        self.demands.get((job, group.clone()), read)
+        self.demands.get((job, group.clone()), || self.demand_in(&self.job(job).unwrap_or_default(), group))
+    }
+
+    /// Returns what one allocation of a group asks for. `job` is the row of any version of its job.
+    pub fn demand_in(&self, job: &Row, group: &str) -> ResourceAmounts {
+        ResourceAmounts::of_group(named(job, "TaskGroups", group), self.accounting)
+    }
+
+    /// Returns `None` if the job cannot be read, or lacks the group.
+    pub fn settings(&self, job: Origin, group: &Arc<str>) -> Option<Rc<GroupSettings>> {
+        self.settings.get((job, group.clone()), || GroupSettings::of(&*self.job(job)?, group).map(Rc::new))
     }
 
     /// Whether the job says that a group is rescheduled without limit. Each failed allocation raises this question.

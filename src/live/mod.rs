@@ -139,10 +139,16 @@ fn read_in_mode(
     let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
     let extent = ReadExtent::find(&api, &rights, request.name, asked.filter(|namespace| namespace != "*"))?;
     if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &extent.job) {
-        let doubt = if rights.sees_all_namespaces() { "" } else { " that the token may list" };
+        let (doubt, advice) = if rights.sees_all_namespaces() {
+            ("", "")
+        } else {
+            (" that the token may list", ", and check that the token's policy has its namespace")
+        };
         let place = extent.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
         let name = name.strip_prefix("job:").unwrap_or(name);
-        return Err(Error::Usage(format!("the cluster has no job `{name}`{place}{doubt}; give the whole ID of one")));
+        return Err(Error::Usage(format!(
+            "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}"
+        )));
     }
     if let Some((job, namespace)) = extent.job.as_ref().zip(request.namespace)
         && ![&*job.namespace, "*"].contains(&namespace)

@@ -100,8 +100,8 @@ impl NumberedIncident<'_> {
             if self.view.attributions.first().is_none_or(|first| first.act().is_none()) {
                 sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
             }
-            sentences
-                .extend(self.view.telling_attributions().next().map(|cause| cause.words(clock.today.time).sentence));
+            let cause = self.view.telling_attributions().find(|one| !one.is_about_reaction());
+            sentences.extend(cause.map(|cause| cause.words(clock.today.time).sentence));
         }
         sentences.extend(self.view.ending.map(EndingView::short_sentence));
         sentences

@@ -192,7 +192,11 @@ impl PostMortem {
         };
         let asked: HashSet<Index> = self.acts.iter().filter(|act| act.is_asked).map(|act| act.at.index).collect();
         let first = self.start.unwrap_or_default().index;
+        let causes = self.doctor.problems.iter().flat_map(Problem::all_causes);
+        let passed_on = causes.filter(|cause| cause.is_proven() && cause.through.is_some());
+        let harmful: HashSet<Index> = passed_on.map(|cause| cause.index).collect();
         self.doctor.stops.retain(|stop| match &self.subject {
+            ReportSubject::Cluster if filter.is_empty() => harmful.contains(&stop.act.at.index),
             ReportSubject::Job(job) => stop.job == *job && stop.until.is_none_or(|until| until.index >= first),
             _ => stop.act.at.index >= first && asked.contains(&stop.act.at.index),
         });

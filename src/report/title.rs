@@ -10,6 +10,8 @@ use crate::words::counted;
 pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let stops = match &mortem.doctor.stops[..] {
         [] => None,
+        // A report on the whole cluster has only the stops that caused its incidents.
+        _ if mortem.subject == ReportSubject::Cluster && !outline.is_filtered => None,
         [first, others @ ..] if others.iter().all(|other| (&other.job, other.until) == (&first.job, first.until)) => {
             Some(first.headline(outline.clock))
         }
@@ -25,6 +27,7 @@ pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
         _ if !clauses.is_empty() => clauses.join("; "),
         _ if mortem.has_no_entries() => "There are no entries to examine".to_owned(),
         _ if !mortem.doctor.complete => "The evidence is incomplete".to_owned(),
+        ReportSubject::Job(job) if mortem.doctor.is_live() => format!("{} has no open incident", job_name(job)),
         ReportSubject::Job(job) => format!("The evidence shows no incident of {} in this period", job_name(job)),
         ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),
         ReportSubject::Cluster if outline.is_filtered || mortem.unlisted > 0 => {

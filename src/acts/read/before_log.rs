@@ -14,7 +14,7 @@ use crate::acts::senders::Sender;
 use crate::acts::storage;
 use crate::acts::tasks::TaskReader;
 use crate::acts::trouble::TaskEventFacts;
-use crate::acts::versions::KeptVersion;
+use crate::acts::versions::{JobHistory, UncachedRows};
 use crate::acts::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction,
     ObjectRef, Stamp, TargetKind,
@@ -22,7 +22,7 @@ use crate::acts::{
 use crate::entry::body::task_events::{self, AllocTasks};
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval, Job, Node};
-use crate::fsm::state::State;
+use crate::fsm::state::{State, fold};
 use crate::fsm::table::{RowKey, global};
 use crate::replay::Rebased;
 use crate::replay::clock::EntryTime;
@@ -96,14 +96,17 @@ impl ActReader<'_> {
     }
 
     fn older_versions(&mut self, job: &Job, state: &State) {
-        let mut kept = KeptVersion::all(&job.key, state, self.bodies, &self.variables);
-        while let Some(version) = kept.pop() {
-            let sender = version.submitter(&kept).map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
-            let (made_by, changes) = (version.source(&kept), version.changes(&kept));
-            let tag = Some(version.row["VersionTag"].text("Name").to_owned()).filter(|name| !name.is_empty());
-            let action = JobAction::Version { number: version.job.version, made_by, changes, tag };
-            let action = Action::Job(JobTarget { key: job.key.clone(), parent: None }, action);
-            self.older(version.job.job_modify_index, version.time(&kept).unwrap_or(0), sender, action);
+        let rows = UncachedRows { bodies: self.bodies, variables: &self.variables };
+        let history = JobHistory::new(&job.key, state.versions(&fold(&job.key)), rows);
+        let versions = Vec::from_iter(history.versions().rev().map(|version| {
+            let sender = version.submitter().map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
+            let (made_by, changes) = (version.source(), version.changes());
+            let tag = Some(version.row()["VersionTag"].text("Name").to_owned()).filter(|name| !name.is_empty());
+            let action = JobAction::Version { number: version.number(), made_by, changes, tag };
+            (version.job().job_modify_index, version.time().unwrap_or(0), sender, action)
+        }));
+        for (index, time, sender, action) in versions {
+            self.older(index, time, sender, Action::Job(JobTarget { key: job.key.clone(), parent: None }, action));
         }
     }
 

@@ -17,6 +17,8 @@ const LONGEST: usize = 120;
 /// instead.
 const PER_INCIDENT: usize = 4;
 const NAMES: usize = 3;
+/// The hints for the jobs of one incident are much alike, so it lists only this many without `--all`.
+const HINTS: usize = 2;
 /// A list of headlines counts the incidents beyond this number.
 const HEADLINES: usize = 12;
 
@@ -71,13 +73,13 @@ impl<'t> ProblemText<'t> {
             }
             trial.rows()
         };
-        let are_errors = Vec::from_iter(views.iter().map(|view| view.severity == ProblemSeverity::Error));
-        let details = share_lines(room.saturating_sub(1), &are_errors, height);
+        let claims = Vec::from_iter(views.iter().map(IncidentView::claim));
+        let details = share_lines(room.saturating_sub(1), &claims, height);
         for (view, detail) in views.iter().zip(&details) {
             self.incident(view, *detail);
         }
-        let omitted = are_errors.iter().zip(&details).filter(|(_, detail)| **detail == IncidentDetail::Omitted);
-        let omitted = Vec::from_iter(omitted.map(|(is_error, _)| *is_error));
+        let omitted = claims.iter().zip(&details).filter(|(_, detail)| **detail == IncidentDetail::Omitted);
+        let omitted = Vec::from_iter(omitted.map(|(claim, _)| claim.is_error));
         let kind = if omitted.contains(&true) { "" } else { " with only warnings" };
         let names = Vec::from_iter(self.report.problems.iter().filter(|one| one.open).map(Problem::object_name));
         let is_one_object = names.iter().all(|name| Some(name) == names.first());
@@ -139,7 +141,7 @@ impl<'t> ProblemText<'t> {
             || view.members().len() + usize::from(view.lead.is_some()) <= PER_INCIDENT;
         let lists_members = detail == IncidentDetail::All || (detail == IncidentDetail::Usual && is_few);
         if detail >= IncidentDetail::Causes {
-            self.times_and_causes(view, if lists_members { &[] } else { view.names });
+            self.times_and_causes(view, if lists_members { &[] } else { view.names }, detail);
         }
         if lists_members {
             for member in view.members() {
@@ -183,7 +185,7 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    fn times_and_causes(&mut self, view: &IncidentView<'_>, names: &[String]) {
+    fn times_and_causes(&mut self, view: &IncidentView<'_>, names: &[String], detail: IncidentDetail) {
         let mut times = self.period(view.period);
         if let Some(start) = view.earlier_start {
             times += &format!("; the incident began at {}", self.mark(start));
@@ -195,8 +197,15 @@ impl<'t> ProblemText<'t> {
             times += &format!(": {}", words::first_of(names, NAMES));
         }
         self.line(2, &times);
-        for attribution in view.attributions.iter().filter(|_| view.cause_in_headline.is_none()) {
-            self.attribution(2, attribution);
+        for attribution in &view.attributions {
+            let is_shown = if attribution.is_background() {
+                detail >= IncidentDetail::Background
+            } else {
+                view.cause_in_headline.is_none()
+            };
+            if is_shown {
+                self.attribution(2, attribution);
+            }
         }
         self.ending(2, view.ending);
     }
@@ -274,6 +283,7 @@ impl<'t> ProblemText<'t> {
         if detail < IncidentDetail::Usual {
             return;
         }
+        let shown = if detail == IncidentDetail::All { usize::MAX } else { HINTS };
         for hint in view.hints.iter().take(shown) {
             self.line(2, &format!("Hint: {hint}"));
         }

@@ -36,7 +36,7 @@ pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
     let index = replay.reached.index;
     let time = EntryTime::at(&*replay.evidence.log, index)?;
     let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
-    output.text(&format!("The state {time}after entry {index}\n"))
+    output.text(&format!("The state {time}after entry {index}\n\n"))
 }
 
 /// Rows leave out what does not apply, so any of them can have a further column.
@@ -53,8 +53,9 @@ pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrint
 
 /// A heading and columns for each table that has rows.
 pub fn print_tables(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
-    for (table, rows) in tables.iter().filter(|(_, rows)| !rows.is_empty()) {
-        output.ready_text(&format!("\n{} ({})\n\n", table.name(), rows.len()))?;
+    for (i, (table, rows)) in tables.iter().filter(|(_, rows)| !rows.is_empty()).enumerate() {
+        let break_before = if i > 0 { "\n" } else { "" };
+        output.ready_text(&format!("{break_before}{} ({})\n\n", table.name(), rows.len()))?;
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');
             Heading { text, is_number: text != column, is_spare: SPARE.contains(&text) }

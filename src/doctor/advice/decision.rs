@@ -4,7 +4,7 @@
 //! may help at a cost becomes a hint that names the cost.
 
 use super::revert::RevertCandidate;
-use super::situation::{DeploymentState, JobSituation};
+use super::situation::{DeploymentState, JobSituation, NewVersion};
 use super::steps::{Hint, RepairStep, RevertCost};
 use super::versions::VersionHealth;
 use crate::doctor::cluster::retries::NoRetry;
@@ -23,48 +23,87 @@ pub fn decide(job: &JobSituation) -> Advice {
     if job.is_scheduler_paused {
         return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), hints: Vec::new() };
     }
+    let mut hints = Vec::from_iter(job.stopped_cause.clone().map(Hint::StartStoppedJob));
     // A revert gives up a version, so the steps that keep it come first.
     if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|choose| choose(job)) {
-        return Advice { repair: Some(step), hints: Vec::new() };
+        return Advice { repair: Some(step), hints };
     }
-    let mut hints = Vec::from_iter(outlook(job));
+    let revert = job.revert.as_ref().filter(|candidate| would_revert_help(candidate));
+    let repair = match revert {
+        Some(candidate) => cost_of(candidate).is_none().then(|| RepairStep::Revert(candidate.revert.clone())),
+        // The repair becomes a hint for as long as the system fails.
+        None if job.stalled.awaits_outside_system => retry(job),
+        None => None,
+    };
+    if let Some(reason) = given_up(job) {
+        hints.push(if repair.is_some() { Hint::NeedsRepair } else { given_up_hint(reason, job) });
+    }
     if job.version == VersionHealth::JustHealthy {
         let after_trial = JobSituation { version: VersionHealth::Working, ..job.clone() };
         hints.extend(continue_deployment(&after_trial).map(Hint::AfterTrial));
     }
-    if let Some(candidate) = job.revert.as_ref().filter(|candidate| would_revert_help(candidate)) {
-        let revert = candidate.revert.clone();
-        let Some(cost) = cost_of(candidate) else { return Advice { repair: Some(RepairStep::Revert(revert)), hints } };
-        hints.push(Hint::CostlyRevert { revert, cost });
-    } else if let Some(alloc) = job.stalled.delayed_allocs.first()
-        && job.deployment == DeploymentState::Done
+    if let Some(candidate) = revert {
+        hints.extend(cost_of(candidate).map(|cost| Hint::CostlyRevert { revert: candidate.revert.clone(), cost }));
+    } else if let (Some(alloc), None, DeploymentState::Done) =
+        (job.stalled.delayed_allocs.first(), &repair, &job.deployment)
     {
         let working_tasks = job.stalled.working_tasks.iter().cloned().collect();
         hints.push(Hint::SkipRestartDelay { short_id: alloc.clone(), working_tasks });
     }
-    Advice { repair: None, hints }
+    Advice { repair, hints }
 }
 
 /// Failed tasks need not wait for their next attempt if what broke them has been undone.
 fn retry_now(job: &JobSituation) -> Option<RepairStep> {
+    if job.stalled.is_cause_undone { retry(job) } else { None }
+}
+
+/// Returns the step that starts the stalled tasks again, unless it would also replace something that works.
+fn retry(job: &JobSituation) -> Option<RepairStep> {
     let stalled = &job.stalled;
-    // A deployment decides for itself whether its allocations are replaced.
-    if !stalled.is_cause_undone || job.deployment != DeploymentState::Done || job.outdated_allocs > 0 {
+    // An active deployment decides for itself whether its allocations are replaced.
+    let is_over =
+        matches!(job.deployment, DeploymentState::Done | DeploymentState::Failed | DeploymentState::Collected);
+    if !is_over || job.outdated_allocs > 0 {
         return None;
     }
     let Some(alloc) = stalled.delayed_allocs.first() else {
-        // A forced reschedule overrides a delay and spent attempts, but not a policy that allows no attempt at all.
-        let can_be_forced = stalled.given_up.iter().all(|reason| *reason == NoRetry::ReschedulesSpent);
-        return can_be_forced.then_some(RepairStep::Reschedule);
+        // A forced reschedule overrides a delay.
+        let Some(reason) = given_up(job) else { return Some(RepairStep::Reschedule) };
+        let step = restart_after(reason, job)?;
+        let replaces_all = matches!(step, RepairStep::Redeploy(NewVersion::ChangedMeta { .. }));
+        return if replaces_all && job.has_working_allocs { None } else { Some(step) };
     };
     // A client cannot restart a task that waits out its restart delay, so the whole allocation has to be replaced.
-    if !stalled.working_tasks.is_empty() || stalled.has_failed_alloc {
+    if job.deployment != DeploymentState::Done || !stalled.working_tasks.is_empty() || stalled.has_failed_alloc {
         return None;
     }
     if stalled.delayed_allocs.len() == 1 {
         return Some(RepairStep::ReplaceAllocation { short_id: alloc.clone() });
     }
     stalled.are_all_delayed.then_some(RepairStep::ReplaceAllocations)
+}
+
+fn given_up_hint(reason: NoRetry, job: &JobSituation) -> Hint {
+    // A suspect version needs a fix, and not another attempt.
+    let is_suspect = job.revert.is_some() && !job.stalled.awaits_outside_system;
+    let step = if is_suspect { None } else { restart_after(reason, job) };
+    Hint::GivenUp { reason, step, replaced: job.outdated_allocs }
+}
+
+/// Returns the step that makes Nomad try again after it has given up for this reason.
+fn restart_after(reason: NoRetry, job: &JobSituation) -> Option<RepairStep> {
+    let new_version = job.new_version.clone();
+    match reason {
+        NoRetry::DeploymentFailed | NoRetry::ReschedulesForbidden => new_version.map(RepairStep::Redeploy),
+        NoRetry::DeploymentCollected => match new_version {
+            Some(change @ NewVersion::ChangedMeta { .. }) => Some(RepairStep::Redeploy(change)),
+            _ => Some(RepairStep::Reschedule),
+        },
+        NoRetry::ReschedulesSpent => Some(RepairStep::Reschedule),
+        NoRetry::SystemJob => Some(RepairStep::Evaluate),
+        NoRetry::DeploymentPaused | NoRetry::DeadlineComesFirst | NoRetry::SchedulerPaused => None,
+    }
 }
 
 /// A deployment may go on replacing allocations only if its version has shown that it works.
@@ -133,12 +172,12 @@ fn cost_of(candidate: &RevertCandidate) -> Option<RevertCost> {
     }
 }
 
-/// Says why Nomad will not repair the job by itself.
-fn outlook(job: &JobSituation) -> Option<Hint> {
+/// Returns why Nomad will not repair the job by itself.
+fn given_up(job: &JobSituation) -> Option<NoRetry> {
     match job.deployment {
-        DeploymentState::Failed => Some(Hint::GivenUp(NoRetry::DeploymentFailed)),
-        DeploymentState::Collected => Some(Hint::GivenUp(NoRetry::DeploymentCollected)),
-        _ => job.stalled.given_up.first().copied().map(Hint::GivenUp),
+        DeploymentState::Failed => Some(NoRetry::DeploymentFailed),
+        DeploymentState::Collected => Some(NoRetry::DeploymentCollected),
+        _ => job.stalled.given_up.first().copied(),
     }
 }
 

@@ -12,7 +12,6 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::problems::output::OutputSource;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
-use crate::fsm::state::fold;
 use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
 use crate::types::{Index, JobKey};
@@ -37,7 +36,7 @@ pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceI
     };
     if alloc.row.job_key != job.row.key {
         // The allocation of a run can be collected without any change to the parent.
-        inputs.dependency.get_or_insert_with(|| CheckTarget::Job(alloc.row.job_key.clone()));
+        inputs.dependencies.insert(CheckTarget::Job(alloc.row.job_key.clone()));
     }
     let scope = CommandScope { region: &job.cluster.region(), job: &job.row.key };
     Some(LiveDetail::TaskLogs(scope.in_namespace("alloc logs -stderr").with(short(&alloc.row.id)).with(&task.name)))
@@ -93,8 +92,7 @@ fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail
     if *key != job.row.key {
         return None;
     }
-    let mut versions = job.cluster.state.versions(&fold(key)).iter();
-    let version = versions.find(|version| version.key == *key && version.job_modify_index == entry)?.version;
+    let version = job.own_history().jobs().find(|version| version.job_modify_index == entry)?.version;
     let scope = CommandScope { region: &job.cluster.region(), job: key };
     Some(LiveDetail::VersionChanges { entry, command: scope.for_job(&format!("job history -p -version={version}")) })
 }

@@ -1,11 +1,12 @@
 //! What a person should do about a problem: at most one Nomad command for each job, and hints. raftscope runs nothing.
 //!
 //! 1. `situation.rs` turns a job and all its open problems into plain data, with the help of `revert.rs`,
-//!    `eligibility.rs`, `stalled.rs` and `room.rs`. These modules only observe.
+//!    `eligibility.rs`, `stalled.rs`, `stopped.rs` and `room.rs`. These modules only observe.
 //! 2. `decision.rs` chooses the repair and the hints from that data alone. If the evidence lacks a table on which the
 //!    repair depends, `precautions.rs` makes a hint of it.
 //! 3. `steps.rs` words the choice as commands and sentences.
-//! 4. `withdrawal.rs` removes a repair that the other problems refute, or that an older release chose. It never adds one.
+//! 4. `prerequisites.rs` makes a hint of a repair while the problems show that something which it needs is broken.
+//! 5. `withdrawal.rs` removes a repair that the other problems refute, or that an older release chose.
 //!
 //! The advice is worked out anew whenever its inputs change, so it never outlasts the state that supported it.
 
@@ -13,14 +14,18 @@ mod decision;
 mod details;
 mod eligibility;
 mod precautions;
+mod prerequisites;
 mod revert;
 mod room;
 mod situation;
 mod stalled;
 mod steps;
+mod stopped;
 mod symptoms;
 mod versions;
 mod withdrawal;
+
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -29,10 +34,13 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::dependencies::DependencyId;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::repair::DependentRepair;
 use crate::health::Mark;
 use crate::types::JobKey;
 use decision::Advice;
+pub(super) use prerequisites::recoveries;
 use situation::JobSituation;
 use steps::{CommandScope, RepairStep};
 use symptoms::JobSymptoms;
@@ -41,8 +49,9 @@ pub(crate) use withdrawal::cross_check;
 /// What the advice for a job depends on, apart from the job itself and the scheduler's settings.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct AdviceInputs {
-    /// The variable or the job whose change can bring back what the tasks lack.
-    pub dependency: Option<CheckTarget>,
+    /// The variables and the jobs whose changes can bring back what the tasks lack.
+    #[serde(default)]
+    pub dependencies: BTreeSet<CheckTarget>,
     /// True if the advice depends on the nodes, and on how full they are.
     pub reads_nodes: bool,
     /// The time at which the advice can change without any entry.
@@ -85,7 +94,7 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
         return;
     }
     let scope = CommandScope { region: &cluster.region(), job: &JobKey::new("", "") };
-    problem.take_advice(&Advice { repair, hints: Vec::new() }, scope);
+    problem.take_advice(&Advice { repair, hints: Vec::new() }, &BTreeSet::new(), scope);
 }
 
 fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
@@ -93,9 +102,11 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
     let advice = JobSymptoms::of(problems).map(|symptoms| {
         let job = CheckedJob::new(cluster, row);
         let situation = cluster.state.trace(|| JobSituation::of(&job, &symptoms, inputs));
-        precautions::limit(decision::decide(&situation.value), &situation, &job, &symptoms)
+        let advice = precautions::limit(decision::decide(&situation.value), &situation, &job, &symptoms);
+        let needs = advice.repair.as_ref().map(|step| prerequisites::needs_of(step, &job, &symptoms));
+        (advice, needs.unwrap_or_default())
     });
-    let advice = advice.unwrap_or_default();
+    let (advice, needs) = advice.unwrap_or_default();
     let job = CheckedJob::new(cluster, row);
     for problem in problems.iter_mut() {
         problem.links.live_detail = details::live_detail(problem, &job, inputs).map(Box::new);
@@ -106,18 +117,25 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
     }
     let scope = CommandScope { region: &cluster.region(), job: key };
     for problem in problems.iter_mut().filter(|problem| symptoms::takes_advice(problem)) {
-        problem.take_advice(&advice, scope);
+        problem.take_advice(&advice, &needs, scope);
     }
 }
 
 impl Problem {
-    fn take_advice(&mut self, advice: &Advice, scope: CommandScope<'_>) {
+    fn take_advice(&mut self, advice: &Advice, needs: &BTreeSet<DependencyId>, scope: CommandScope<'_>) {
         self.repair = advice.repair.as_ref().map(|step| step.repair(scope));
         self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
         self.hints = advice.hints.iter().map(|hint| hint.words(scope)).collect();
+        if let (Some(repair), Some(basis), false) = (self.repair.clone(), self.links.repair_basis, needs.is_empty()) {
+            let dependent = DependentRepair { repair, basis, needs: needs.clone(), hint: None };
+            self.links.dependent_repair = Some(Box::new(dependent));
+        }
     }
 
     fn withdraw_repair(&mut self) {
+        if let Some(outdated) = self.links.dependent_repair.take().and_then(|dependent| dependent.hint) {
+            self.hints.retain(|hint| *hint != outdated);
+        }
         self.repair = None;
         self.links.repair_basis = None;
     }

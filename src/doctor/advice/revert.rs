@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use super::AdviceInputs;
 use super::room::Footprint;
 use super::symptoms::JobSymptoms;
-use super::versions::{KeptVersions, changes_without_counts};
+use super::versions::{VersionRecord, changes_without_counts};
 use crate::acts::job_changes::JobChange;
 use crate::acts::trouble::Trouble;
 use crate::acts::versions::is_same;
@@ -20,12 +20,12 @@ use crate::doctor::cluster::aspects::{Aspect, ChangedField, EXECUTION, PLACEMENT
 use crate::doctor::cluster::errors::FailureReason;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
 use crate::fsm::row::Job;
 use crate::health::counts::AllocPhase;
-use crate::health::resources::{Resource, ResourceAmounts};
+use crate::health::resources::Resource;
 use crate::health::runs::FailedTaskFacts;
-use crate::health::stored::named;
 use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
 use crate::rows::Row;
@@ -45,6 +45,8 @@ pub struct Revert {
     pub must_keep_counts: bool,
     /// The old version has canaries that a person must promote.
     pub may_need_promotion: bool,
+    /// The job lacks allocations, or the revert replaces some.
+    pub starts_tasks: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -76,7 +78,7 @@ pub struct RevertCandidate {
 /// Compares the current version of a job with the last one that worked.
 struct Comparison<'c, 'e> {
     job: &'e CheckedJob<'e>,
-    versions: &'c KeptVersions<'e>,
+    versions: &'c VersionRecord<'e>,
     good: &'c Job,
     old: &'c Row,
     /// The earliest update that any stage of the job's problems blames.
@@ -98,8 +100,12 @@ impl RevertCandidate {
         if job.is_child() || !is_serious {
             return None;
         }
-        let blamed = symptoms.causes().filter(is_update).max_by_key(|cause| (cause.basis, cause.index))?;
-        let versions = &KeptVersions::of(job)?;
+        let strongest = |cause: &&ProblemCause| (cause.basis, cause.index);
+        let blamed = match symptoms.causes().filter(is_update).max_by_key(strongest) {
+            Some(blamed) => blamed,
+            None => hidden_updates(job, symptoms).into_iter().max_by_key(strongest)?,
+        };
+        let versions = &VersionRecord::of(job)?;
         if !has_current_version_trouble(job, versions, symptoms) {
             return None;
         }
@@ -107,7 +113,7 @@ impl RevertCandidate {
         let updates = earlier.filter_map(StageFacts::cause).filter(is_update);
         let first_blamed = updates.chain([blamed]).min_by_key(|cause| cause.index)?;
         let good = versions.last_that_worked(first_blamed.index)?;
-        let old = &*versions.spec(good.version)?;
+        let old = versions.history.numbered(good.version)?.row();
         let comparison = Comparison { job, versions, good, old, first_blamed, failures: symptoms.failures() };
         let revert = comparison.revert(blamed);
         // After an automatic rollback, the current version is a copy of the one that worked.
@@ -127,7 +133,7 @@ impl RevertCandidate {
             runs_between_crashes,
             has_other_suspect: blamed.alternative.as_ref().is_some_and(|other| other.version.is_none()),
             has_old_failed: comparison.has_old_failed(symptoms),
-            would_old_fail_too: comparison.has_outside_fault() || !comparison.would_old_be_placed(inputs),
+            would_old_fail_too: comparison.has_outside_fault(symptoms) || !comparison.would_old_be_placed(inputs),
             forbids_current_count: comparison.forbids_current_count(),
             removed_groups: comparison.removed_groups(),
             ..RevertCandidate::default()
@@ -143,12 +149,22 @@ fn runs_as_long_as_before(run: &FailureRun) -> bool {
     first.is_some_and(|first| run.longest >= STEADY_RUN.max(first - first / 4))
 }
 
-fn has_failed_placement(job: &CheckedJob<'_>, versions: &KeptVersions<'_>) -> bool {
+/// Returns the updates under which the current version failed, before an outside system kept it from starting at all.
+fn hidden_updates<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'e>) -> Vec<&'e ProblemCause> {
+    if symptoms.failing_dependencies().is_empty() {
+        return Vec::new();
+    }
+    let deployed = VersionRecord::of(job).map_or(job.row.version, |versions| versions.deployed.version);
+    let causes = symptoms.stages().filter(|stage| stage.symptom.scope().is_some()).filter_map(StageFacts::cause);
+    causes.filter(is_update).filter(|cause| cause.version.is_some_and(|version| version >= deployed)).collect()
+}
+
+fn has_failed_placement(job: &CheckedJob<'_>, versions: &VersionRecord<'_>) -> bool {
     job.tracked.unplaced.as_ref().is_some_and(|unplaced| unplaced.last.index > versions.deployed.job_modify_index)
 }
 
 /// Returns false for a version that has yet to be tried, because it may be somebody's repair.
-fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &KeptVersions<'_>, symptoms: &JobSymptoms<'_>) -> bool {
+fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &VersionRecord<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     let deployed = versions.deployed;
     symptoms.is_collected()
         || job.unsettled.iter().any(|alloc| versions.shows_failure(*alloc))
@@ -179,6 +195,9 @@ impl Comparison<'_, '_> {
             undone: changes_without_counts(self.old, &self.versions.current),
             must_keep_counts: is_scaled,
             may_need_promotion: self.old.list("TaskGroups").iter().any(has_manual_canaries),
+            starts_tasks: self.job.is_short()
+                || self.job.row.is_parent()
+                || self.job.unsteady().iter().any(|alloc| !alloc.is_canary()),
         }
     }
 
@@ -195,8 +214,8 @@ impl Comparison<'_, '_> {
 
     fn has_risky_change(&self) -> bool {
         let has_less = self.good.groups.iter().any(|group| {
-            let [old, new] = [self.old, &self.versions.current]
-                .map(|spec| ResourceAmounts::of_group(named(spec, "TaskGroups", &group.name)));
+            let [old, new] =
+                [self.old, &self.versions.current].map(|spec| self.job.cluster.stored.demand_in(spec, &group.name));
             Resource::ALL.into_iter().any(|resource| new.of(resource) < old.of(resource))
         });
         has_less
@@ -238,12 +257,15 @@ impl Comparison<'_, '_> {
     }
 
     /// Returns true if an error names a fault of a node or of an outside system, and the old version would meet it too.
-    fn has_outside_fault(&self) -> bool {
+    /// A system whose recovery the problems can show does not count, because the repair waits for that.
+    fn has_outside_fault(&self, symptoms: &JobSymptoms<'_>) -> bool {
+        let awaited = symptoms.failing_dependencies();
         let of_tasks = self.job.failing_tasks().iter().filter_map(|failing| failing.run.message());
         let messages = self.failures.iter().filter_map(|failure| failure.trouble.message()).chain(of_tasks);
         BTreeSet::from_iter(messages).into_iter().any(|message| {
             let error = self.job.cluster.error(message);
             error.kind.is_outside_fault()
+                && Dependency::failing_in(&error).is_none_or(|dependency| !awaited.contains(&dependency))
                 && self.job.row.groups.iter().all(|group| {
                     let change =
                         TaskChange { old: self.old, new: &self.versions.current, group: &group.name, task: None };
@@ -319,7 +341,8 @@ impl Comparison<'_, '_> {
         for alloc in job.allocs().filter(|alloc| self.works(*alloc)) {
             let group = &*alloc.row.task_group;
             let differs = || {
-                let spec = self.versions.spec(alloc.version()).or_else(|| job.spec_of(alloc));
+                let kept = job.version(alloc.version()).and_then(|version| job.cluster.stored.version(version));
+                let spec = kept.or_else(|| job.spec_of(alloc));
                 spec.is_none_or(|spec| {
                     [EXECUTION, PLACEMENT]
                         .into_iter()
@@ -331,6 +354,7 @@ impl Comparison<'_, '_> {
                 candidate.old_works_beside |= of_other_group.is_none();
                 continue;
             }
+            candidate.revert.starts_tasks = true;
             // A group that has started beside the failing one is not affected by whatever breaks that one.
             if of_other_group.is_none_or(|failing| !failing.run.first.is_within(STEADY_RUN, alloc.tracked.placed)) {
                 candidate.endangered_allocs += 1;

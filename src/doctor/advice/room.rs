@@ -2,9 +2,10 @@
 
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
 use crate::health::needs::GroupNeeds;
-use crate::health::resources::{Resource, ResourceAmounts};
+use crate::health::resources::ResourceAmounts;
 use crate::health::stored::named;
 use crate::rows::Row;
 
@@ -23,7 +24,7 @@ impl<'f, 'e> Footprint<'f, 'e> {
         let mut constraints = spec.list("Constraints").iter().chain(group.list("Constraints"));
         let is_one_for_each_node = constraints.any(|constraint| constraint.text("Operand") == "distinct_hosts")
             || group.list("Networks").iter().any(|network| !network.list("ReservedPorts").is_empty());
-        Footprint { job, needs, demand: ResourceAmounts::of_group(group), is_one_for_each_node }
+        Footprint { job, needs, demand: job.cluster.stored.demand_in(spec, &needs.name), is_one_for_each_node }
     }
 
     /// Returns how many allocations the node could hold, including those of the group that it holds already.
@@ -31,25 +32,10 @@ impl<'f, 'e> Footprint<'f, 'e> {
         if !self.needs.may_fit(node.tracked) {
             return 0;
         }
-        let cluster = self.job.cluster;
-        let mut held = Vec::new();
-        for alloc in cluster.allocs_on(&node.row.id) {
-            let is_own = alloc.row.job_key == self.job.row.key && *alloc.row.task_group == *self.needs.name;
-            if !is_own && !alloc.row.is_terminal() {
-                held.push(cluster.demand_of(alloc.row));
-            }
-        }
-        let mut room = if self.is_one_for_each_node { 1 } else { i64::MAX };
-        for resource in Resource::ALL {
-            let capacity = node.tracked.capacity.of(resource);
-            let demand = self.demand.of(resource);
-            // A node that does not report a resource has a capacity of 0.
-            if capacity > 0 && demand > 0 {
-                let free = held.iter().fold(capacity, |free, amounts| free.saturating_sub(amounts.of(resource)));
-                room = room.min(free.max(0) / demand);
-            }
-        }
-        room
+        // An allocation that was told to stop only delays a placement.
+        let is_own = |alloc: &Alloc| alloc.job_key == self.job.row.key && *alloc.task_group == *self.needs.name;
+        let others = Vec::from_iter(node.occupants().filter(|alloc| !is_own(alloc) && !alloc.is_terminal()));
+        node.room_for(self.demand, &others).min(if self.is_one_for_each_node { 1 } else { i64::MAX })
     }
 
     /// Returns true if the nodes that take work can hold `count` allocations. Unknown nodes may have room.

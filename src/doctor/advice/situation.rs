@@ -7,8 +7,9 @@ use super::eligibility::IneligibleNode;
 use super::revert::RevertCandidate;
 use super::room::Footprint;
 use super::stalled::StalledTasks;
+use super::stopped::StoppedJob;
 use super::symptoms::JobSymptoms;
-use super::versions::{KeptVersions, VersionHealth};
+use super::versions::{VersionHealth, VersionRecord};
 use crate::acts::short;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -16,6 +17,7 @@ use crate::fsm::row::Deployment;
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::thresholds::UNRELATED_FAILURES;
+use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct JobSituation {
@@ -37,6 +39,35 @@ pub struct JobSituation {
     pub stalled: StalledTasks,
     pub ineligible_node: Option<IneligibleNode>,
     pub revert: Option<RevertCandidate>,
+    pub stopped_cause: Option<StoppedJob>,
+    /// `None` for a run, which cannot get a new version.
+    pub new_version: Option<NewVersion>,
+    /// An allocation of the job works.
+    pub has_working_allocs: bool,
+}
+
+/// The least change that makes a new version for which Nomad replaces the job's failed allocations.
+#[derive(Clone, Debug, PartialEq)]
+pub enum NewVersion {
+    /// A scaling makes a version even if it keeps the count.
+    SameCount { group: String, count: i64 },
+    /// An allocation that may not be rescheduled is replaced only if its tasks change, as they do with a meta value.
+    ChangedMeta { check_index: Index },
+}
+
+impl NewVersion {
+    fn of(job: &CheckedJob<'_>) -> Option<Self> {
+        if job.is_child() || job.row.is_parent() {
+            return None;
+        }
+        let groups = || job.row.groups.iter().filter(|group| group.count > 0);
+        if !job.is_service() || groups().any(|group| !group.reschedules) {
+            return Some(NewVersion::ChangedMeta { check_index: job.row.job_modify_index });
+        }
+        // An autoscaler may change a count before the command is run.
+        let group = groups().min_by_key(|group| group.scaling.as_ref().is_some_and(|policy| policy.enabled))?;
+        Some(NewVersion::SameCount { group: group.name.to_string(), count: group.count })
+    }
 }
 
 /// The deployment of a job's current version.
@@ -71,12 +102,15 @@ impl JobSituation {
             stalled: StalledTasks::of(job, symptoms, inputs),
             ineligible_node: IneligibleNode::of(job, symptoms, inputs),
             revert: RevertCandidate::of(job, symptoms, inputs),
+            stopped_cause: StoppedJob::of(job, symptoms, inputs),
+            new_version: NewVersion::of(job),
+            has_working_allocs: !job.tracked.allocs.working_on.is_empty(),
             ..JobSituation::default()
         };
         let is_waiting =
             matches!(situation.deployment, DeploymentState::AwaitingPromotion { .. } | DeploymentState::Paused { .. });
         if is_waiting || situation.lacks_evaluation || situation.ineligible_node.is_some() {
-            situation.version = KeptVersions::of(job).map(|versions| versions.health()).unwrap_or_default();
+            situation.version = VersionRecord::of(job).map(|versions| versions.health()).unwrap_or_default();
             situation.lacks_room = lacks_room(job, inputs);
             situation.may_replacements_fail = may_replacements_fail(job);
         }

@@ -4,13 +4,18 @@ use std::collections::BTreeSet;
 
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
+use super::versions::VersionRecord;
 use crate::acts::{job_name, short};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
+use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ChangedObject;
+use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::retries::{NoRetry, Retry};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::dependencies::Dependency;
+use crate::doctor::problems::facts::StageFacts;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
@@ -30,6 +35,8 @@ pub struct StalledTasks {
     pub given_up: BTreeSet<NoRetry>,
     /// Every failing task is stalled, what it lacked is back, and it has not failed since.
     pub is_cause_undone: bool,
+    /// Every failing task is stalled, and nothing but an outside system is known to keep this version from working.
+    pub awaits_outside_system: bool,
 }
 
 impl StalledTasks {
@@ -54,14 +61,39 @@ impl StalledTasks {
         stalled.are_all_delayed = !stalled.delayed_allocs.is_empty()
             && job.rows().filter(|alloc| !alloc.is_terminal()).count() == stalled.delayed_allocs.len();
         stalled.is_cause_undone = are_all_stalled && job.is_service() && is_cause_undone(job, symptoms, inputs);
+        stalled.awaits_outside_system = are_all_stalled && has_only_outside_faults(job, symptoms);
         stalled
     }
+}
+
+fn has_only_outside_faults<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>) -> bool {
+    let awaited = symptoms.failing_dependencies();
+    // Starting batch work again could repeat the parts that have completed.
+    if awaited.is_empty() || !(job.is_service() || job.row.kind == "system") {
+        return false;
+    }
+    let is_outside_fault = |failing: FailingTask<'_>| {
+        let error = failing.run.message().map(|message| job.cluster.error(message));
+        error.and_then(|error| Dependency::failing_in(&error)).is_some_and(|own| awaited.contains(&own))
+    };
+    // A task that kept crashing in this version, or that a suspect act made fail, would do so again.
+    let Some(versions) = VersionRecord::of(job) else { return false };
+    let has_crashed = |stage: &StageFacts| {
+        let is_of_version = stage.until.is_none_or(|until| until.index > versions.deployed.job_modify_index);
+        let is_lasting = stage.symptom.check() == CheckId::CrashLoop || stage.cause().is_some();
+        let is_undone =
+            stage.cause().is_some_and(|cause| cause.version.is_some_and(|one| one < versions.deployed.version));
+        stage.symptom.scope().is_some() && is_of_version && is_lasting && !is_undone
+    };
+    let mut failing = job.failing_tasks().iter().copied();
+    failing.all(|failing| failing.run.version < versions.deployed.version || is_outside_fault(failing))
+        && !symptoms.stages().any(has_crashed)
 }
 
 fn is_cause_undone<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> bool {
     let lost = symptoms.causes().find_map(|cause| Some((cause, LostInput::lost_through(cause, job)?)));
     let Some((cause, input)) = lost else { return false };
-    inputs.dependency = Some(input.target());
+    inputs.dependencies.insert(input.target());
     let Some(renewed) = input.renewed(job.cluster) else { return false };
     renewed.index > cause.index && job.failing_tasks().iter().all(|failing| renewed.is_after(failing.run.latest))
 }

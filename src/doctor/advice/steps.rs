@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 
 use super::eligibility::IneligibleNode;
 use super::revert::Revert;
+use super::situation::NewVersion;
+use super::stopped::{JobStart, StoppedJob};
 use crate::acts::job_name;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::types::JobKey;
 use crate::words::{counted, first_few, job_changes};
-
-const AFTER_FAILED_DEPLOYMENT: &str =
-    "A new version makes it try again, as does any evaluation once garbage collection has removed the deployment.";
 
 /// `replaced` is the number of running allocations that a deployment has yet to update.
 #[derive(Debug, PartialEq)]
@@ -23,6 +22,7 @@ pub enum RepairStep {
     Reschedule,
     ReplaceAllocation { short_id: String },
     ReplaceAllocations,
+    Redeploy(NewVersion),
     Resume { short_id: String, replaced: usize },
     Promote { short_id: String, replaced: usize },
     ResumeScheduler,
@@ -31,7 +31,15 @@ pub enum RepairStep {
 
 #[derive(Debug, PartialEq)]
 pub enum Hint {
-    GivenUp(NoRetry),
+    /// Nomad has stopped trying. The step makes it try again, and replaces so many allocations of an older version.
+    GivenUp {
+        reason: NoRetry,
+        step: Option<RepairStep>,
+        replaced: usize,
+    },
+    /// Nomad has stopped trying, and the job has a repair.
+    NeedsRepair,
+    StartStoppedJob(StoppedJob),
     /// The step would be the repair, but the evidence cannot show that it is safe.
     Unverified {
         step: RepairStep,
@@ -121,6 +129,8 @@ impl RepairStep {
             RepairStep::Reschedule => RepairKind::Reschedule,
             RepairStep::ReplaceAllocation { .. } => RepairKind::ReplaceAllocation,
             RepairStep::ReplaceAllocations => RepairKind::ReplaceAllocations,
+            RepairStep::Redeploy(NewVersion::SameCount { .. }) => RepairKind::Redeploy,
+            RepairStep::Redeploy(NewVersion::ChangedMeta { .. }) => RepairKind::Resubmit,
             RepairStep::Resume { .. } => RepairKind::ResumeDeployment,
             RepairStep::Promote { .. } => RepairKind::PromoteDeployment,
             RepairStep::ResumeScheduler => RepairKind::ResumeScheduler,
@@ -131,6 +141,7 @@ impl RepairStep {
     fn command(&self, scope: CommandScope<'_>) -> String {
         let command = match self {
             RepairStep::Revert(revert) => return revert.command(scope),
+            RepairStep::Redeploy(version) => return version.command(scope),
             RepairStep::MakeEligible(node) => scope.in_region("node eligibility -enable").with(&node.short_id),
             RepairStep::Evaluate => scope.for_job("job eval"),
             RepairStep::Reschedule => scope.for_job("job eval -force-reschedule"),
@@ -158,11 +169,49 @@ impl RepairStep {
                 };
                 Some(format!("Node {} was {act}. Check first that the work on it is done.", node.name))
             }
+            RepairStep::Redeploy(NewVersion::SameCount { .. }) => Some(
+                "It keeps the count, and makes the new version that Nomad needs to deploy the job again.".to_owned(),
+            ),
+            RepairStep::Redeploy(NewVersion::ChangedMeta { .. }) => Some(
+                "It sets the meta value `retry`, because Nomad replaces these allocations only if the job changes."
+                    .to_owned(),
+            ),
             RepairStep::Resume { replaced: count @ 1.., .. } | RepairStep::Promote { replaced: count @ 1.., .. } => {
                 Some(format!("Nomad then replaces {} of an older version.", counted(count, "running allocation")))
             }
             _ => None,
         }
+    }
+}
+
+impl NewVersion {
+    fn command(&self, scope: CommandScope<'_>) -> String {
+        match self {
+            NewVersion::SameCount { group, count } => {
+                let scale = scope.for_job("job scale -detach").with(group).with(count);
+                format!("{} && {}", scale.line(), RepairStep::Reschedule.command(scope))
+            }
+            NewVersion::ChangedMeta { check_index } => {
+                let run = scope.in_namespace(&format!("job run -json -check-index={check_index}"));
+                let inspect = scope.for_job("job inspect");
+                format!("{} | jq '.Job.Meta.retry = \"{check_index}\"' | {} -", inspect.line(), run.line())
+            }
+        }
+    }
+}
+
+impl StoppedJob {
+    fn words(&self, region: &str) -> String {
+        let (scope, job) = (CommandScope { region, job: &self.job }, job_name(&self.job));
+        let (verb, rest, command) = match &self.start {
+            JobStart::Version(version) => ("stopped", "", scope.for_job("job revert").with(version)),
+            JobStart::Count { group, count } => ("scaled", " to 0", scope.for_job("job scale").with(group).with(count)),
+        };
+        let act = match &self.by {
+            Some(by) => format!("{by} {verb} {job}{rest}"),
+            None => format!("{job} was {verb}{rest}"),
+        };
+        format!("{act}. If that was a mistake, `{}` starts it again.", command.line())
     }
 }
 
@@ -189,7 +238,9 @@ impl Hint {
     pub fn words(&self, scope: CommandScope<'_>) -> String {
         let job = job_name(scope.job);
         match self {
-            Hint::GivenUp(reason) => given_up_words(*reason, scope),
+            Hint::GivenUp { reason, step, replaced } => given_up_words(*reason, step.as_ref(), *replaced, scope),
+            Hint::NeedsRepair => "Nomad does not try again by itself.".to_owned(),
+            Hint::StartStoppedJob(stopped) => stopped.words(scope.region),
             Hint::Unverified { step, precautions } => {
                 let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
                 let note = step.note().map(|note| format!(" {note}")).unwrap_or_default();
@@ -224,37 +275,26 @@ impl Hint {
     }
 }
 
-fn given_up_words(reason: NoRetry, scope: CommandScope<'_>) -> String {
+fn given_up_words(reason: NoRetry, step: Option<&RepairStep>, replaced: usize, scope: CommandScope<'_>) -> String {
     let job = job_name(scope.job);
-    let after_fix =
-        |step: RepairStep| format!("Once the fault is fixed, `{}` makes it try again.", step.command(scope));
-    match reason {
-        NoRetry::DeploymentFailed => format!(
-            "Nomad does not continue the failed deployment of {job}, or replace the allocations that failed in it. \
-             {AFTER_FAILED_DEPLOYMENT}"
-        ),
-        NoRetry::DeadlineComesFirst => format!(
-            "The deployment of {job} reaches its progress deadline before another attempt is due, and Nomad then stops \
-             trying. {AFTER_FAILED_DEPLOYMENT}"
-        ),
-        NoRetry::DeploymentCollected => format!(
-            "Garbage collection has removed the failed deployment of {job}. Nomad does not try again until the job's \
-             next evaluation, which rolls out the same version."
-        ),
+    let state = match reason {
+        NoRetry::DeploymentFailed | NoRetry::DeploymentCollected => format!("has given up the deployment of {job}"),
+        NoRetry::DeadlineComesFirst => {
+            format!("will give up the deployment of {job}, whose progress deadline comes before its next attempt")
+        }
         NoRetry::DeploymentPaused => {
-            format!("Nomad does not replace the failed allocations of {job} while its deployment is paused.")
+            format!("does not replace the failed allocations of {job} while its deployment is paused")
         }
-        NoRetry::SchedulerPaused => {
-            format!("Nomad does not replace allocations of {job} while its scheduler is paused.")
-        }
-        NoRetry::ReschedulesSpent => {
-            format!("Nomad has stopped rescheduling {job}. {}", after_fix(RepairStep::Reschedule))
-        }
-        NoRetry::ReschedulesForbidden => {
-            format!("Nomad does not reschedule {job}. A new version with changed tasks makes it try again.")
-        }
-        NoRetry::SystemJob => {
-            format!("Nomad does not reschedule the system job {job}. {}", after_fix(RepairStep::Evaluate))
-        }
-    }
+        NoRetry::SchedulerPaused => format!("does not replace allocations of {job} while its scheduler is paused"),
+        NoRetry::ReschedulesSpent => format!("has stopped rescheduling {job}"),
+        NoRetry::ReschedulesForbidden => format!("does not reschedule {job}"),
+        NoRetry::SystemJob => format!("does not reschedule the system job {job}"),
+    };
+    let Some(step) = step else { return format!("Nomad {state}.") };
+    let effect = match step {
+        RepairStep::Redeploy(NewVersion::ChangedMeta { .. }) => "starts all its allocations anew".to_owned(),
+        _ if replaced > 0 => format!("makes it go on, and replace {}", counted(replaced, "running allocation")),
+        _ => "makes it try again".to_owned(),
+    };
+    format!("Nomad {state}. Once the fault is fixed, `{}` {effect}.", step.command(scope))
 }

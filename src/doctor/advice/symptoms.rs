@@ -1,7 +1,10 @@
 //! The symptoms of all open problems of one job, seen together.
 
+use std::collections::BTreeSet;
+
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
 use crate::health::runs::FailedTaskFacts;
@@ -61,6 +64,16 @@ impl<'p> JobSymptoms<'p> {
         let failed = self.stages().filter(|stage| stage.symptom.failure().is_some());
         let last = failed.max_by_key(|stage| stage.until.map(|until| until.index));
         Vec::from_iter(last.and_then(|stage| stage.symptom.failure()))
+    }
+
+    /// Returns the outside systems that fail for the job now.
+    pub fn failing_dependencies(&self) -> BTreeSet<Dependency> {
+        let mut failing = BTreeSet::new();
+        for problem in &self.problems {
+            let current = problem.stage_facts().filter(|stage| stage.until.is_none());
+            failing.extend(current.filter_map(|stage| problem.failing_dependency(stage)));
+        }
+        failing
     }
 
     /// Returns true if garbage collection has removed a symptom, and the job has not changed since.

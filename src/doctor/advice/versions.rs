@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use crate::acts::job_changes::{self, JobChange};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::versions::VersionHistory;
 use crate::fsm::row::Job;
-use crate::fsm::state::fold;
 use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::{STEADY_RUN, TRIAL_RUN};
@@ -26,10 +25,10 @@ pub enum VersionHealth {
     Working,
 }
 
-pub struct KeptVersions<'e> {
+/// The current version of a job, and how it and the earlier ones have worked.
+pub struct VersionRecord<'e> {
     job: &'e CheckedJob<'e>,
-    /// The versions that Nomad keeps, the oldest first.
-    kept: Vec<&'e Arc<Job>>,
+    pub history: VersionHistory<'e>,
     pub current: Rc<Row>,
     /// The version that last changed more than a count, or the oldest copy of it that Nomad keeps.
     pub deployed: &'e Job,
@@ -42,31 +41,20 @@ pub fn changes_without_counts(before: &Row, after: &Row) -> Vec<JobChange> {
     changes
 }
 
-impl<'e> KeptVersions<'e> {
-    /// Returns `None` if a version cannot be read.
+impl<'e> VersionRecord<'e> {
+    /// Returns `None` if the current version cannot be read.
     pub fn of(job: &'e CheckedJob<'e>) -> Option<Self> {
-        let (cluster, key) = (job.cluster, &job.row.key);
-        let kept = Vec::from_iter(cluster.state.versions(&fold(key)).iter().filter(|version| version.key == *key));
-        let current = cluster.stored.version(cluster.state.job(key)?)?;
-        let mut deployed = job.row;
-        for older in kept.iter().rev().skip(1) {
-            if older.version.saturating_add(1) != deployed.version
-                || !changes_without_counts(&*cluster.stored.version(older)?, &current).is_empty()
-            {
-                break;
-            }
-            deployed = older;
-        }
-        Some(KeptVersions { job, kept, current, deployed })
-    }
-
-    pub fn spec(&self, number: u64) -> Option<Rc<Row>> {
-        self.job.cluster.stored.version(self.kept.iter().find(|version| version.version == number)?)
+        let history = job.own_history();
+        let current = job.cluster.stored.version(job.cluster.state.job(&job.row.key)?)?;
+        let copies = std::iter::successors(history.numbered(job.row.version), |version| version.before());
+        let oldest = copies.take_while(|version| changes_without_counts(version.row(), &current).is_empty()).last();
+        let deployed = oldest.and_then(|oldest| job.version(oldest.number())).map_or(job.row, |version| version);
+        Some(VersionRecord { job, history, current, deployed })
     }
 
     /// Returns the newest version before an entry that is known to have worked.
     pub fn last_that_worked(&self, before: Index) -> Option<&'e Job> {
-        let mut pairs = self.kept.iter().zip(self.kept.iter().skip(1));
+        let mut pairs = Vec::from_iter(self.history.jobs().zip(self.history.jobs().skip(1))).into_iter();
         let (good, _) =
             pairs.rfind(|(version, next)| version.job_modify_index < before && self.has_worked(version, next))?;
         Some(good)

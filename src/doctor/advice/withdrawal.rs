@@ -1,8 +1,11 @@
-//! Removes the repairs that only the whole list of problems shows to be unsupported.
+//! Removes the repairs that only the whole list of problems shows to be unsupported or premature.
 
 use foldhash::{HashMap, HashSet};
 
+use super::prerequisites;
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{RepairBasis, RepairKind};
 use crate::doctor::problems::review::review;
@@ -19,6 +22,7 @@ const UNCONFIRMED: &str = "An earlier release stored a repair without checking t
 /// here: a report, the rows of a ledger, and the list that the library returns.
 pub fn cross_check(problems: &mut [Problem]) {
     review(problems);
+    prerequisites::apply(problems);
     let mut cleared = HashSet::default();
     for problem in problems.iter().filter(|problem| problem.open) {
         if let Some(RepairBasis::Update(entry)) = problem.links.repair_basis
@@ -33,10 +37,9 @@ pub fn cross_check(problems: &mut [Problem]) {
             problem.withdraw_repair();
             problem.hints.clear();
         }
-        let Some(repair) = &problem.repair else { continue };
-        match problem.links.repair_basis {
-            Some(RepairBasis::Update(entry)) if cleared.contains(&entry) => problem.withdraw_repair(),
-            None if UNCHECKED_KINDS.contains(&repair.kind) => {
+        match (problem.links.repair_basis, &problem.repair) {
+            (Some(RepairBasis::Update(entry)), _) if cleared.contains(&entry) => problem.withdraw_repair(),
+            (None, Some(repair)) if UNCHECKED_KINDS.contains(&repair.kind) => {
                 problem.withdraw_repair();
                 problem.hints.push(UNCONFIRMED.to_owned());
             }
@@ -59,9 +62,13 @@ fn keep_one_for_each_job(problems: &mut [Problem]) {
     }
 }
 
+/// The error of an outside system says nothing about how the version had failed before that error.
 fn is_cleared(problem: &Problem, update: Index) -> bool {
-    problem
-        .stage_facts()
-        .any(|stage| stage.explanation.candidates().iter().any(|one| one.act.index == update && one.is_cleared()))
-        && problem.cause.as_ref().is_none_or(|cause| cause.index != update)
+    let is_update = |cause: &ProblemCause| cause.index == update;
+    let had_failed = problem.stage_facts().any(|stage| stage.cause().is_some_and(is_update));
+    let clears = |stage: &StageFacts| {
+        stage.explanation.candidates().iter().any(|one| one.act.index == update && one.is_cleared())
+            && !(had_failed && problem.failing_dependency(stage).is_some())
+    };
+    problem.stage_facts().any(clears) && !problem.cause.as_ref().is_some_and(is_update)
 }

@@ -43,7 +43,7 @@ pub struct ProblemCause {
     /// The operation that the act is part of, as far as it had come when the doctor last saw the problem open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operation: Option<Arc<Operation>>,
-    /// A second suspect.
+    /// A second suspect, or a second proven cause that took another allocation of the same outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alternative: Option<Arc<ProblemCause>>,
 }

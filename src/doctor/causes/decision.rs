@@ -25,7 +25,11 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
     let rivals = Vec::from_iter(others.iter().filter(|other| other.is_suspect() && !other.is_weakened()));
     let has_likely_rival = rivals.iter().any(|rival| rival.support() >= Weight::Likely);
     let mut cause = as_cause(chosen, basis(&chosen.evidence, has_likely_rival));
-    if !cause.is_proven() {
+    if cause.is_proven() {
+        // Each of two drains can take one allocation, and then both are causes.
+        let second = rivals.into_iter().find(|rival| [chosen, rival].iter().all(|one| one.is_proven_eviction()));
+        cause.alternative = second.map(|second| Arc::new(as_cause(second, CauseBasis::Proven)));
+    } else {
         let second = rivals.into_iter().find(|rival| is_worth_naming(rival, chosen));
         cause.alternative = second.map(|second| Arc::new(as_cause(second, CauseBasis::default())));
     }
@@ -76,6 +80,10 @@ impl Candidate {
 
     fn is_weakened(&self) -> bool {
         self.evidence.iter().any(|evidence| evidence.weight() == Weight::Weakens)
+    }
+
+    fn is_proven_eviction(&self) -> bool {
+        self.has(CauseEvidence::TookAllocation) && basis(&self.evidence, false) == CauseBasis::Proven
     }
 
     pub fn is_cleared(&self) -> bool {

@@ -65,6 +65,7 @@ evidence! {
     ServiceDown: Strong, "it took down a service that the task reads";
     NarrowedNodes: Strong, "it left the job fewer nodes to choose from";
     NotWorkedSince: Likely, "it changed something that bears on the symptom, and the job has not worked since";
+    NeedsCanary: Likely, "its deployment needs room for a canary beside the allocations that run";
     ReadByTask: Likely, "the task reads what it changed";
     StoredAsSuspect: Likely, "an earlier release stored it as a suspect";
     FailedSoonAfter: Plausible, "the task began to fail soon after it";

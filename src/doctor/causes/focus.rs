@@ -34,6 +34,7 @@ pub struct ChangeFocus<'f> {
 /// The change that bears most on the symptom sorts first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ChangeRank {
+    is_derived: bool,
     is_elsewhere: bool,
     is_unnamed: bool,
     field_position: usize,
@@ -92,7 +93,7 @@ impl<'f> ChangeFocus<'f> {
             None => self.rank_of_path(&change.path(), tasks),
         };
         let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.text("Name") == name);
-        ChangeRank { is_elsewhere: !change.within().is_none_or(is_own), ..rank }
+        ChangeRank { is_derived: change.is_derived(), is_elsewhere: !change.within().is_none_or(is_own), ..rank }
     }
 
     fn rank_of_setting(self, setting: &SettingChange, tasks: &[&Row]) -> ChangeRank {
@@ -111,7 +112,8 @@ impl<'f> ChangeFocus<'f> {
     fn rank_of_path(self, path: &[&str], tasks: &[&Row]) -> ChangeRank {
         let is_named = !path.is_empty() && texts_in(values_at(tasks, path)).iter().any(|text| self.has_subject(text));
         let position = self.fields.iter().chain(&USUAL_FIELDS).position(|field| path.contains(field));
-        ChangeRank { is_elsewhere: false, is_unnamed: !is_named, field_position: position.unwrap_or(usize::MAX) }
+        let field_position = position.unwrap_or(usize::MAX);
+        ChangeRank { is_derived: false, is_elsewhere: false, is_unnamed: !is_named, field_position }
     }
 
     fn has_subject(self, text: &str) -> bool {

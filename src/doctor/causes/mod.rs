@@ -7,7 +7,7 @@
 //!    (`hindsight.rs`), or from the problems of other jobs (`problems/review.rs`).
 //!
 //! `cause.rs` has the released form of the chosen candidate, and `words.rs` makes its sentence. `focus.rs` orders the
-//! changes in that sentence.
+//! changes in that sentence. `handover.rs` chooses between a stored cause and the one that a later replay finds.
 
 pub mod candidate;
 pub mod cause;
@@ -16,7 +16,10 @@ pub mod evidence;
 pub mod explanation;
 mod finders;
 mod focus;
+pub mod handover;
 mod hindsight;
 pub mod naming;
 pub mod room;
 mod words;
+
+pub use finders::services_read;

@@ -41,6 +41,7 @@ impl TaskChange<'_> {
         let sources = if reads_environment(self.new, self.group, fields) { EXECUTION } else { fields };
         let may_be_new = kept < error.subjects.len() && self.has_changed(sources);
         match (reason, step) {
+            (_, FailedStep::NetworkPlugin) if self.has_new_network_mode() => Some(CauseEvidence::NamedInError),
             (NodeFault | DriverDown, _) => Some(CauseEvidence::FaultOfNode),
             (Unreachable, FailedStep::Other) if self.has_changed_config("logging") => None,
             (Unreachable, FailedStep::Pull | FailedStep::Download) if may_be_new => None,
@@ -64,10 +65,22 @@ impl TaskChange<'_> {
         configs.iter().any(|config| !is_same(&config.old[key], &config.new[key]))
     }
 
+    fn has_new_network_mode(&self) -> bool {
+        let [old, new] = [self.old, self.new].map(|job| {
+            let networks = named(job, "TaskGroups", self.group).list("Networks");
+            networks.first().map(|network| network.text("Mode")).filter(|mode| !["", "host"].contains(mode))
+        });
+        new.is_some() && old != new
+    }
+
     pub fn has_new_login(&self, step: FailedStep) -> bool {
         match step {
             FailedStep::Pull => self.has_changed_config("auth"),
-            FailedStep::Download | FailedStep::Mount | FailedStep::Render | FailedStep::Other => false,
+            FailedStep::Download => {
+                let artifacts = changed_fields(self.old, self.new, self.group, fields_of(step));
+                artifacts.iter().any(|field| artifact_logins(field.old) != artifact_logins(field.new))
+            }
+            FailedStep::Mount | FailedStep::NetworkPlugin | FailedStep::Render | FailedStep::Other => false,
             _ => self.has_changed(IDENTITY),
         }
     }
@@ -80,6 +93,23 @@ impl TaskChange<'_> {
         }
         found
     }
+}
+
+/// Returns all that a list of artifacts can log in with: the user of each address, its query, its headers and its options.
+fn artifact_logins(artifacts: &Row) -> Vec<&str> {
+    const NOT_LOGINS: [&str; 5] = ["archive", "checksum", "depth", "filename", "ref"];
+    let Row::List(artifacts) = artifacts else { return Vec::new() };
+    let mut logins = Vec::new();
+    for artifact in artifacts.iter() {
+        let source = artifact.text("GetterSource");
+        logins.extend(source.rsplit_once('@').map(|(user, _)| user));
+        let query = source.split_once('?').into_iter().flat_map(|(_, query)| query.split('&'));
+        logins.extend(query.filter(|pair| !NOT_LOGINS.contains(&pair.split('=').next().unwrap_or_default())));
+        logins.extend(texts_in(vec![&artifact["GetterHeaders"]]));
+        let others = NOT_LOGINS.map(|key| artifact["GetterOptions"].text(key));
+        logins.extend(texts_in(vec![&artifact["GetterOptions"]]).into_iter().filter(|text| !others.contains(text)));
+    }
+    logins
 }
 
 /// Returns the name at a position of a text, unless it is only a part of another name.
@@ -110,6 +140,7 @@ pub fn fields_of(step: FailedStep) -> Aspect {
     match step {
         Pull | Mount => task_fields(&["Config"]),
         Download => task_fields(&["Artifacts"]),
+        NetworkPlugin => Aspect { job: &[], group: &["Networks"], task: &[] },
         VaultLogin | ConsulLogin => IDENTITY,
         VaultRead | ConsulRead | ServiceQuery | VariableRead | Render => task_fields(&["Templates"]),
         Other => task_fields(&["Config", "User"]),

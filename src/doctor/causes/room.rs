@@ -56,9 +56,10 @@ impl FreeRoom {
         let mut nodes = suitable_nodes(job, &group.name);
         nodes.retain(|node| node.tracked.capacity.of(resource) > 0);
         if job.is_on_every_node() {
-            let is_current =
-                |alloc: &Alloc| alloc.job_key == job.row.key && !job.tracked.allocs.outdated.contains(&alloc.id);
-            nodes.retain(|node| !node.live_allocs().any(is_current) && lacks(job, &group.name, *node, resource));
+            let is_current = |alloc: &Alloc| {
+                alloc.job_key == job.row.key && !alloc.is_terminal() && !job.tracked.allocs.outdated.contains(&alloc.id)
+            };
+            nodes.retain(|node| !node.occupants().any(is_current) && lacks(job, &group.name, *node, resource));
         }
         let roomiest = nodes.iter().min_by_key(|node| (Reverse(node.free(resource)), &node.tracked.name))?;
         let mut holders = holders(&nodes, resource);
@@ -109,8 +110,7 @@ fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedNode<'
 }
 
 fn lacks(job: &CheckedJob<'_>, group: &str, node: CheckedNode<'_>, resource: Resource) -> bool {
-    let asked = job.cluster.stored.demand(job.row.origin, &group.into()).of(resource);
-    asked > 0 && node.tracked.capacity.of(resource) > 0 && node.free(resource) < asked
+    node.lacks(job.cluster.stored.demand(job.row.origin, &group.into()), resource)
 }
 
 /// Returns the resource that the group lacks. The scheduler records no new reason when it blocks an evaluation again, so
@@ -143,7 +143,7 @@ pub fn exhausted_resource(obstacle: &Obstacle) -> Option<Resource> {
 fn holders(nodes: &[CheckedNode<'_>], resource: Resource) -> Vec<RoomHolder> {
     let mut amounts = BTreeMap::<JobKey, i64>::new();
     for node in nodes {
-        for alloc in node.live_allocs() {
+        for alloc in node.occupants() {
             let parent = node.cluster.state.job(&alloc.job_key).and_then(|job| job.parent());
             let amount = amounts.entry(parent.unwrap_or_else(|| alloc.job_key.clone())).or_default();
             *amount = amount.saturating_add(node.cluster.demand_of(alloc).of(resource));

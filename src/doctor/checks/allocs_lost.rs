@@ -40,7 +40,12 @@ impl Check for AllocsLost {
             // A job can forbid the replacement of a disconnected allocation, and then nothing waits for a node.
             let given_up =
                 Vec::from_iter(lost.iter().copied().filter(|alloc| ClientStatus::of(alloc.row) == ClientStatus::Lost));
+            let reaction = match ClientStatus::of(first.row) {
+                ClientStatus::Disconnected => Some(NomadReaction::AwaitsClient),
+                _ => (!job.is_replaced(first) && job.tracked.unplaced.is_none()).then_some(NomadReaction::LeavesLost),
+            };
             Diagnosis::new(first.tracked.changed, symptom)
+                .decided_by(reaction.and_then(|reaction| job.setting_of(first, reaction)))
                 .extent(lost.len())
                 .effect_if(job.lacks_replacements(&given_up), SymptomEffect::Unplaced { since: first.tracked.changed })
                 .set_by(move || nodes::loss(job.cluster, first.row, first.tracked.changed.index))

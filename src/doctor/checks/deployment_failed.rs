@@ -1,10 +1,14 @@
 //! The deployment of the job's current version failed.
 
+use std::cmp::Reverse;
 use std::fmt;
 
 use super::*;
+use crate::acts::tasks::TaskFailure;
 use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::settings::{DecidingSetting, FailedRollout};
 use crate::fsm::row::Deployment;
+use crate::health::rollouts::rollback_target;
 use crate::health::timeline::ServiceState;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -35,6 +39,7 @@ impl Check for DeploymentFailed {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::Deployment,
         rank: CheckRank::Result,
+        plural: Some(PluralPhrase { present: "have failed deployments", past: "had failed deployments" }),
         ..CheckInfo::new("deployment_failed", "a failed deployment of the current version")
     };
 
@@ -102,6 +107,11 @@ fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
 }
 
 impl Symptom {
+    /// Returns Nomad's reason for a failed deployment, such as `unhealthy allocations`.
+    pub fn reason_of_failed_deployment(&self) -> Option<&str> {
+        if let Symptom::DeploymentFailed(failed) = self { Some(&failed.deployment.reason) } else { None }
+    }
+
     pub fn is_failed_deployment_of(&self, version: u64) -> bool {
         matches!(self, Symptom::DeploymentFailed(failed) if failed.deployment.version == version)
     }
@@ -178,5 +188,32 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
             .then(|| cluster.act(status.at, status.by.as_ref(), object, ActChange::MarkedFailed));
         return diagnosis.for_reason(failed.id.to_string()).set_by(|| act);
     }
-    diagnosis.about(job, failing.map_or(JobInquiry::FailedDeployment(failed), JobInquiry::TaskFailure))
+    diagnosis
+        .decided_by(cluster.state.known(|| deciding_setting(job, failed, failing)).flatten())
+        .about(job, failing.map_or(JobInquiry::FailedDeployment(failed), JobInquiry::TaskFailure))
+}
+
+/// Returns the setting by which Nomad failed the deployment, or rolled it back.
+fn deciding_setting<'e>(
+    job: &CheckedJob<'e>,
+    failed: &Deployment,
+    failing: Option<FailingTask<'e>>,
+) -> Option<DecidingSetting> {
+    let version = job.version(failed.job_version)?;
+    let (group, _) = failed.groups.iter().max_by_key(|(_, group)| (group.unhealthy, Reverse(group.healthy)))?;
+    let explain = |reaction| job.setting_of_group(version, group, reaction);
+    if rollback_target(failed).is_some() {
+        return explain(NomadReaction::RollsBack);
+    }
+    let mut live = job.unsettled.iter().filter(|alloc| !alloc.row.is_terminal() && is_unhealthy(alloc, failed));
+    let is_too_slow = live.any(|alloc| alloc.tracked.unhealthy_message().is_some());
+    let reaction = match failing {
+        Some(failing) if failing.run.failure == TaskFailure::CLEAN_EXIT => NomadReaction::RestartsAfterExitZero,
+        None if is_too_slow && FailedDeployment::of(job, failed).failure.is_none() => NomadReaction::CallsUnhealthy,
+        _ => NomadReaction::FailsDeployment(FailedRollout {
+            is_at_deadline: failed.description.starts_with("Failed due to progress deadline"),
+            has_stable_version: job.own_history().jobs().any(|older| older.stable && older.version < version.version),
+        }),
+    };
+    explain(reaction)
 }

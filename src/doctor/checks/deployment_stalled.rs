@@ -51,6 +51,7 @@ impl Check for DeploymentStalled {
             let (version, outdated) = (deployment.job_version, job.tracked.allocs.outdated.len());
             let symptom = DeploymentStalled { version, is_retry, reason, healthy, wanted, outdated };
             Diagnosis::new(since, symptom)
+                .decided_by(oldest.and_then(|alloc| job.setting_of(alloc, NomadReaction::AwaitsHealth)))
                 .effect_if(
                     !stall.is_manual && !is_retry && !is_new,
                     SymptomEffect::Delay { since: stall.began, expected: stall.probation },
@@ -123,7 +124,10 @@ impl<'e> Stall<'e> {
         let recovery = job.tracked.timeline.outage().and_then(|outage| {
             Some(outage.recovery?.at).filter(|at| at.elapsed(outage.since) > Some(TIME_TO_PASS_CHECKS))
         });
-        let floor = job.open.stalled_since.or(recovery);
+        // The time in which an allocation could not be placed is not a stall either.
+        let is_first_attempt = |alloc: &CheckedAlloc<'_>| job.reschedule_times(*alloc).is_empty();
+        let placed = oldest.filter(is_first_attempt).map(|alloc| alloc.tracked.placed);
+        let floor = job.open.stalled_since.or(recovery.into_iter().chain(placed).reduce(Mark::max_by_entry));
         let began = floor.into_iter().fold(earlier.unwrap_or(rollout.progressed), Mark::max_by_entry);
         Stall { job, waiting, oldest, began, probation, is_manual }
     }

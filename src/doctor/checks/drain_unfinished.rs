@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::*;
 use crate::acts::job_name;
+use crate::doctor::settings::DecidingSetting;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
 use crate::rows::bodies;
@@ -47,7 +48,10 @@ impl Check for DrainUnfinished {
             let act = nodes::drain(node);
             let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
             let since = act.as_ref().map_or_else(unknown, |act| act.at());
-            Diagnosis::new(since, DrainUnfinished { deadline, is_forced, holders }).set_by(|| act).in_allocs(left)
+            let is_held_up = !is_forced && cluster.has_passed(TIME_TO_PLACE, since);
+            let setting = if is_held_up { slowest_setting(cluster, &left) } else { None };
+            let symptom = DrainUnfinished { deadline, is_forced, holders };
+            Diagnosis::new(since, symptom).decided_by(setting).set_by(|| act).in_allocs(left)
         })
     }
 
@@ -65,6 +69,18 @@ impl Check for DrainUnfinished {
         }
         Some(self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", wording.time(time))))
     }
+}
+
+/// Returns a setting that keeps one of these allocations on the node, although its job could be placed elsewhere.
+fn slowest_setting<'e>(cluster: &'e ClusterView<'e>, allocs: &[&Alloc]) -> Option<DecidingSetting> {
+    let staying = allocs.iter().filter(|alloc| alloc.transition.migrate != Some(true) && !alloc.is_terminal());
+    let settings = staying.filter(|alloc| !holder(cluster, alloc).is_unplaceable).filter_map(|alloc| {
+        let settings = cluster.stored.settings(alloc.job.as_ref()?.origin, &alloc.task_group)?;
+        let setting = DecidingSetting::of(NomadReaction::HoldsUpDrain, settings.tasks().first()?)?;
+        Some((setting, &alloc.job_key))
+    });
+    let (setting, job) = settings.min_by_key(|(setting, job)| (setting.rank(), *job))?;
+    Some(setting.within(Some(format!("job {}", job_name(job)))))
 }
 
 fn holder(cluster: &ClusterView<'_>, alloc: &Alloc) -> DrainHolder {

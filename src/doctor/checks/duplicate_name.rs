@@ -11,10 +11,13 @@ pub struct DuplicateName {
     newer: String,
     /// A name that no live allocation has.
     unused: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    copies: Option<RunningCopies>,
 }
 
 impl Check for DuplicateName {
     const INFO: CheckInfo = CheckInfo::new("duplicate_name", "two live allocations of one version with the same name");
+    const BEFORE_REASON: &'static str = "; ";
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if job.is_on_every_node() {
@@ -46,6 +49,7 @@ impl Check for DuplicateName {
             let numbers: HashSet<i64> = live.filter_map(|row| job.cluster.health.alloc(&row.id).number()).collect();
             let unused = (0..count).find(|number| !numbers.contains(number));
             let symptom = DuplicateName {
+                copies: job.running_copies(&newer.row.task_group),
                 name: newer.tracked.name.to_string(),
                 older: short(&older.row.id),
                 newer: short(&newer.row.id),
@@ -66,8 +70,12 @@ impl Check for DuplicateName {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let DuplicateName { name, older, newer, unused } = self;
+        let DuplicateName { name, older, newer, unused, .. } = self;
         let unused = unused.as_ref().map(|unused| format!(", and none {} {unused}", tense.is())).unwrap_or_default();
         format!("{} two allocations named {name}: {older} and {newer}{unused}", tense.has())
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(self.copies?.words(wording.tense))
     }
 }

@@ -3,8 +3,11 @@
 //! Such an outage is mostly a replacement that is under way. As soon as another check has more to say, its symptom
 //! takes the place of this one.
 
+use std::collections::BTreeSet;
+
 use super::support::waits::AllocWait;
 use super::*;
+use crate::doctor::settings::DecidingSetting;
 use crate::health::losses::{Loss, LossKind};
 use crate::health::timeline::GroupOutage;
 
@@ -37,8 +40,6 @@ impl Check for Interrupted {
         let outage =
             outages_to_list(job).filter(|outage| !is_by_design(outage)).min_by_key(|outage| outage.since.index)?;
         found(move || {
-            let lost = job.allocs().filter(|alloc| alloc.tracked.interrupted == Some(outage.since));
-            let lost = lost.min_by_key(|alloc| &alloc.row.id);
             // An allocation that works again no longer shows when it was interrupted.
             let is_back = |alloc: &CheckedAlloc<'_>| {
                 alloc.row.task_group == outage.group
@@ -47,19 +48,23 @@ impl Check for Interrupted {
                         task.restarts > 0 && task.running_since.is_some() && task.running_since == outage.until
                     })
             };
-            let lost = lost.or_else(|| job.allocs().filter(is_back).min_by_key(|alloc| &alloc.row.id));
+            let lost =
+                last_lost(job, outage).or_else(|| job.allocs().filter(is_back).min_by_key(|alloc| &alloc.row.id));
             let starting = job.starting().find(|alloc| alloc.row.task_group == outage.group);
             let symptom = Interrupted {
                 loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked).kind),
                 wait: starting.map(|alloc| AllocWait::of(job, alloc)),
             };
+            let evicted = lost.map(|last| evicted_with(job, last)).unwrap_or_default();
+            let wait = starting.zip(symptom.wait.as_ref()).and_then(|(alloc, wait)| wait.setting(job, alloc));
             let inquiry = lost.map(|alloc| match job.cluster.alloc(&alloc.row.next) {
                 Some(next) if symptom.loss == Some(LossKind::Update) && next.version() > alloc.version() => {
                     JobInquiry::Replacement { version: alloc.version(), entry: outage.since.index }
                 }
-                _ => JobInquiry::Displacement(alloc, outage.since.index),
+                _ => JobInquiry::Displacement(evicted, outage.since.index),
             });
             Diagnosis::new(outage.since, symptom)
+                .decided_by(wait.or_else(|| setting_of_loss(job, outage)))
                 .about(job, inquiry)
                 .in_allocs(lost.into_iter().chain(starting).map(|alloc| alloc.row))
         })
@@ -81,6 +86,42 @@ impl Check for Interrupted {
     fn reason(&self, wording: Wording) -> Option<String> {
         self.wait.as_ref().map(|wait| wait.words(wording))
     }
+}
+
+fn last_lost<'e>(job: &CheckedJob<'e>, outage: &GroupOutage) -> Option<CheckedAlloc<'e>> {
+    job.allocs().filter(|alloc| alloc.tracked.interrupted == Some(outage.since)).min_by_key(|alloc| &alloc.row.id)
+}
+
+/// Returns the setting by which a drain or an update stopped the last working allocation of a group.
+pub fn setting_of_loss(job: &CheckedJob<'_>, outage: &GroupOutage) -> Option<DecidingSetting> {
+    let last = last_lost(job, outage)?;
+    match Loss::of(last.row, last.tracked).kind {
+        LossKind::Drain => job.setting_of(last, drain_reaction(&evicted_with(job, last))),
+        LossKind::Update => job.setting_of_group(job.row, &outage.group, NomadReaction::UpdatesAll),
+        _ => None,
+    }
+}
+
+/// Returns the group's `last` working allocation, and those that had lost their nodes before it and had no working
+/// replacement yet.
+fn evicted_with<'e>(job: &CheckedJob<'e>, last: CheckedAlloc<'e>) -> Vec<CheckedAlloc<'e>> {
+    let (Some(outage), Some(end)) = (job.tracked.timeline.outage(), last.tracked.interrupted) else {
+        return vec![last];
+    };
+    let is_missing = |alloc: &CheckedAlloc<'_>| {
+        matches!(Loss::of(alloc.row, alloc.tracked).kind, LossKind::Drain | LossKind::LostNode)
+            && alloc.tracked.interrupted.is_some_and(|at| (outage.since.index..=end.index).contains(&at.index))
+            && job.cluster.alloc(&alloc.row.next).is_none_or(|next| next.tracked.interrupted.is_none())
+    };
+    let mut allocs = job.all_allocs(&last.row.task_group);
+    allocs.retain(|alloc| alloc.row.id == last.row.id || is_missing(alloc));
+    allocs
+}
+
+fn drain_reaction(evicted: &[CheckedAlloc<'_>]) -> NomadReaction {
+    let drained = Vec::from_iter(evicted.iter().filter(|alloc| alloc.tracked.is_drained));
+    let nodes = BTreeSet::from_iter(drained.iter().map(|alloc| &alloc.row.node_id));
+    NomadReaction::Migrates { allocs: drained.len() as i64, nodes: nodes.len() }
 }
 
 /// Returns the outages of groups that have lasted long enough to be listed, and from which the job has not recovered.

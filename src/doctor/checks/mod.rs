@@ -59,10 +59,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::acts::short;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, RunningCopies};
 use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
+use crate::doctor::settings::NomadReaction;
 use crate::fsm::table::{RowKey, TableRow};
 use crate::health::Mark;
 use crate::health::runs::FailedTaskFacts;

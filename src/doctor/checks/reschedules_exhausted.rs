@@ -24,6 +24,7 @@ impl Check for ReschedulesExhausted {
                 ReschedulesExhausted { attempts, failure: failing.map(|failing| failing.facts()) },
             )
             .effect(SymptomEffect::Stuck)
+            .decided_by(job.setting_of(alloc, NomadReaction::DoesNotReplace))
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
             .about(job, failing.map(JobInquiry::TaskFailure))

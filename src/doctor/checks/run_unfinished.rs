@@ -41,5 +41,5 @@ impl Check for RunUnfinished {
 /// Asks for the drain, preemption or node failure that ended a run, if the run was killed.
 pub fn kill_of<'e>(cluster: &'e ClusterView<'e>, end: &RunEnd) -> Option<JobInquiry<'e>> {
     let RunOutcome::Killed(_) = end.outcome else { return None };
-    Some(JobInquiry::Displacement(cluster.alloc(&end.alloc)?, end.at.index))
+    Some(JobInquiry::Displacement(vec![cluster.alloc(&end.alloc)?], end.at.index))
 }

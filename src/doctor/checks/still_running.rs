@@ -12,10 +12,14 @@ pub enum StillRunning {
         nodes: NameList,
         /// What the client said when it began to stop the first of them.
         message: Option<String>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        copies: Option<RunningCopies>,
     },
     RolledBack {
         version: u64,
         allocs: NameList,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        copies: Option<RunningCopies>,
     },
     /// These dispatched children of a stopped job are periodic, and go on launching runs.
     Schedules(NameList),
@@ -44,7 +48,7 @@ impl Check for StillRunning {
             StillRunning::ToldToStop { allocs, nodes, .. } => {
                 format!("{runs} {} on {nodes}, which Nomad told to stop", named(allocs))
             }
-            StillRunning::RolledBack { version, allocs } => {
+            StillRunning::RolledBack { version, allocs, .. } => {
                 format!("{runs} version {version}, which was rolled back, in {}", named(allocs))
             }
             StillRunning::Schedules(children) => {
@@ -55,8 +59,14 @@ impl Check for StillRunning {
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
-        let StillRunning::ToldToStop { message: Some(message), .. } = self else { return None };
-        Some(format!("its client said \"{}\"", wording.message(message)))
+        let (copies, message) = match self {
+            StillRunning::ToldToStop { copies, message, .. } => (copies, message.as_deref()),
+            StillRunning::RolledBack { copies, .. } => (copies, None),
+            StillRunning::Schedules(_) => return None,
+        };
+        let said = message.map(|message| format!("its client said \"{}\"", wording.message(message)));
+        let clauses = Vec::from_iter(copies.map(|copies| copies.words(wording.tense)).into_iter().chain(said));
+        (!clauses.is_empty()).then(|| clauses.join("; "))
     }
 }
 
@@ -86,9 +96,11 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))),
             nodes: NameList::of(allocs.iter().map(|alloc| cluster.host_of(alloc.row))),
             message: job.kill_message(first),
+            copies: job.running_copies(&first.row.task_group),
         };
         Diagnosis::new(since, symptom)
             .extent(allocs.len())
+            .decided_by(job.setting_for_slow_stop(first))
             .set_by(move || cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
@@ -114,7 +126,8 @@ fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     }
     found(move || {
         let names = NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id)));
-        Diagnosis::new(since, StillRunning::RolledBack { version: first.version(), allocs: names })
+        let copies = job.running_copies(&first.row.task_group);
+        Diagnosis::new(since, StillRunning::RolledBack { version: first.version(), allocs: names, copies })
             .extent(allocs.len())
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)

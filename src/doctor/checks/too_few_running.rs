@@ -170,11 +170,15 @@ fn not_started<'e>(
 ) -> Diagnosis<'e> {
     let wait = AllocWait::of(job, first);
     let error = wait.error(job, first);
+    let mut outages = job.tracked.timeline.group_outages();
+    let outage = outages.find(|outage| outage.group == first.row.task_group && outage.until.is_none());
+    let setting = wait.setting(job, first).or_else(|| interrupted::setting_of_loss(job, outage?));
     let nodes = NameList::of(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
     Diagnosis::new(since, TooFewRunning::NotStarted { wait, nodes })
         .effect(SymptomEffect::delay(waiting_since(job, first)))
         .about(job, JobInquiry::Delay(first))
         .with_error(error)
+        .decided_by(setting)
         .at(job.place(&all.iter().map(|alloc| &alloc.row.node_id).collect()))
         .in_allocs(all.iter().map(|alloc| alloc.row))
         .next_why(&first.row.id)

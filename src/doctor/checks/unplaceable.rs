@@ -2,7 +2,8 @@
 
 use super::support::obstacles::Obstacles;
 use super::*;
-use crate::acts::placement::{self, UnplacedGroup};
+use crate::acts::placement::{self, Obstacle, UnplacedGroup};
+use crate::doctor::cluster::errors::SchedulerFilter;
 use crate::health::needs::Objection;
 use crate::health::resources::Resource;
 
@@ -71,10 +72,15 @@ impl Check for Unplaceable {
             };
             let closest = groups.first().and_then(|group| group.obstacles.first());
             let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
+            let with_canary = groups.iter().filter(|group| job.lacks_canary(&group.name) && is_crowded_out(group));
+            let setting = with_canary
+                .filter_map(|group| job.group(&group.name))
+                .find_map(|group| job.setting_of_group(job.row, &group.name, NomadReaction::NeedsRoomForCanary));
             let obstacles = Obstacles::of(job, groups, unplaced.last);
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
             let mut diagnosis = Diagnosis::new(unplaced.since, Unplaceable { obstacles })
                 .effect(effect)
+                .decided_by(if matches!(effect, SymptomEffect::Stuck) { None } else { setting })
                 .with_error(error.map(|error| SharedError { is_distinctive: !is_queued, ..error }))
                 .about(job, JobInquiry::Placement)
                 .for_reason(format!("{reason} since {}", unplaced.since.index))
@@ -92,6 +98,12 @@ impl Check for Unplaceable {
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.obstacles.words(wording))
     }
+}
+
+/// Returns true if other allocations are in the way, and not a requirement that the nodes fail to meet.
+fn is_crowded_out(group: &UnplacedGroup) -> bool {
+    let is_limit = |one| matches!(SchedulerFilter::of(one), Some(SchedulerFilter::Distinct | SchedulerFilter::Claims));
+    group.lacks_room() || group.obstacles.iter().any(|one| is_limit(one) || matches!(one, Obstacle::PortTaken { .. }))
 }
 
 /// Returns true if new nodes cannot be expected to help, because no known node could take the group even if it were up,

@@ -35,6 +35,8 @@ pub enum FailedStep {
     Pull,
     Download,
     Mount,
+    /// The client looked for a CNI plugin, to set up a network of its own for the allocation.
+    NetworkPlugin,
     VaultLogin,
     VaultRead,
     ConsulLogin,
@@ -102,6 +104,8 @@ pub struct ClientError {
     /// The names at which the reason points, such as the image that was not found or the host that did not answer.
     /// It is empty if the error is not recognised.
     pub subjects: Vec<String>,
+    /// The host of the image or the artifact that could not be fetched.
+    pub server: Option<String>,
     /// The Nomad variables in the error, each as `path@namespace.region`.
     pub variables: Vec<String>,
 }
@@ -170,10 +174,20 @@ impl ClientError {
                 break;
             }
         }
+        let server = match (kind.step, names.first()) {
+            (FailedStep::Pull, Some(image)) => Some(registry_of(image).to_owned()),
+            (FailedStep::Download, Some(source)) => host(source).map(str::to_owned),
+            _ => None,
+        };
         let mut subjects = Vec::from_iter(names.into_iter().filter_map(|name| subject(name, kind)).map(str::to_owned));
         subjects.dedup();
         let variables = message.names_in(phrases::VARIABLE_CALL).into_iter().map(str::to_owned).collect();
-        ClientError { kind, words: message.words, subjects, variables }
+        ClientError { kind, words: message.words, subjects, server, variables }
+    }
+
+    /// Returns true if the error says only that a health check has failed, which can have any reason.
+    pub fn is_failed_check(&self) -> bool {
+        self.words.starts_with("healthcheck")
     }
 
     /// Returns true if the error calls one thing missing or forbidden, even if it is not recognised otherwise.
@@ -198,8 +212,12 @@ fn subject(name: &str, kind: ErrorKind) -> Option<&str> {
     (!part.is_empty()).then_some(part)
 }
 
+pub fn registry_of(image: &str) -> &str {
+    host(image).unwrap_or("docker.io")
+}
+
 /// Returns the host of a URL or of an image. An image such as `redis:7` has none.
-fn host(name: &str) -> Option<&str> {
+pub fn host(name: &str) -> Option<&str> {
     let address = name.split_once("://").map_or(name, |(_, rest)| rest);
     match address.split_once('/') {
         Some((authority, _)) => authority.rsplit('@').next().filter(|host| host.contains(['.', ':'])),

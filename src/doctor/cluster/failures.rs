@@ -9,6 +9,7 @@ use super::job::{CheckedAlloc, CheckedJob};
 use super::view::{CheckedNode, ClusterView};
 use crate::acts::tasks::TaskFailure;
 use crate::fsm::id::Id;
+use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::{FailureRun, TrackedTask};
@@ -92,6 +93,16 @@ impl<'e> CheckedJob<'e> {
                 tasks.clear();
             }
             tasks
+        })
+    }
+
+    /// Returns when a task last failed as the `quoted` one did, or `None` while a client keeps trying such a task.
+    pub fn last_attempt_like(&self, quoted: FailingTask<'e>) -> Option<Mark> {
+        let kind = |failing: &FailingTask<'e>| failing.error(self.cluster).map(|error| error.kind);
+        let tasks = self.cluster.state.as_far_as_known(|| self.failing_tasks());
+        let mut alike = tasks.iter().filter(|failing| kind(failing) == kind(&quoted)).chain([&quoted]);
+        alike.try_fold(quoted.run.latest, |last, failing| {
+            failing.alloc.row.is_terminal().then(|| last.max_by_entry(failing.run.latest))
         })
     }
 

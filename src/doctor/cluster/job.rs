@@ -3,6 +3,8 @@
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
+use serde::{Deserialize, Serialize};
+
 use super::failures::FailingTask;
 use super::view::ClusterView;
 use crate::acts::placement::{UnplacedGroup, of_stored};
@@ -12,6 +14,7 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::allocs::TrackedAlloc;
 use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
+use crate::health::group_settings::JobSetting::Canary;
 use crate::health::jobs::TrackedJob;
 use crate::health::live_checks::AllocChecks;
 use crate::health::needs::JobNeeds;
@@ -20,6 +23,7 @@ use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
 
 use crate::rows::Row;
 use crate::types::Index;
+use crate::words::Tense;
 
 pub(crate) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,
@@ -192,6 +196,31 @@ impl<'e> CheckedJob<'e> {
         Some(&group.name)
     }
 
+    /// Returns true if an allocation of this group that finds no node is a canary: the group has all that it asks for,
+    /// and its update begins with canaries that have not been promoted.
+    pub fn lacks_canary(&self, group: &str) -> bool {
+        let (Some(own), true) = (self.group(group), self.is_service()) else { return false };
+        let mut outdated = self.tracked.allocs.outdated.iter().filter_map(|id| self.cluster.state.untraced().alloc(id));
+        let is_promoted = |deployment: &Deployment| {
+            let mut groups = deployment.groups.iter();
+            groups.any(|(name, state)| *name == own.name && (state.promoted || state.desired_canaries == 0))
+        };
+        self.counts(group).placed() >= own.count
+            && outdated.any(|alloc| alloc.task_group == own.name)
+            && self.cluster.stored.settings(self.row.origin, &own.name).is_some_and(|all| all.number(Canary) > 0)
+            && !self.current_deployment().is_some_and(is_promoted)
+    }
+
+    /// Returns how many allocations of a service's group Nomad calls running, and how many the job wants.
+    pub fn running_copies(&self, group: &str) -> Option<RunningCopies> {
+        if !self.is_service() || self.row.stop {
+            return None;
+        }
+        let wanted = self.group(group)?.count;
+        let running = self.rows().filter(|alloc| *alloc.task_group == *group && alloc.client_status == "running");
+        Some(RunningCopies { running: running.count() as i64, wanted })
+    }
+
     /// Whether a group is down, if the allocations that only run between two failures do not count.
     pub fn is_down(&self) -> bool {
         let unsteady = self.unsteady();
@@ -304,6 +333,30 @@ impl<'e> CheckedJob<'e> {
 
     pub fn active_deployment(&self) -> Option<&'e Deployment> {
         self.deployments().pop().filter(|deployment| deployment.is_active())
+    }
+}
+
+/// Ledgers store this type.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RunningCopies {
+    pub running: i64,
+    pub wanted: i64,
+}
+
+impl RunningCopies {
+    /// `3 copies run, 1 more than the job wants`.
+    pub fn words(self, tense: Tense) -> String {
+        let RunningCopies { running, wanted } = self;
+        let copies = match running {
+            1 => format!("1 copy {}", tense.pick("runs", "ran")),
+            _ => format!("{running} copies {}", tense.pick("run", "ran")),
+        };
+        let wants = tense.pick("wants", "wanted");
+        match running.saturating_sub(wanted) {
+            0 => format!("{copies}, as many as the job {wants}"),
+            more @ 1.. => format!("{copies}, {more} more than the job {wants}"),
+            fewer => format!("{copies}, {} fewer than the job {wants}", fewer.unsigned_abs()),
+        }
     }
 }
 

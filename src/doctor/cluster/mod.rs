@@ -7,6 +7,7 @@ pub mod failures;
 pub mod job;
 pub mod nodes;
 pub mod retries;
+mod room;
 pub mod targets;
 pub mod track_record;
 pub mod tracker;

@@ -4,7 +4,6 @@ use super::job::{CheckedAlloc, CheckedJob};
 use super::versions::JobVersion;
 use super::view::ClusterView;
 use crate::fsm::row::Eval;
-use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::tasks::{TaskRun, TrackedTask};
@@ -45,7 +44,7 @@ pub fn has_never_worked(job: &CheckedJob<'_>) -> bool {
     }
     let is_deletion = |act: &RecentAct| act.is_deletion;
     let was_purged = cluster.health.acts.on(&ActTarget::Job(row.key.clone())).iter().any(is_deletion);
-    let was_stable = cluster.state.versions(&fold(&row.key)).iter().any(|version| version.stable);
+    let was_stable = job.own_history().jobs().any(|version| version.stable);
     if job.tracked.worked_before_collection || was_purged || was_stable {
         return false;
     }

@@ -8,7 +8,8 @@ use super::aspects::{Aspect, ChangedField, changed_fields};
 use super::job::CheckedJob;
 use super::view::ClusterView;
 use crate::acts::job_changes::JobChange;
-use crate::acts::versions::KeptVersion;
+use crate::acts::senders::Sender;
+use crate::acts::versions::{HistoryVersion, JobHistory, VersionRows};
 use crate::fsm::row::Job;
 use crate::fsm::state::fold;
 use crate::health::Mark;
@@ -18,84 +19,56 @@ use crate::health::rollouts::rollback_target;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
-/// The versions that Nomad keeps of one job, the oldest first.
-pub struct VersionHistory<'e> {
-    cluster: &'e ClusterView<'e>,
-    kept: Vec<KeptVersion>,
-}
+pub type VersionHistory<'e> = JobHistory<'e, &'e ClusterView<'e>>;
 
 /// One version of a job, and the act that made it.
-#[derive(Clone, Copy)]
-pub struct JobVersion<'v> {
-    cluster: &'v ClusterView<'v>,
-    kept: &'v KeptVersion,
-    older: &'v [KeptVersion],
-    /// A deployment of this version succeeded, or one of a later version that did not change the same fields.
-    pub was_stable: bool,
+pub type JobVersion<'v> = HistoryVersion<'v, &'v ClusterView<'v>>;
+
+impl VersionRows for &ClusterView<'_> {
+    fn row_of(self, job: &Arc<Job>) -> Option<Rc<Row>> {
+        self.stored.version(job)
+    }
 }
 
 impl<'e> VersionHistory<'e> {
     pub fn of(cluster: &'e ClusterView<'e>, job: &JobKey) -> Self {
-        let kept = match cluster.state.versions(&fold(job)) {
-            [] => Vec::new(),
-            _ => KeptVersion::all(job, cluster.state.untraced(), cluster.stored, &cluster.stored.variables),
-        };
-        VersionHistory { cluster, kept }
-    }
-
-    /// The versions up to an entry, the newest first. They end with the last one whose changes are known.
-    pub fn until(&self, by: Index) -> impl Iterator<Item = JobVersion<'_>> {
-        let count = self.kept.partition_point(|version| version.job.job_modify_index <= by);
-        (0..count).rev().map_while(|position| {
-            let (kept, older) = (self.kept.get(position)?, self.kept.get(..position)?);
-            let version = JobVersion { cluster: self.cluster, kept, older, was_stable: kept.job.stable };
-            (kept.job.version == 0 || version.previous().is_some()).then_some(version)
-        })
+        JobHistory::new(job, cluster.state.versions(&fold(job)), cluster)
     }
 
     /// The versions up to an entry that changed this aspect of a group, the newest first. The registration is one.
     pub fn changes<'v>(&'v self, group: &'v str, aspect: Aspect, by: Index) -> impl Iterator<Item = JobVersion<'v>> {
+        let history: &'v VersionHistory<'v> = self;
         let mut was_stable = false;
-        self.until(by).filter_map(move |version| {
+        history.until(by).filter_map(move |mut version| {
             was_stable |= version.was_stable;
-            let has_changed = version.number() == 0 || !version.changed_fields(group, aspect).is_empty();
-            has_changed.then(|| JobVersion { was_stable: std::mem::take(&mut was_stable), ..version })
+            if version.number() > 0 && version.changed_fields(group, aspect).is_empty() {
+                return None;
+            }
+            version.was_stable = std::mem::take(&mut was_stable);
+            Some(version)
         })
-    }
-
-    /// The version that the job had at an entry.
-    pub fn current_at(&self, entry: Index) -> Option<JobVersion<'_>> {
-        let (earlier, later) = self.kept.split_at(self.kept.partition_point(|kept| kept.job.job_modify_index <= entry));
-        // Tagged versions outlive their neighbours.
-        if later.first().is_some_and(|next| next.previous(earlier).is_none()) {
-            return None;
-        }
-        let (kept, older) = earlier.split_last()?;
-        Some(JobVersion { cluster: self.cluster, kept, older, was_stable: kept.job.stable })
     }
 }
 
 impl<'v> JobVersion<'v> {
-    pub fn number(self) -> u64 {
-        self.kept.job.version
+    fn cluster(self) -> &'v ClusterView<'v> {
+        self.rows
     }
 
-    pub fn row(self) -> &'v Row {
-        &self.kept.row
-    }
-
-    /// The row of the version before this one.
-    pub fn previous(self) -> Option<&'v Row> {
-        self.kept.previous(self.older).map(|previous| &previous.row)
-    }
-
-    fn request(self) -> Option<&'v RecentAct> {
-        self.cluster.health.acts.at(&ActTarget::Job(self.kept.job.key.clone()), self.kept.job.job_modify_index)
+    pub fn request(self) -> Option<&'v RecentAct> {
+        self.cluster().health.acts.at(&ActTarget::Job(self.job().key.clone()), self.job().job_modify_index)
     }
 
     pub fn at(self) -> Mark {
-        let stored = || Mark::at(self.kept.job.job_modify_index, self.kept.time(self.older).unwrap_or(0));
+        let stored = || Mark::at(self.job().job_modify_index, self.time().unwrap_or(0));
         self.request().map_or_else(stored, |act| act.at)
+    }
+
+    pub fn sender(self) -> Option<Sender> {
+        match self.request() {
+            Some(act) => act.by.clone(),
+            None => self.submitter().map(|accessor| self.cluster().senders.of_accessor(accessor)),
+        }
     }
 
     pub fn changed_fields(self, group: &str, aspect: Aspect) -> Vec<ChangedField<'v>> {
@@ -104,13 +77,13 @@ impl<'v> JobVersion<'v> {
 
     /// Returns what this version and the one before it need of a node.
     pub fn needs_before_and_after(self) -> Option<[Rc<JobNeeds>; 2]> {
-        Some([self.kept.previous(self.older)?, self.kept].map(|version| self.cluster.stored.needs(version.job.origin)))
+        Some([self.before()?, self].map(|version| self.cluster().stored.needs(version.job().origin)))
     }
 
     /// Returns the version of which this one is a copy, if the failed deployment of the previous version made it.
     fn rolled_back_to(self) -> Option<u64> {
-        let job = &self.kept.job;
-        let mut deployments = self.cluster.state.deployments_of(&job.key).filter(|deployment| {
+        let job = self.job();
+        let mut deployments = self.cluster().state.deployments_of(&job.key).filter(|deployment| {
             deployment.job_create_index == job.indexes.create.0
                 && deployment.job_version.checked_add(1) == Some(job.version)
         });
@@ -118,12 +91,7 @@ impl<'v> JobVersion<'v> {
     }
 
     pub fn act(self) -> KnownAct {
-        let JobVersion { cluster, kept, older, .. } = self;
-        let by = match self.request() {
-            Some(act) => act.by.clone(),
-            None => kept.submitter(older).map(|accessor| cluster.senders.of_accessor(accessor)),
-        };
-        let changes = kept.changes(older).unwrap_or_default();
+        let changes = self.changes().unwrap_or_default();
         let is_scaling = !changes.is_empty() && changes.iter().all(|change| matches!(change, JobChange::Count { .. }));
         let change = match (self.number(), self.request().and_then(|act| act.reason.as_ref())) {
             (0, _) => ActChange::Created,
@@ -134,7 +102,7 @@ impl<'v> JobVersion<'v> {
                 None => ActChange::Updated { version, changes },
             },
         };
-        cluster.act(self.at(), by.as_ref(), ChangedObject::Job(kept.job.key.clone()), change)
+        self.cluster().act(self.at(), self.sender().as_ref(), ChangedObject::Job(self.job().key.clone()), change)
     }
 }
 
@@ -149,9 +117,13 @@ impl<'e> CheckedJob<'e> {
         if self.is_child() { self.row.indexes.create } else { since.index }
     }
 
+    /// Returns the versions of the job itself, even if it is a run.
+    pub fn own_history(&self) -> VersionHistory<'e> {
+        VersionHistory::of(self.cluster, &self.row.key)
+    }
+
     /// Returns a version of the job, if Nomad still keeps it.
     pub fn version(&self, number: u64) -> Option<&'e Arc<Job>> {
-        let mut versions = self.cluster.state.versions(&fold(&self.row.key)).iter();
-        versions.find(|version| version.key == self.row.key && version.version == number)
+        self.own_history().jobs().find(|version| version.version == number)
     }
 }

@@ -18,7 +18,6 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName, TableRow};
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
-use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::StoredValues;
 use crate::health::{HealthRecord, Mark};
 use crate::types::{Index, JobKey};
@@ -152,11 +151,6 @@ impl<'e> ClusterView<'e> {
         job.map(|job| job.text("Region").to_owned()).unwrap_or_default()
     }
 
-    /// Returns what an allocation asks of its node.
-    pub fn demand_of(&self, alloc: &Alloc) -> ResourceAmounts {
-        alloc.job.as_ref().map(|job| self.stored.demand(job.origin, &alloc.task_group)).unwrap_or_default()
-    }
-
     pub fn alloc(&self, id: &Id) -> Option<CheckedAlloc<'e>> {
         Some(CheckedAlloc { row: self.state.alloc(id)?, tracked: self.health.alloc(id) })
     }
@@ -211,17 +205,6 @@ impl<'e> ClusterView<'e> {
 }
 
 impl<'e> CheckedNode<'e> {
-    /// Returns the allocations that take up room on the node.
-    pub fn live_allocs(self) -> impl Iterator<Item = &'e Alloc> {
-        self.cluster.allocs_on(&self.row.id).map(|alloc| alloc.row).filter(|alloc| !alloc.is_terminal())
-    }
-
-    /// The result is negative if the node has become too small for its allocations.
-    pub fn free(self, resource: Resource) -> i64 {
-        let held = self.live_allocs().map(|alloc| self.cluster.demand_of(alloc).of(resource));
-        held.fold(self.tracked.capacity.of(resource), i64::saturating_sub)
-    }
-
     pub fn is_down(&self) -> bool {
         self.tracked.is_down
     }

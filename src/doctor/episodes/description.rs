@@ -13,6 +13,7 @@ use crate::doctor::checks::support::terms::{NeededObject, ProblemEvidence, Probl
 use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem};
 use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::settings::DecidingSetting;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 
@@ -38,6 +39,11 @@ pub struct Description {
     /// The error or the obstacle that `explanation` is about; `None` if the evidence does not have it, or no longer does.
     pub reason: Option<String>,
     pub error_kind: Option<ErrorKind>,
+    /// When the task last failed, if the error is an outside fault and Nomad is not trying again now.
+    #[serde(default)]
+    pub given_up: Option<Mark>,
+    #[serde(default)]
+    pub setting: Option<DecidingSetting>,
     pub evidence: ProblemEvidence,
     pub error: Option<SharedError>,
     pub place: Option<Place>,

@@ -14,7 +14,7 @@ use super::description::Description;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::facts::{OtherTargets, ProblemFacts, StageFacts};
+use crate::doctor::problems::facts::{DatedError, OtherTargets, ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::doctor::severity::{self, ProblemCourse};
@@ -34,6 +34,8 @@ pub(crate) struct Episode {
     older_check: Option<CheckId>,
     /// Only an outage has more than one stage.
     stages: Vec<Stage>,
+    #[serde(default)]
+    errors: Vec<DatedError>,
     /// How much of the job runs now.
     supply: Option<Supply>,
     fewest_running: Option<Supply>,
@@ -166,6 +168,7 @@ impl Episode {
             self.has_paged |= description.is_error();
             let since = description.since;
             self.share_explanation(&description);
+            self.note_error(&description, now);
             let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
                 // The job was short before, but the wait for a retry or for the repair begins only now.
                 let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
@@ -182,6 +185,8 @@ impl Episode {
             };
             let has_facts = |one: &Description| !matches!(one.symptom, Symptom::Older(_));
             let badness = |one: &Description| (one.is_fault || one.is_error(), one.extent, has_facts(one));
+            // A setting explains only a moment of the symptom, such as the wait for a replacement.
+            let setting = description.setting.clone().or(stage.worst.setting.take());
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
             } else if !description.has_other_reason(&stage.worst) {
@@ -192,8 +197,34 @@ impl Episode {
                     stage.worst.symptom = description.symptom.clone();
                 }
             }
+            stage.worst.setting = setting;
             (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }
+    }
+
+    /// Remembers the error of a failing task with its start.
+    fn note_error(&mut self, description: &Description, now: Mark) {
+        let symptom = &description.symptom;
+        let (Some(failure), Some(_), Some(error)) = (symptom.failure(), symptom.scope(), &description.error) else {
+            return;
+        };
+        // A run of failures keeps its start when its error changes.
+        let is_new_run = self.errors.iter().all(|known| known.since.index != description.since.index);
+        let since = if is_new_run { description.since } else { now };
+        self.add_error(DatedError { failure: failure.clone(), pattern: error.pattern.clone(), since });
+    }
+
+    /// Keeps the first error of an outage, and the latest ones.
+    fn add_error(&mut self, error: DatedError) {
+        const MOST_ERRORS: usize = 3;
+        if self.outage.is_none() || self.errors.iter().any(|known| known.pattern == error.pattern) {
+            return;
+        }
+        if self.errors.len() >= MOST_ERRORS {
+            self.errors.remove(1);
+        }
+        self.errors.push(error);
+        self.errors.sort_by_key(|known| known.since.index);
     }
 
     /// Counts the failure that ends a crash loop. The check no longer finds the loop then, because no retry follows.
@@ -320,6 +351,8 @@ impl Episode {
             until: stage.until,
             explanation: stage.shown().explanation.clone(),
             error_kind: stage.shown().error_kind,
+            given_up: stage.shown().given_up,
+            setting: stage.shown().setting.clone(),
         });
         problem.links.lowest = self.outage.as_ref().and_then(OutageReading::measure);
         problem.links.facts = Some(Arc::new(ProblemFacts {
@@ -327,6 +360,7 @@ impl Episode {
             is_outage: self.outage.is_some(),
             stages: stages.collect(),
             described,
+            errors: if self.errors.len() > 1 { self.errors.clone() } else { Vec::new() },
             supply: supply.filter(|supply| supply.is_short() || wants_counts),
             others: None,
             is_collected: false,

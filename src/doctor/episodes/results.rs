@@ -7,7 +7,7 @@ use crate::acts::{job_name, short};
 use crate::coverage::{TableSet, Traced, topics};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
-use crate::doctor::checks::support::inquiry::Inquiry;
+use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
@@ -200,6 +200,7 @@ impl<'e> CheckResult<'e> {
             error,
             mut place,
             needs,
+            setting,
             wants_counts,
         } = (self.diagnosis)();
         let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));
@@ -239,6 +240,14 @@ impl<'e> CheckResult<'e> {
         let external = error_kind
             .filter(|kind| kind.reason == FailureReason::Unreachable || !never_worked)
             .and_then(ErrorKind::system);
+        let is_outside_fault = error_kind.is_some_and(ErrorKind::is_outside_fault);
+        // A parent keeps trying with each run.
+        let given_up = match (self.job, &inquiry) {
+            (Some(job), _) if !is_outside_fault || job.row.is_parent() => None,
+            (_, Inquiry::Job(job, JobInquiry::TaskFailure(failing))) => job.last_attempt_like(*failing),
+            (Some(_), _) => Some(since),
+            (None, _) => None,
+        };
         let harm = match job {
             Some(job) => MeasuredHarm::of(job, never_worked),
             None => MeasuredHarm { has_never_worked: never_worked, ..MeasuredHarm::default() },
@@ -263,6 +272,8 @@ impl<'e> CheckResult<'e> {
             next: Some(next),
             reason,
             error_kind,
+            given_up,
+            setting,
             last_seen,
             extent,
             wants_counts,

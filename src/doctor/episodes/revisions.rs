@@ -97,7 +97,7 @@ impl Revisions {
         self.advice_inputs.retain(|target, inputs| {
             let is_outdated = inputs.has_expired(now)
                 || (inputs.reads_nodes && have_nodes_changed)
-                || inputs.dependency.as_ref().is_some_and(|dependency| changed.contains(dependency));
+                || inputs.dependencies.iter().any(|dependency| changed.contains(dependency));
             outdated.extend(is_outdated.then(|| target.clone()));
             !is_outdated
         });

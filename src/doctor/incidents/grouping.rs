@@ -25,6 +25,7 @@ const RULES: [Rule; 7] = [by_proven_cause, by_error, by_kind_of_refusal, by_plac
 const MANY_REFUSALS: usize = 4;
 /// Fewer jobs or nodes than this can fail at the same time by chance.
 const FEWEST_AT_ONSET: usize = 3;
+const MANY_SILENT_NODES: usize = 5;
 
 pub(super) fn group<'m>(members: &'m [IncidentMember<'m>]) -> Vec<Group<'m>> {
     let mut chains = BTreeMap::new();
@@ -148,13 +149,20 @@ fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
 
 fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
     join(groups, Timing::SameOnset, onset_kind, |series| {
-        // Jobs in different pools stay apart. 0.4.0 stored no place for a failed deployment, so that joins the first pool.
+        if nodes::are_related(&Vec::from_iter(series.iter().map(|group| group.lead))) {
+            return merged_by_onset(series);
+        }
+        // Different pools stay apart. 0.4.0 stored no place for a failed deployment, so that joins the first pool.
         let pool_of = |group: &Group<'_>| group.lead.place().and_then(|place| place.pool.clone());
         let first_pool = series.iter().find_map(pool_of);
+        // Nodes share nothing by being in the default pool, so only many of them go silent together beyond chance.
+        let are_few = series.len() < MANY_SILENT_NODES;
         let key = |group: &Group<'_>| match group.lead.place() {
-            _ if group.lead.is_node() => Some(None),
-            Some(_) => pool_of(group).map(Some),
-            None => Some(first_pool.clone()),
+            _ if are_few && group.lead.check == Some(CheckId::NodeDown) => {
+                pool_of(group).filter(|pool| !["", "default"].contains(&&**pool)).map(Some)
+            }
+            Some(place) if !group.lead.is_node() || place.pool.is_some() => pool_of(group).map(Some),
+            _ => Some(first_pool.clone()),
         };
         join(series, Timing::SameOnset, key, merged_by_onset)
     })
@@ -212,3 +220,6 @@ fn by_rollout(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
     others.extend(rollouts);
     others
 }
+
+#[cfg(test)]
+mod tests;

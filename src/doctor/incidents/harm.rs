@@ -40,10 +40,6 @@ impl<'m> JobHarm<'m> {
         if self.is_some_unsteady { "running steadily" } else { "running" }
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.jobs.is_empty()
-    }
-
     /// `; 7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
     pub fn words(&self, subject: impl Fn(usize) -> String, tense: Tense) -> String {
         self.clauses(subject, tense).iter().flat_map(|clause| ["; ", clause.as_str()]).collect()
@@ -78,7 +74,8 @@ impl<'m> JobHarm<'m> {
     }
 
     /// `; 14 of them have nothing running`, for a sentence that has already counted `mentioned` of the jobs.
-    pub fn words_after(&self, mentioned: usize, tense: Tense) -> String {
+    /// `has_others` is true if that sentence has also counted jobs whose problems have ended.
+    pub fn words_after(&self, mentioned: usize, has_others: bool, tense: Tense) -> String {
         let more = match self.jobs.len().saturating_sub(mentioned) {
             0 => String::new(),
             more => format!("; {more} more {} affected", are(more, tense)),
@@ -86,7 +83,7 @@ impl<'m> JobHarm<'m> {
         let running = self.running();
         match self.down.len() {
             0 => more,
-            down if more.is_empty() && down == self.jobs.len() && down > 1 => {
+            down if more.is_empty() && !has_others && down == self.jobs.len() && down > 1 => {
                 format!("; none of them {} anything {running}", tense.has())
             }
             down if more.is_empty() => format!("; {down} of them {} nothing {running}", tense.have(down)),
@@ -110,10 +107,19 @@ pub(super) fn state(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let check = members.first().and_then(|first| first.check);
     let check = check.filter(|check| count > 1 && members.iter().all(|member| member.check == Some(*check)));
     match check.and_then(|check| check.info().plural_words(tense)) {
-        Some(phrase) => phrase.to_owned(),
+        Some(phrase) => phrase.to_owned() + &reason_of_deployments(members).unwrap_or_default(),
         None if count > 1 && members.iter().all(|member| fails(member)) => tense.pick("fail", "failed").to_owned(),
         None => format!("{} affected", are(count, tense)),
     }
+}
+
+/// Returns ` (unhealthy allocations)`, if these are all failed deployments for which Nomad gives the same reason.
+fn reason_of_deployments(members: &[&IncidentMember<'_>]) -> Option<String> {
+    let reasons = members.iter().map(|member| {
+        member.problem.links.facts.as_ref()?.described_stages().next()?.symptom.reason_of_failed_deployment()
+    });
+    let reasons = reasons.collect::<Option<BTreeSet<_>>>()?;
+    if reasons.len() == 1 { Some(format!(" ({})", reasons.first()?)) } else { None }
 }
 
 /// Returns the error of all these problems, with `…` for the words in which they differ.

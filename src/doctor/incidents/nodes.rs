@@ -103,6 +103,15 @@ fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bo
     has_contrast && spread.nodes < spread.cluster_size && (spread.is_nearly_all() || spread.is_beyond_chance())
 }
 
+/// Returns true if these problems are of nodes that have more in common than their time: they are most of the cluster,
+/// or they share a trait that most nodes lack.
+pub(super) fn are_related(members: &[&IncidentMember<'_>]) -> bool {
+    let cluster_size = places(members).map(|place| place.cluster_size).max().unwrap_or_default();
+    let is_rare = |text: &&str| 2 * TraitSpread::of(members, text).nodes <= cluster_size;
+    members.iter().all(|member| member.is_node())
+        && (2 * count_objects(members) > cluster_size || common_traits(members).iter().any(is_rare))
+}
+
 /// Returns the place that all these problems share, if the evidence blames it.
 pub(super) fn shared(members: &[&IncidentMember<'_>]) -> Option<SharedPlace> {
     if let Some(node) = common_node(members).filter(|_| places(members).any(|place| place.cluster_size > 1)) {

@@ -204,13 +204,9 @@ impl<'a> Story<'a> {
         let traits = self.commonality(subjects, tense, &now);
         let (jobs, are_jobs) = (JobHarm::of(self.current.iter()), leads.iter().all(|lead| lead.is_job()));
         let harm = if are_jobs {
-            jobs.words_after(remaining.len(), self.tense())
-        } else if !jobs.is_empty() {
-            jobs.words(|count| counted(count, "job"), self.tense())
-        } else if self.were_allocations_replaced() {
-            "; their allocations were replaced".to_owned()
+            jobs.words_after(remaining.len(), !is_whole, self.tense())
         } else {
-            String::new()
+            jobs.words(|count| counted(count, "job"), self.tense())
         };
         let SharedTraits { count, place, .. } = &traits;
         let text = format!("{count}{}{harm}", traits.whole_details());
@@ -237,11 +233,6 @@ impl<'a> Story<'a> {
         let down = self.current.iter().filter(|one| one.problem.open && one.check == Some(CheckId::NodeDown)).count();
         let is_flapping = nodes.iter().any(|node| node.check == Some(CheckId::NodeFlapping));
         (down > 0 && is_flapping).then(|| format!(" ({down} {} down now)", harm::are(down, Tense::Present)))
-    }
-
-    fn were_allocations_replaced(&self) -> bool {
-        self.current.iter().all(|member| member.problem.open && member.check == Some(CheckId::NodeDown))
-            && self.group.members.iter().any(|member| member.is_job())
     }
 
     /// Counts the `subjects`, and says what they have in common. `now` follows the count, and says how they stand now.

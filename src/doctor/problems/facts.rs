@@ -7,13 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use super::problem::{Problem, ProblemStage};
 use super::reasoning::Exposure;
+use crate::acts::trouble::Trouble;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ErrorKind;
+use crate::doctor::settings::DecidingSetting;
 use crate::health::Mark;
+use crate::health::runs::FailedTaskFacts;
 use crate::health::timeline::Supply;
 use crate::types::Index;
 use crate::words::{Tense, counted};
@@ -29,6 +32,9 @@ pub(crate) struct ProblemFacts {
     pub(crate) stages: Vec<StageFacts>,
     /// The positions of the stages that the sentence describes, the most telling first.
     pub(crate) described: Vec<usize>,
+    /// The different errors of an outage, the oldest first. It is empty unless there are several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) errors: Vec<DatedError>,
     /// How much of the job runs, or ran at its worst.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) supply: Option<Supply>,
@@ -54,6 +60,27 @@ pub(crate) struct StageFacts {
     pub explanation: Arc<CauseExplanation>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_kind: Option<ErrorKind>,
+    /// When the last attempt failed, if the error is an outside fault and Nomad is not trying again now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub given_up: Option<Mark>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setting: Option<DecidingSetting>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct DatedError {
+    pub failure: FailedTaskFacts,
+    /// Errors with the same pattern count as one.
+    pub pattern: String,
+    pub since: Mark,
+}
+
+/// The setting that explains what Nomad does about a problem, as JSON has it.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct WordedSetting {
+    #[serde(flatten)]
+    pub setting: DecidingSetting,
+    pub text: String,
 }
 
 /// The other runs of a parent, or the other instances of a service, that have or had the same symptom.
@@ -131,6 +158,18 @@ impl ProblemFacts {
             Some(stage.symptom.phrase(stage.wording(audience)).reason? + &self.scope_words(stage, audience))
         });
         self.with_further_symptoms(first.unwrap_or_default(), audience)
+    }
+
+    /// Words an error for a line below the problem's sentence. A message that the sentence quotes is left out.
+    pub(crate) fn words_beside_reason(&self, failure: &FailedTaskFacts, today: Option<Timestamp>) -> String {
+        let mut quoted = self.described_stages().filter_map(|stage| stage.symptom.failure());
+        let mut failure = failure.clone();
+        if quoted.any(|own| *own == failure)
+            && let Trouble::Killed { message } | Trouble::NotStarted { message, .. } = &mut failure.trouble
+        {
+            *message = None;
+        }
+        Wording { tense: Tense::Past, audience: Audience::Person { today } }.failure(&failure)
     }
 
     /// The remark that follows the name of a run if other runs had the symptom before it.
@@ -233,6 +272,9 @@ impl Problem {
                 .find_map(|stage| stage.explanation.exposure())
                 .filter(|act| !facts.suspects(act))
                 .map(Exposure::of);
+            let setting =
+                facts.described_stages().filter_map(|stage| stage.setting.as_ref()).min_by_key(|one| one.rank());
+            self.setting = setting.map(|one| Box::new(WordedSetting { text: one.words(), setting: one.clone() }));
             self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
         }
     }

@@ -2,12 +2,16 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::facts::ProblemFacts;
 use super::problem::Problem;
 use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::causes::handover::CauseHandover;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ActChange;
 use crate::health::Mark;
@@ -107,44 +111,44 @@ impl Problem {
         self.open && collected.is_some_and(|at| later.is_within(COLLECTED_JOB_MEMORY, at))
     }
 
-    /// Returns the cause of a problem that a later replay describes anew. That replay may not see the cause, so the
-    /// known one stays for as long as the symptom does.
-    fn lasting_cause(&self, later: &Problem) -> Option<ProblemCause> {
-        let found = later.cause.clone().filter(|cause| !cause.is_restore() || cause.index <= self.since.index);
-        if self.check != later.check && self.links.error != later.links.error {
-            return found;
-        }
-        let found = found.filter(|cause| cause.index <= self.since.index);
-        // An older release did not check that its cause bears on the symptom, so any better answer replaces that.
-        let has_better_answer =
-            found.as_ref().is_some_and(|cause| cause.act.is_some()) || later.links.external.is_some();
-        let is_outdated = |cause: &ProblemCause| cause.act.is_none() && has_better_answer;
-        self.cause.clone().filter(|cause| !is_outdated(cause) && !cause.is_first_registration()).or(found)
+    /// Returns the candidates behind the problem's cause, or only that cause if no stage has them.
+    fn explanation(&self) -> Arc<CauseExplanation> {
+        let mut stages = self.stage_facts().filter(|stage| stage.cause() == self.cause.as_ref());
+        let leading = stages.find(|stage| self.cause.is_some() || stage.symptom.check().name() == self.check);
+        leading
+            .map_or_else(|| Arc::new(CauseExplanation::stored(self.cause.clone())), |stage| stage.explanation.clone())
     }
 
     /// Keeps the problem's ID and start, and takes all else from what a later replay says of it.
     pub(crate) fn continued(&self, later: &Problem) -> Problem {
-        let cause = self.lasting_cause(later);
+        let handover = CauseHandover {
+            stored: &self.explanation(),
+            found: &later.explanation(),
+            since: self.since,
+            is_same_symptom: self.check == later.check || self.links.error == later.links.error,
+            names_outside_system: later.links.external.is_some(),
+            replayed_from: None,
+        };
+        let chosen = handover.choose();
+        let cause = chosen.cause().cloned();
         let outside_log = later.outside_log.filter(|_| cause.is_none());
         let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
         problem.links.lowest = OutageMeasure::continued(self.links.lowest, later.links.lowest);
+        // The next handover needs the candidates behind a cause that this replay could not see.
+        if problem.cause != later.cause
+            && let Some(ProblemFacts { stages, described, .. }) = problem.links.facts.as_mut().map(Arc::make_mut)
+            && let Some(leading) = described.first().and_then(|position| stages.get_mut(*position))
+        {
+            leading.explanation = Arc::new(chosen);
+        }
         problem
     }
 }
 
 impl ProblemCause {
-    /// Older releases blamed a job's first registration, which is no cause.
-    pub(crate) fn is_first_registration(&self) -> bool {
-        self.act.is_none() && self.version == Some(0)
-    }
-
     /// A snapshot shows that a setting is on, but not when somebody switched it on.
     fn may_be_older(&self) -> bool {
         self.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::SwitchedOn { is_exact: false, .. }))
-    }
-
-    fn is_restore(&self) -> bool {
-        self.act.as_ref().is_some_and(|act| act.change == ActChange::Restored)
     }
 }
 

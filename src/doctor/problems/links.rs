@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::ProblemFacts;
 use super::output::OutputSource;
-use super::repair::RepairBasis;
+use super::repair::{DependentRepair, RepairBasis};
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::SharedError;
@@ -44,6 +44,8 @@ pub(crate) struct ProblemLinks {
     pub(crate) output_source: Option<Box<OutputSource>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) repair_basis: Option<RepairBasis>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) dependent_repair: Option<Box<DependentRepair>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lowest: Option<OutageMeasure>,
     /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the

@@ -1,5 +1,6 @@
 //! A problem as a result: its facts, its ID and its sentences, as outputs and ledgers have them.
 
+pub mod dependencies;
 pub mod ending;
 pub mod facts;
 pub mod headline;
@@ -13,4 +14,6 @@ pub mod reasoning;
 pub mod repair;
 pub mod review;
 pub mod running_counts;
+#[cfg(test)]
+pub mod samples;
 pub mod wrong_count;

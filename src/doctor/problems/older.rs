@@ -49,12 +49,15 @@ impl ProblemFacts {
             until: None,
             explanation: Arc::new(CauseExplanation::stored(problem.cause.clone())),
             error_kind: None,
+            given_up: None,
+            setting: None,
         };
         Some(ProblemFacts {
             subject,
             is_outage: problem.is_outage(),
             stages: vec![stage],
             described: vec![0],
+            errors: Vec::new(),
             supply: None,
             others: None,
             is_collected: false,

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::ending::ProblemEnding;
+use super::facts::WordedSetting;
 use super::links::ProblemLinks;
 use super::output::QuotedOutput;
 use super::reasoning::{Exposure, JudgedCandidate};
@@ -72,6 +73,8 @@ pub struct Problem {
     pub(crate) exposed_by: Option<Exposure>,
     #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub(crate) room: Option<Box<FreeRoom>>,
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub(crate) setting: Option<Box<WordedSetting>>,
     /// A command to type.
     pub next: String,
     /// The Nomad command that repairs an open problem, if the evidence supports one.
@@ -174,6 +177,7 @@ impl Problem {
             outside_log: None,
             exposed_by: None,
             room: None,
+            setting: None,
             next: String::new(),
             repair: None,
             hints: Vec::new(),

@@ -1,7 +1,10 @@
 //! A repair as outputs and ledgers have it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
+use super::dependencies::DependencyId;
 use crate::types::Index;
 
 /// A Nomad command that repairs a problem.
@@ -25,6 +28,17 @@ pub enum RepairBasis {
     State,
     /// The repair is right only if the update at this entry is to blame.
     Update(Index),
+}
+
+/// A repair that starts tasks, and what those tasks need. Only the other problems show whether the repair can work now.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct DependentRepair {
+    pub repair: ProblemRepair,
+    pub basis: RepairBasis,
+    pub needs: BTreeSet<DependencyId>,
+    /// The hint that has taken the place of the repair, while one of those things is broken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
 }
 
 /// Declares [`RepairKind`] together with the list of its variants, so that the list cannot lack one.
@@ -54,4 +68,6 @@ repair_kinds! {
     PromoteDeployment,
     ResumeScheduler,
     AcceptRegistrations,
+    Redeploy,
+    Resubmit,
 }

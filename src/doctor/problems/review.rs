@@ -120,41 +120,56 @@ fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bo
 
 /// Returns what speaks against an update, given the `others` that have the problem's error.
 fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<CauseEvidence> {
+    let is_distinctive = problem.links.error.as_ref().is_some_and(|error| error.is_distinctive);
     let mut weights = HashMap::<_, usize>::default();
-    for other in others {
+    // A job that has never found room may simply ask for too much.
+    let may_ask_too_much =
+        |other: &Problem| other.never_worked && other.links.error.as_ref().is_some_and(|error| error.is_shortage);
+    for other in others.iter().filter(|other| !has_own_update(other) && !may_ask_too_much(other)) {
         let known = weights.entry(other.object_key()).or_default();
-        *known = weight(other, problem, update).max(*known);
+        *known = weight(other, problem, update, is_distinctive).max(*known);
     }
     let weight: usize = weights.values().sum();
-    let recent = Vec::from_iter(
-        others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)),
-    );
     if weight >= CONCLUSIVE {
         return Some(CauseEvidence::OtherJobsFail);
     }
+    let recent = Vec::from_iter(
+        others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)),
+    );
+    let works_elsewhere = |other: &Problem| other.links.place.as_ref().is_some_and(|place| place.works_elsewhere);
+    let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
     let nodes = HashSet::from_iter(problem.failing_nodes());
-    if recent.iter().flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
+    if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
         return Some(CauseEvidence::NeighboursFail);
     }
     let jobs = HashSet::from_iter(recent.iter().map(|other| other.object_key()));
-    (weight > 0 || jobs.len() >= TOO_MANY_BAD_UPDATES).then_some(CauseEvidence::OtherJobFails)
+    let is_doubtful = weight > 0
+        || jobs.len() >= TOO_MANY_BAD_UPDATES
+        || others.iter().any(|other| is_distinctive || shares_suspect(other, update));
+    is_doubtful.then_some(CauseEvidence::OtherJobFails)
 }
 
-/// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code, so
-/// that counts only if the jobs have more in common.
-fn weight(other: &Problem, problem: &Problem, update: &ProblemCause) -> usize {
+/// Returns true if an update of the job bears on its error. Such a job can raise doubts, but it clears no other update.
+fn has_own_update(problem: &Problem) -> bool {
+    problem.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause))
+}
+
+fn shares_suspect(other: &Problem, update: &ProblemCause) -> bool {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
-    let shares_suspect =
-        update.alternative.as_ref().is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()));
+    update.alternative.as_ref().is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()))
+}
+
+/// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code or
+/// fail a health check, so that counts only if the jobs have more in common.
+fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinctive: bool) -> usize {
     // Crashing tasks visit many nodes by chance, so only their present ones count here.
     let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
-    let has_own_update = other.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause));
-    if problem.links.error.as_ref().is_some_and(|error| error.is_distinctive) {
+    if is_distinctive {
         let is_related = shares_node || begin_within(UNRELATED_FAILURES, other, problem);
-        return if shares_suspect || (is_related && !has_own_update) { CONCLUSIVE } else { 1 };
+        return if is_related || shares_suspect(other, update) { CONCLUSIVE } else { 1 };
     }
-    let is_beside = shares_node && !has_own_update && begin_within(REPORT_DELAY, other, problem);
-    usize::from(!other.never_worked && (shares_suspect || is_beside))
+    let is_beside = shares_node && begin_within(REPORT_DELAY, other, problem);
+    usize::from(!other.never_worked && (is_beside || shares_suspect(other, update)))
 }
 
 fn begin_within(limit: SignedDuration, a: &Problem, b: &Problem) -> bool {

@@ -10,6 +10,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::incidents::Incident;
+use crate::doctor::problems::facts::{ProblemFacts, WordedSetting};
 use crate::doctor::problems::problem::{Problem, ProblemStage};
 use crate::doctor::problems::reasoning::Exposure;
 use crate::health::Mark;
@@ -33,6 +34,9 @@ enum CauseFinding<'p> {
     },
     Exposure(&'p Exposure),
     Room(&'p FreeRoom),
+    Setting(&'p WordedSetting),
+    /// The outage has had several different errors.
+    Errors(&'p ProblemFacts),
     OutsideLog(ExternalSystem),
     NeverWorked {
         is_one_job: bool,
@@ -63,6 +67,17 @@ impl<'p> CauseAttribution<'p> {
     /// The act that the attribution names, whether it is proven or suspected.
     pub fn act(&self) -> Option<&'p ProblemCause> {
         if let CauseFinding::Act(cause) = self.finding { Some(cause) } else { None }
+    }
+
+    /// Returns true if the attribution adds details, and says neither what caused the problem nor that nothing is known.
+    pub fn is_background(&self) -> bool {
+        use CauseFinding::{Errors, Exposure, Room, Setting};
+        matches!(self.finding, Exposure(_) | Room(_) | Setting(_) | Errors(_))
+    }
+
+    /// Returns true if the attribution says how the problem went on, and nothing about how it came about.
+    pub(crate) fn is_about_reaction(&self) -> bool {
+        matches!(self.finding, CauseFinding::Setting(_) | CauseFinding::Errors(_))
     }
 
     pub fn is_unknown(&self) -> bool {
@@ -131,6 +146,8 @@ impl<'p> CauseAttribution<'p> {
         let label = match self.finding {
             CauseFinding::Exposure(_) => "Exposed by".to_owned(),
             CauseFinding::Room(_) => "Capacity".to_owned(),
+            CauseFinding::Setting(_) => "Setting".to_owned(),
+            CauseFinding::Errors(_) => "Errors".to_owned(),
             CauseFinding::Act(cause) | CauseFinding::ActsOfSender { first: cause, .. } if !cause.is_proven() => {
                 format!("What came before{}", symptom.map(|symptom| format!(" {symptom}")).unwrap_or_default())
             }
@@ -143,6 +160,13 @@ impl<'p> CauseAttribution<'p> {
             }
             CauseFinding::Exposure(exposure) => format!("{}, which only made the job start again", exposure.text),
             CauseFinding::Room(room) => room.words(),
+            CauseFinding::Setting(setting) => setting.text.clone(),
+            CauseFinding::Errors(facts) => {
+                let errors = facts.errors.iter().map(|error| {
+                    format!("{} (from {})", facts.words_beside_reason(&error.failure, today), moment(error.since))
+                });
+                Vec::from_iter(errors).join(", and then ")
+            }
             CauseFinding::OutsideLog(system) => format!("outside the log; the error names {}", system.noun()),
             CauseFinding::NeverWorked { is_one_job, is_open } => match (is_one_job, is_open) {
                 (true, true) => "the job has never worked",
@@ -158,7 +182,9 @@ impl<'p> CauseAttribution<'p> {
             CauseFinding::Act(_)
             | CauseFinding::ActsOfSender { .. }
             | CauseFinding::Exposure(_)
-            | CauseFinding::Room(_) => (label.clone(), format!("{label}: {clause}")),
+            | CauseFinding::Room(_)
+            | CauseFinding::Setting(_)
+            | CauseFinding::Errors(_) => (label.clone(), format!("{label}: {clause}")),
             CauseFinding::OutsideLog(_) | CauseFinding::Unknown => {
                 (label, format!("The cause{of_symptom} is {clause}"))
             }
@@ -241,6 +267,9 @@ impl Problem {
         all.extend(self.exposed_by.as_ref().map(CauseFinding::Exposure).map(CauseAttribution::of));
         all.extend(self.room.as_deref().map(CauseFinding::Room).map(CauseAttribution::of));
         all.extend(never_worked.filter(|_| known.is_some()).map(CauseAttribution::of));
+        let with_errors = self.links.facts.as_deref().filter(|facts| !facts.errors.is_empty());
+        all.extend(with_errors.map(CauseFinding::Errors).map(CauseAttribution::of));
+        all.extend(self.setting.as_deref().map(CauseFinding::Setting).map(CauseAttribution::of));
         all
     }
 
@@ -264,12 +293,14 @@ impl<'p> Incident<'p> {
         if let Some(problem) = described.filter(has_cause) {
             return problem.attributions();
         }
+        let first = self.problems.first();
         // The proven cause of a whole incident already says what took the room.
-        if self.cause.is_some_and(ProblemCause::is_proven) {
-            return vec![self.shared_attribution()];
-        }
-        let room = self.problems.first().and_then(|problem| problem.room.as_deref()).map(CauseFinding::Room);
-        std::iter::once(self.shared_attribution()).chain(room.map(CauseAttribution::of)).collect()
+        let room = first.and_then(|problem| problem.room.as_deref());
+        let room = if self.cause.is_some_and(ProblemCause::is_proven) { None } else { room };
+        let setting = first.and_then(|problem| problem.setting.as_deref());
+        let setting = setting.filter(|own| self.problems.iter().all(|other| other.setting.as_deref() == Some(own)));
+        let background = room.map(CauseFinding::Room).into_iter().chain(setting.map(CauseFinding::Setting));
+        std::iter::once(self.shared_attribution()).chain(background.map(CauseAttribution::of)).collect()
     }
 
     /// A snapshot shows no operations, but it can show that one sender drained every node of the incident.

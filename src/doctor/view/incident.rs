@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use super::attribution::CauseAttribution;
 use super::ending::EndingView;
 use super::report::DoctorReport;
+use super::screen::IncidentClaim;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::incidents::Incident;
@@ -352,6 +353,15 @@ impl<'p> IncidentView<'p> {
         self.others.iter().any(|problem| !problem.output.is_empty())
     }
 
+    pub fn claim(&self) -> IncidentClaim {
+        let mut causes = self.attributions.iter().filter_map(CauseAttribution::act);
+        IncidentClaim {
+            is_error: self.severity == ProblemSeverity::Error,
+            // A headline that begins with its cause needs no further line for it.
+            has_proven_cause: self.cause_in_headline.is_none() && causes.any(|cause| cause.is_proven()),
+        }
+    }
+
     /// The attributions that add something to the headline.
     pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
         self.attributions.iter().filter(|one| !one.names_nothing())
@@ -366,10 +376,11 @@ impl<'p> Incident<'p> {
         repairs.filter(|repair| seen.insert(&repair.command)).collect()
     }
 
-    /// Returns the hints of the incident's problems, each once.
+    /// Returns the hints of the incident's problems, each once. The first hint of every problem comes before the others.
     pub(crate) fn hints(&self) -> Vec<&'p str> {
+        let mut hints = Vec::from_iter(self.problems.iter().flat_map(|problem| problem.hints.iter().enumerate()));
+        hints.sort_by_key(|(position, _)| *position);
         let mut seen = HashSet::default();
-        let hints = self.problems.iter().flat_map(|problem| &problem.hints);
-        hints.map(String::as_str).filter(|hint| seen.insert(*hint)).collect()
+        hints.into_iter().map(|(_, hint)| hint.as_str()).filter(|hint| seen.insert(*hint)).collect()
     }
 }

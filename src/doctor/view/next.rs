@@ -1,5 +1,6 @@
 //! Chooses the command that shows more about a problem or an incident. Its output must add to the problem's cause.
 
+use crate::acts::job_changes::JobChange;
 use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
@@ -53,7 +54,9 @@ impl NextCommand {
         if *known != entry {
             return None;
         }
-        if log.is_some_and(|log| has_state_before(log, entry)) {
+        // `diff` hides the same values as the cause does, so only Nomad can show those.
+        let has_hidden_values = problem.cause.as_ref()?.job_changes().iter().any(JobChange::hides_values);
+        if !has_hidden_values && log.is_some_and(|log| has_state_before(log, entry)) {
             return Some(NextCommand::JobDiff { job: job.clone(), entry });
         }
         Some(NextCommand::Nomad(command.clone()))

@@ -7,10 +7,12 @@ pub enum IncidentDetail {
     Omitted,
     Headline,
     Reason,
-    /// Its times and its causes.
+    /// Its start and its causes.
     Causes,
     /// The suggested command and the first repair.
     Commands,
+    /// The setting that decides, its earlier errors, and what held the room.
+    Background,
     /// The reasons of its first few problems.
     MemberReasons,
     /// Its other problems if they are few, the hints, and an empty line.
@@ -22,41 +24,58 @@ pub enum IncidentDetail {
 /// Even on a terminal that is too short, this many errors keep their headlines.
 const MOST_HEADLINES: usize = 50;
 
-/// Returns the detail for each incident. `are_errors` has one item for each, in the order of their ranks. `height` gives
-/// the number of lines that the incident at a position takes at a level.
+/// What decides how early an incident gets its lines.
+#[derive(Clone, Copy, Debug)]
+pub struct IncidentClaim {
+    pub is_error: bool,
+    pub has_proven_cause: bool,
+}
+
+/// Returns the detail for each incident. `claims` has one item for each, in the order of their ranks. `height` gives the
+/// number of lines that the incident at a position takes at a level.
 ///
-/// Every error gets its headline first. The lines that are left go to the reasons of errors, then to the headlines of
-/// warnings, and then to further details. In each of these steps, the worst incident comes first.
+/// Every error gets its headline first. The lines that are left go to the errors whose causes are proven, then to the
+/// reasons of the other errors, then to the headlines of warnings, and then to further details. In each of these steps,
+/// the worst incident comes first.
 pub fn share_lines(
     lines: usize,
-    are_errors: &[bool],
+    claims: &[IncidentClaim],
     height: impl Fn(usize, IncidentDetail) -> usize,
 ) -> Vec<IncidentDetail> {
-    use IncidentDetail::{Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
-    let positions = |is_error: bool| (0..are_errors.len()).filter(move |at| are_errors.get(*at) == Some(&is_error));
-    let (errors, warnings) = (Vec::from_iter(positions(true)), Vec::from_iter(positions(false)));
+    use IncidentDetail::{Background, Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
+    let positions = |is_wanted: fn(&IncidentClaim) -> bool| {
+        Vec::from_iter(claims.iter().enumerate().filter(|(_, claim)| is_wanted(claim)).map(|(position, _)| position))
+    };
+    let errors = positions(|claim| claim.is_error);
+    let proven = positions(|claim| claim.is_error && claim.has_proven_cause);
+    let warnings = positions(|claim| !claim.is_error);
     let all = [errors.as_slice(), warnings.as_slice()].concat();
-    let mut details = vec![Omitted; are_errors.len()];
+    let mut details = vec![Omitted; claims.len()];
     let mut used = 0;
     let steps = [
         (&errors, Omitted, Headline),
+        (&proven, Headline, Causes),
         (&errors, Headline, Reason),
         (&warnings, Omitted, Headline),
         (&all, Headline, Causes),
         (&all, Causes, Commands),
-        (&all, Commands, MemberReasons),
+        (&all, Commands, Background),
+        (&all, Background, MemberReasons),
         (&all, MemberReasons, Usual),
     ];
     for (step, (positions, least, level)) in steps.into_iter().enumerate() {
         for (rank, &position) in positions.iter().enumerate() {
             let Some(detail) = details.get_mut(position).filter(|detail| **detail >= least) else { break };
+            if *detail >= level {
+                continue;
+            }
             let with_it = used + height(position, level) - height(position, *detail);
             let is_guaranteed = step == 0 && rank < MOST_HEADLINES;
             if with_it > lines && !is_guaranteed {
-                match level {
-                    Headline if step == 0 => return details,
-                    // The reason of a later error may be shorter, and it says more than a warning does.
-                    Reason => continue,
+                match step {
+                    0 => return details,
+                    // What a later error has to say may be shorter, and it says more than a warning does.
+                    1 | 2 => continue,
                     _ => break,
                 }
             }
@@ -71,24 +90,35 @@ mod tests {
     use super::IncidentDetail::{Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
     use super::*;
 
+    const ERROR: IncidentClaim = IncidentClaim { is_error: true, has_proven_cause: false };
+    const PROVEN: IncidentClaim = IncidentClaim { is_error: true, has_proven_cause: true };
+    const WARNING: IncidentClaim = IncidentClaim { is_error: false, has_proven_cause: true };
+
     /// Each level takes one line more than the one before it.
-    fn details(lines: usize, are_errors: &[bool]) -> Vec<IncidentDetail> {
-        share_lines(lines, are_errors, |_, detail| detail as usize)
+    fn details(lines: usize, claims: &[IncidentClaim]) -> Vec<IncidentDetail> {
+        share_lines(lines, claims, |_, detail| detail as usize)
     }
 
     #[test]
     fn every_error_has_a_headline_before_any_has_details() {
-        let incidents = [true, true, true, false];
+        let incidents = [ERROR, ERROR, ERROR, WARNING];
         assert_eq!(details(1, &incidents), [Headline, Headline, Headline, Omitted]);
         assert_eq!(details(4, &incidents), [Reason, Headline, Headline, Omitted]);
         assert_eq!(details(8, &incidents), [Causes, Reason, Reason, Headline]);
         assert_eq!(details(13, &incidents), [Commands, Causes, Causes, Causes]);
-        assert_eq!(details(21, &incidents), [Usual, MemberReasons, MemberReasons, MemberReasons]);
+        assert_eq!(details(25, &incidents), [Usual, MemberReasons, MemberReasons, MemberReasons]);
+    }
+
+    #[test]
+    fn a_proven_cause_comes_before_the_reasons_of_other_errors() {
+        let incidents = [ERROR, PROVEN, ERROR, WARNING];
+        assert_eq!(details(5, &incidents), [Headline, Causes, Headline, Omitted]);
+        assert_eq!(details(7, &incidents), [Reason, Causes, Reason, Omitted]);
     }
 
     #[test]
     fn a_flood_of_errors_is_cut() {
-        let shown = details(20, &[true; 500]).into_iter().filter(|detail| *detail != Omitted);
+        let shown = details(20, &[ERROR; 500]).into_iter().filter(|detail| *detail != Omitted);
         assert_eq!(Vec::from_iter(shown), [Headline; MOST_HEADLINES]);
     }
 }

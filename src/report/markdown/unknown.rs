@@ -26,7 +26,8 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
     });
     lines.extend(without_cause.map(|those| format!("What caused {those}: the evidence links no act to the problems.")));
     let without_common_cause = those(|incident| {
-        incident.objects > 1 && incident.attributions().iter().all(|one| one.names_nothing() && !one.is_unknown())
+        incident.objects > 1
+            && incident.attributions().first().is_some_and(|one| one.names_nothing() && !one.is_unknown())
     });
     lines.extend(
         without_common_cause

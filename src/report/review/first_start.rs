@@ -44,7 +44,7 @@ impl FirstStart {
 
     /// Call this after the last phase, with the first entry of each problem of the job.
     pub fn note_problem(&mut self, since: Index) {
-        if self.end().is_some_and(|until| since < until.index) {
+        if self.end().is_some_and(|until| since <= until.index) {
             *self = FirstStart::Counted;
         }
     }

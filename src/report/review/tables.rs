@@ -24,8 +24,8 @@ const SERVICE_DEFINITIONS: &str = "A job is down while one of its groups has no 
     the job existed, a first start that took less than a minute and had no problem, and the time in which the job was \
     stopped, purged, scaled to 0 or without an eligible node. If a group has only allocations that are out of contact or \
     that have failed their checks, that time is unknown and left out too. The outages are those of \
-    `raftscope doctor --all`, whether the job was down or degraded. A brief replacement is not an outage, so \"Outages\" \
-    gives its own time down if that is shorter. Scalings are not deploys.";
+    `raftscope doctor --all`, whether the job was down or degraded. A brief replacement is not an outage. If \"Down\" \
+    includes such time, \"Outages\" also says how long the job was down in outages alone. Scalings are not deploys.";
 const PARENT_DEFINITIONS: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
     ended. The last success can be older than the period.";
 

@@ -40,6 +40,8 @@ pub fn repaired_by(kind: RepairKind) -> &'static [Fault] {
         }
         RepairKind::ReplaceAllocation => const { &[fault("shop", "mailer", |job| delay_its_restarts(job, 1))] },
         RepairKind::ReplaceAllocations => const { &[fault("shop", "cart", |job| delay_its_restarts(job, 2))] },
+        RepairKind::Redeploy => const { &[fault("shop", "search", fail_its_deployment)] },
+        RepairKind::Resubmit => const { &[fault("shop", "ledger", fail_it_for_good)] },
         RepairKind::ResumeDeployment => const { &[fault("shop", "paused", pause_its_deployment)] },
         RepairKind::PromoteDeployment => const { &[fault("shop", "canary", deploy_a_canary)] },
         RepairKind::ResumeScheduler => const { &[fault("default", "waiting", pause_the_scheduler)] },
@@ -185,13 +187,39 @@ fn stop_its_allocation(job: &TestJob<'_>) {
     nomad(job.agent, &format!("alloc stop -detach -namespace={} {}", job.namespace, text(&job.allocs()[0], "ID")));
 }
 
-/// The next allocation is half an hour away when the variable is right again.
-fn spoil_its_variable(job: &TestJob<'_>) {
-    let slow = json!({"Unlimited": true, "Delay": HALF_AN_HOUR, "DelayFunction": "constant"});
+fn slow_rescheduling() -> Value {
+    json!({"Unlimited": true, "Delay": HALF_AN_HOUR, "DelayFunction": "constant"})
+}
+
+/// Starts the job, and writes a value to its variable that makes it fail.
+fn fail_by_variable(job: &TestJob<'_>, spec: &Value) {
     job.write_variable("up");
-    job.start_steadily(&job.spec_with_input(&job.variable_template(), slow));
+    job.start_steadily(spec);
     job.write_variable("wrong");
     job.wait_for_failures(1);
+}
+
+/// The next allocation is half an hour away when the variable is right again.
+fn spoil_its_variable(job: &TestJob<'_>) {
+    fail_by_variable(job, &job.spec_with_input(&job.variable_template(), slow_rescheduling()));
+    job.write_variable("up");
+}
+
+/// The job forbids rescheduling, so it stays down when the variable is right again.
+fn fail_it_for_good(job: &TestJob<'_>) {
+    let never = json!({"Unlimited": false, "Attempts": 0});
+    fail_by_variable(job, &job.spec_with_input(&job.variable_template(), never));
+    job.write_variable("up");
+}
+
+/// Somebody scales the job up while its variable is wrong, and that deployment fails.
+fn fail_its_deployment(job: &TestJob<'_>) {
+    let mut spec = job.spec_with_input(&job.variable_template(), slow_rescheduling());
+    spec["TaskGroups"][0]["Update"]["ProgressDeadline"] = json!(0);
+    fail_by_variable(job, &spec);
+    spec["TaskGroups"][0]["Count"] = json!(2);
+    job.submit(&spec);
+    wait_until("the deployment fails", || job.get("/deployment")["Status"] == "failed");
     job.write_variable("up");
 }
 

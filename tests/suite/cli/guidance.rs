@@ -98,7 +98,11 @@ fn a_server_that_finds_no_log_is_told_which_entries_it_lacks() {
 fn the_tables_of_a_state_begin_with_the_moment_and_the_counts() {
     let text = run_to(0, &["state", "--last-index", "1609", "--format", "table", &fixture("horizontal_hey")]).stdout;
     let lines = Vec::from_iter(text.lines());
-    assert!(lines[0].starts_with("The state at about 2021-01-18 ") && lines[0].ends_with("after entry 1609"), "{}", lines[0]);
+    assert!(
+        lines[0].starts_with("The state at about 2021-01-18 ") && lines[0].ends_with("after entry 1609"),
+        "{}",
+        lines[0]
+    );
     assert!(lines[2] == "JobSummaries (146)" && lines[5].contains("Running -1"), "{:#?}", &lines[..6]);
 }
 

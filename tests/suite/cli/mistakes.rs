@@ -150,7 +150,10 @@ fn a_backup_is_asked_about_the_past() {
 
 #[test]
 fn a_unix_time_needs_an_at_sign() {
-    one_message(&run_to(0, &["logs", "--until", "1610940919", "--format=csv", "--limit", "1", &hey()]), &["write @1610940919"]);
+    one_message(
+        &run_to(0, &["logs", "--until", "1610940919", "--format=csv", "--limit", "1", &hey()]),
+        &["write @1610940919"],
+    );
     one_message(&run_to(2, &["logs", "--since", "1610940919", &hey()]), &["write @1610940919"]);
     let last = |moment| run_to(0, &["logs", "--until", moment, "--jq", ".[-1].Index", &hey()]).stdout;
     assert_eq!(last("@1610940919"), last("2021-01-18T03:35:19Z"));

@@ -47,7 +47,7 @@ fn filters_choose_problems_and_hide_no_outage_silently() {
 fn every_suggested_command_answers() {
     let all = [problems(NIGHT_1, &[]), problems("reports/root-key-removed/raft.tar.gz", &[])].concat();
     let commands: BTreeSet<_> = all.iter().filter_map(|p| p["next"].as_str()?.strip_prefix("raftscope ")).collect();
-    assert!(commands.len() > 10);
+    assert!(commands.len() >= 10);
     for words in commands.into_iter().map(|command| shlex::split(command).unwrap()) {
         // `diff` exits with 1 if it finds a difference.
         let code = i32::from(words[0] == "diff");

@@ -90,8 +90,10 @@ fn every_output_has_the_same_headline_counts_and_times() {
     for words in [open, ended, extent, lines[0], lines[1], "since 11:20:33, entry "] {
         assert!(markdown.contains(words) && html.contains(words), "{words}");
     }
-    assert!(markdown.contains("| shop/orders | 0 of 1 | 3 min | 3 min | 11:20:33 |"), "{markdown}");
-    assert!(html.contains("<td>shop/orders</td><td>0 of 1</td><td>3 min</td><td>3 min</td><td>11:20:33</td>"));
+    assert!(markdown.contains("| shop/orders | 0 of 1 | 3 min 30 s | 3 min 45 s | 11:20:33 |"), "{markdown}");
+    assert!(
+        html.contains("<td>shop/orders</td><td>0 of 1</td><td>3 min 30 s</td><td>3 min 45 s</td><td>11:20:33</td>")
+    );
     let metrics = run(&["doctor", "--format", "prometheus", &path]).stdout;
     assert!(metrics.contains("headline=\"shop/orders is down: 0 of 1 running\""), "{metrics}");
     assert!(metrics.contains(&format!("reason=\"{}\"", lines[1])), "{metrics}");

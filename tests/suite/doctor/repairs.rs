@@ -165,8 +165,8 @@ fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
 #[ignore = "slow"]
 fn no_attempt_is_promised_after_a_deployment_fails() {
     for (problems, words) in [
-        (open_problems(LONG_NIGHT, "assets", &[]), "reaches its progress deadline"),
-        (open_problems(DOCKER, "web", &["--until", "1067"]), "does not continue the failed deployment"),
+        (open_problems(LONG_NIGHT, "assets", &[]), "progress deadline comes before its next attempt"),
+        (open_problems(DOCKER, "web", &["--until", "1067"]), "does not try again by itself"),
     ] {
         assert_eq!(problems[0]["next_attempt"], Value::Null);
         assert!(problems[0]["hints"][0].as_str().unwrap().contains(words), "{}", problems[0]);
@@ -233,5 +233,5 @@ fn each_job_on_real_docker_gets_its_repair_or_none() {
     );
     assert_eq!(BTreeSet::from_iter(kinds), expected);
     let catalog = all.iter().find(|problem| problem["object"] == "catalog").unwrap();
-    assert!(catalog["hints"][0].as_str().unwrap().contains("has removed the failed deployment"), "{catalog}");
+    assert!(catalog["hints"][0] == "Nomad does not try again by itself.", "{catalog}");
 }

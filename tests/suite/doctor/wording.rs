@@ -27,5 +27,5 @@ fn a_cause_that_repeats_the_headline_is_only_in_json() {
 fn a_failed_deployment_says_that_nomad_has_stopped_trying() {
     let log = fixture("reports/not-replaced-after-failed-deployment/raft.tar.xz");
     let text = run_to(1, &["doctor", "shop", &log]).stdout;
-    assert!(text.contains("or replace the allocations that failed in it. A new version makes it try again"), "{text}");
+    assert!(text.contains("Hint: Nomad does not try again by itself."), "{text}");
 }

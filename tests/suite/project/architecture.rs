@@ -86,6 +86,7 @@ fn imports_run_one_way() {
 /// Each stage of the doctor may use only those before it.
 const STAGES: &[&str] = &[
     "cluster",
+    "settings",
     "checks",
     "severity",
     "causes",

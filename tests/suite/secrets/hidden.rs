@@ -171,7 +171,7 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
             concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/oracles/secrets/canary.snap"),
             "PATH/log.ndjson",
         ],
-        "interval" | "batch-wait" | "retention" => &["1s", "x"],
+        "interval" | "batch-wait" | "retention" | "wait" => &["1s", "x"],
         "metrics-listen" => &["no-port"],
         "limit" | "metrics-limit" | "batch-size" | "cancel-after" | "pause-after" => &["1", "x"],
         "message-type" => &["17=Seventeen", "5=JobGoes", "x"],
@@ -205,6 +205,8 @@ fn options(command: &DeclaredCommand, scene: &Scene) -> Vec<Line> {
         match &*option.name {
             // Asked for; and those of every format are tried elsewhere.
             "unsafe-show-secrets" | "format" | "help" => {}
+            // It would contact Nomad's default address, so the tests in `live_cluster` look at it instead.
+            "live" => {}
             name if option.takes_value => {
                 lines.extend(values(name, scene).into_iter().map(|value| vec![flag.clone(), value]));
             }

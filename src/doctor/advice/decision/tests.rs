@@ -134,3 +134,21 @@ fn an_allocation_with_a_working_task_is_replaced_only_by_a_hint() {
     let hint = Hint::SkipRestartDelay { short_id: "a".into(), working_tasks: vec!["app".into()] };
     assert_eq!(decide(&job), Advice { repair: None, hints: vec![hint] });
 }
+
+#[test]
+fn a_job_that_was_given_up_is_started_again_once_the_obstacle_is_gone() {
+    let stalled = StalledTasks { is_cause_undone: true, ..Default::default() };
+    let new_version = Some(NewVersion::SameCount { group: "web".into(), count: 2 });
+    let mut job = JobSituation { stalled, new_version, deployment: DeploymentState::Failed, ..Default::default() };
+    let objections: [Variation<JobSituation>; 3] =
+        [|job| job.stalled.is_cause_undone = false, |job| job.outdated_allocs = 1, |job| job.new_version = None];
+    assert_only_without(&job, RepairKind::Redeploy, &objections);
+
+    job.new_version = Some(NewVersion::ChangedMeta { check_index: Default::default() });
+    assert_only_without(&job, RepairKind::Resubmit, &[|job| job.has_working_allocs = true]);
+
+    job.stalled.is_cause_undone = false;
+    assert!(matches!(decide(&job).hints[..], [Hint::GivenUp { step: Some(_), .. }]));
+    job.revert = with_suspect(&[]).revert;
+    assert!(matches!(decide(&job).hints[..], [Hint::GivenUp { step: None, .. }]), "a suspect is not rolled out again");
+}

@@ -22,6 +22,7 @@ use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
+pub use services::services_read;
 
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match inquiry {
@@ -47,7 +48,7 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> 
         JobInquiry::Placement => placement::of_job(job),
         JobInquiry::MissingAlloc { group, node: None } => placement::of_loss(job, group),
         JobInquiry::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
-        JobInquiry::Displacement(alloc, by) => placement::displacement(job.cluster, alloc, by),
+        JobInquiry::Displacement(allocs, by) => placement::displacements(job.cluster, &allocs, by),
         JobInquiry::Replacement { version, entry } => deployments::of_replacement(job, version, entry),
         JobInquiry::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
         JobInquiry::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),

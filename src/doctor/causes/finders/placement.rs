@@ -71,16 +71,31 @@ fn as_of<'e>(job: &'e CheckedJob<'e>, since: Mark) -> Option<Vec<Candidate>> {
             candidates.push(candidate);
         }
     }
+    // A snapshot may not show the act that had taken the room before the deploy.
+    let lacks_room = resource.is_some() && job.cluster.has_seen_all_since(job.row.job_modify_index);
+    if job.lacks_canary(&group.name) && (lacks_nodes || lacks_room) {
+        add_canary(job, since, &mut candidates);
+    }
     Some(candidates)
+}
+
+/// Adds the version whose canary finds no room, if no other act explains that.
+fn add_canary(job: &CheckedJob<'_>, since: Mark, candidates: &mut Vec<Candidate>) {
+    if candidates.iter().any(Candidate::is_suspect) {
+        return;
+    }
+    let history = job.history();
+    let version = history.current_at(since.index).filter(|version| since.is_within(TIME_TO_PLACE, version.at()));
+    if let Some(deploy) = version.and_then(|version| Candidate::update(version, CauseEvidence::NeedsCanary)) {
+        candidates.retain(|known| !known.act.is_same(&deploy.act));
+        candidates.push(deploy);
+    }
 }
 
 /// Proposes what took away an allocation of the group, or else what it needs.
 pub fn of_loss<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<Candidate> {
     let now = job.cluster.now.index;
-    let mut candidates =
-        Vec::from_iter(displaced(job, group).into_iter().flat_map(|alloc| displacement(job.cluster, alloc, now)));
-    candidates.sort_by_key(|candidate| candidate.act.index);
-    candidates.dedup_by(|a, b| a.act.is_same(&b.act));
+    let candidates = displacements(job.cluster, &displaced(job, group), now);
     match job.needs().group(group) {
         Some(needs) if candidates.is_empty() => missing_need(job, needs, now),
         _ => candidates,
@@ -112,6 +127,14 @@ fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index) -> V
     if candidates.is_empty() {
         candidates.extend(last_fitting_node(job, needs, by));
     }
+    candidates
+}
+
+/// Proposes each act that took one of these allocations off its node.
+pub fn displacements<'e>(cluster: &'e ClusterView<'e>, allocs: &[CheckedAlloc<'e>], by: Index) -> Vec<Candidate> {
+    let mut candidates = Vec::from_iter(allocs.iter().flat_map(|alloc| displacement(cluster, *alloc, by)));
+    candidates.sort_by_key(|candidate| candidate.act.index);
+    candidates.dedup_by(|a, b| a.act.is_same(&b.act));
     candidates
 }
 

@@ -256,6 +256,11 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) 
     hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
     let read = Vec::from_iter(tasks.iter().flat_map(|task| services::services_read(&spec, group, &task.name)));
     candidates.extend(services::outages(job, &read, &symptom));
+    // A drain or a lost node does not make a start slow, but it explains why the group needed one.
+    if let (TroubleKind::SlowStart, Some(previous)) = (kind, job.cluster.alloc(&alloc.row.previous)) {
+        let eviction = placement::eviction(job.cluster, previous, alloc.tracked.placed.index);
+        candidates.extend(eviction.map(|act| Candidate::new(act, CauseEvidence::StartedAgain)));
+    }
     candidates
 }
 

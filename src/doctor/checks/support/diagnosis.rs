@@ -13,6 +13,7 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::{ClientError, ErrorKind};
 use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::settings::DecidingSetting;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
 use crate::health::Mark;
@@ -47,6 +48,7 @@ pub(crate) struct Diagnosis<'e> {
     pub error: Option<SharedError>,
     pub place: Option<Place>,
     pub needs: Option<NeededObject>,
+    pub setting: Option<DecidingSetting>,
     /// How many allocations run is worth saying even if all do.
     pub wants_counts: bool,
 }
@@ -68,6 +70,7 @@ impl<'e> Diagnosis<'e> {
             error: None,
             place: None,
             needs: None,
+            setting: None,
             wants_counts: false,
         }
     }
@@ -104,6 +107,11 @@ impl<'e> Diagnosis<'e> {
 
     pub fn with_client_error(self, error: Option<Rc<ClientError>>) -> Self {
         Diagnosis { error_kind: error.map(|error| error.kind), ..self }
+    }
+
+    /// Names the setting that explains what Nomad does about the symptom.
+    pub fn decided_by(self, setting: Option<DecidingSetting>) -> Self {
+        Diagnosis { setting, ..self }
     }
 
     pub fn at(self, place: impl Into<Option<Place>>) -> Self {

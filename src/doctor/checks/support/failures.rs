@@ -104,6 +104,7 @@ impl<'e> CheckedJob<'e> {
         let node = self.cluster.state.as_far_as_known(|| self.cluster.node(&first.alloc.row.node_id));
         Diagnosis::new(first.run.first, symptom)
             .effect(self.effect_of(first, tasks))
+            .decided_by(self.setting_for_failure(first))
             .with_client_error(first.error(self.cluster))
             .about(self, JobInquiry::TaskFailure(first))
             .with_error(self.error_of(first))

@@ -39,8 +39,8 @@ pub enum JobInquiry<'e> {
         group: &'e str,
         node: Option<CheckedNode<'e>>,
     },
-    /// The allocation was taken off its node by this entry.
-    Displacement(CheckedAlloc<'e>, Index),
+    /// The allocations had been taken off their nodes by this entry.
+    Displacement(Vec<CheckedAlloc<'e>>, Index),
     /// The scheduler stopped working allocations of `version`, for the one that was current at `entry`.
     Replacement {
         version: u64,

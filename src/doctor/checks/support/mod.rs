@@ -9,6 +9,7 @@ pub mod inquiry;
 pub mod name_list;
 pub mod obstacles;
 pub mod places;
+mod reactions;
 pub mod schedule;
 pub mod shared_error;
 pub mod terms;

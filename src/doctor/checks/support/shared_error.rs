@@ -10,11 +10,11 @@ pub(crate) struct SharedError {
     pub text: String,
     /// The text without IDs, addresses and names.
     pub pattern: String,
-    /// The key, path or image that the error calls missing or forbidden. Errors about two such things are two errors,
-    /// although they have one pattern.
+    /// The key, path or image that the error calls missing or forbidden, or the server that does not answer. Errors about
+    /// two such things are two errors, although they have one pattern.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
-    /// The error says more than an exit code, so two objects hardly have it by chance.
+    /// The error says more than an exit code or a failed health check does, so two objects hardly have it by chance.
     #[serde(rename = "is_telling")]
     pub is_distinctive: bool,
     /// The scheduler found too little of a resource. Either the pool is full, or the job asks for too much.
@@ -28,8 +28,17 @@ impl SharedError {
         // The parser has found all names in an error that it recognises, and a job can be called like one of its words.
         let names = if error.kind.reason == FailureReason::Unknown { names } else { &[] };
         let words = Vec::from_iter(error.words.split(' ').map(|word| masked(word, names)));
-        let subject = if error.is_refusal() { named_things(text) } else { String::new() };
-        SharedError { pattern: words.join(" "), subject, ..SharedError::exact(text) }
+        let subject = match &error.server {
+            _ if error.is_refusal() => named_things(text),
+            Some(server) if error.kind.reason == FailureReason::Unreachable => server.clone(),
+            _ => String::new(),
+        };
+        SharedError {
+            pattern: words.join(" "),
+            subject,
+            is_distinctive: !error.is_failed_check(),
+            ..SharedError::exact(text)
+        }
     }
 
     /// An error in which every word counts.

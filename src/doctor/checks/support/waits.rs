@@ -8,6 +8,7 @@ use super::wording::Wording;
 use crate::acts::short;
 use crate::acts::tasks::TaskWait;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::settings::{DecidingSetting, NomadReaction};
 use crate::health::Mark;
 use crate::health::needs::TaskStage;
 use crate::types::Index;
@@ -117,6 +118,15 @@ impl AllocWait {
             AllocWait::Step { task, message } => {
                 format!("the last event of task {task} {} \"{}\"", tense.is(), wording.message(message))
             }
+        }
+    }
+
+    /// Returns the setting that explains why the allocation waits.
+    pub fn setting<'e>(&self, job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<DecidingSetting> {
+        match self {
+            AllocWait::Predecessor { .. } => job.setting_for_slow_stop(job.cluster.alloc(&alloc.row.previous)?),
+            AllocWait::Restart { is_routine: true, .. } => job.setting_of(alloc, NomadReaction::RestartsAfterExitZero),
+            _ => None,
         }
     }
 

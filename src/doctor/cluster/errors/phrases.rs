@@ -49,6 +49,7 @@ pub const STEPS: &[StepPhrases] = &[
     StepPhrases { step: Pull, phrases: &["failed to pull …", "error pulling …", "unable to pull …"] },
     StepPhrases { step: Download, phrases: &["failed to download artifact …"] },
     StepPhrases { step: Mount, phrases: &["bind source path does not exist: …"] },
+    StepPhrases { step: NetworkPlugin, phrases: &["failed to find plugin … in path"] },
     StepPhrases { step: VaultLogin, phrases: &["derive vault token", "vault: "] },
     StepPhrases {
         step: VaultRead, phrases: &["vault.read(…)", "vault.write(…)", "vault.list(…)", "vault.pki(…)"]
@@ -83,6 +84,7 @@ pub const REASONS: &[ReasonPhrases] = &[
             "no ip addresses available",
         ],
     },
+    ReasonPhrases { reason: NodeFault, steps: &[NetworkPlugin], phrases: &["failed to find plugin"] },
     ReasonPhrases { reason: NodeFault, steps: &[Pull], phrases: &["read-only file system"] },
     ReasonPhrases { reason: Unreachable, steps: &[Other], phrases: &["logging driver: dial unix"] },
     ReasonPhrases {

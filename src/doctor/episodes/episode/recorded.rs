@@ -7,8 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Episode, OutageReading, Stage};
-use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::causes::handover::CauseHandover;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
@@ -73,6 +72,8 @@ impl Stage {
             explanation: if is_outdated { Arc::default() } else { stage.explanation.clone() },
             reason,
             error_kind: stage.error_kind,
+            given_up: stage.given_up,
+            setting: stage.setting.clone(),
             evidence: recorded.evidence.clone(),
             error: links.error,
             place: links.place,
@@ -101,6 +102,7 @@ impl Episode {
             aliases: Vec::new(),
             older_check: None,
             stages: Vec::new(),
+            errors: Vec::new(),
             supply: None,
             fewest_running: None,
             outage: is_outage.then(OutageReading::default),
@@ -139,8 +141,11 @@ impl Episode {
     pub fn add_recorded_stages(&mut self, recorded: &Problem, facts: &ProblemFacts, at: Index, replayed_from: Index) {
         // Without the record, this replay could only say that the job is short.
         self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
+        let later_errors = std::mem::take(&mut self.errors);
+        self.errors.extend(facts.errors.iter().filter(|error| error.since.index <= at).cloned());
         for stage in facts.stages.iter().filter(|stage| stage.since.index <= at) {
             let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
+            self.note_error(&known.latest, known.since);
             // A task that fails once more has the same cause, although a replay that began late sees no loop.
             let is_same_failure = |own: &Stage| {
                 own.latest.symptom.scope().is_some()
@@ -148,13 +153,24 @@ impl Episode {
                     && own.latest.reason == known.latest.reason
             };
             for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
-                own.latest.explanation = continued(&known.latest, &own.latest, replayed_from);
+                let handover = CauseHandover {
+                    stored: &known.latest.explanation,
+                    found: &own.latest.explanation,
+                    since: known.latest.since,
+                    is_same_symptom: true,
+                    names_outside_system: own.latest.external.is_some(),
+                    replayed_from: Some(replayed_from),
+                };
+                own.latest.explanation = Arc::new(handover.choose());
                 own.worst.explanation = own.latest.explanation.clone();
             }
             match self.stages.iter_mut().find(|own| own.check() == known.check()) {
                 Some(own) => own.since = known.since,
                 None => self.stages.push(known),
             }
+        }
+        for error in later_errors {
+            self.add_error(error);
         }
         // Another stage may have judged the act that an earlier release stored for this one.
         let judged = Vec::from_iter(
@@ -164,7 +180,7 @@ impl Episode {
                 .filter(|one| !one.is_from_earlier_release()),
         );
         for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
-            if let Some(better) = judged.iter().find(|other| supersedes(other, &description.explanation)) {
+            if let Some(better) = judged.iter().find(|other| other.supersedes(&description.explanation)) {
                 description.explanation = better.clone();
             }
         }
@@ -178,36 +194,4 @@ impl Episode {
             outage.forget_position();
         }
     }
-}
-
-/// Returns true if today's rules have judged an act that an earlier release only guessed, or proved too readily.
-fn supersedes(judged: &CauseExplanation, stored: &CauseExplanation) -> bool {
-    let Some(cause) = stored.cause() else { return false };
-    stored.is_from_earlier_release()
-        && (cause.act.is_none() || cause.version.is_some())
-        && judged.candidates().iter().any(|candidate| candidate.act.index == cause.index)
-}
-
-/// Chooses between the recorded explanation of a symptom and that of this replay, which may not see the cause.
-fn continued(recorded: &Description, own: &Description, replayed_from: Index) -> Arc<CauseExplanation> {
-    let Some(cause) = recorded.explanation.cause() else {
-        return Arc::new(recorded.explanation.with_later(&own.explanation, recorded.since));
-    };
-    let is_in_time = own.explanation.cause().is_none_or(|found| found.index <= recorded.since.index);
-    let has_answer = own.explanation.cause().is_some() || own.external.is_some();
-    let knows_better = cause.index > replayed_from
-        || (cause.act.is_none() && has_answer)
-        || supersedes(&own.explanation, &recorded.explanation);
-    if recorded.explanation.is_from_earlier_release() && is_in_time && knows_better {
-        return own.explanation.clone();
-    }
-    // 0.4.0 proved an update too readily, and this replay cannot check it.
-    let doubted = recorded.explanation.revised(|candidates| {
-        for update in
-            candidates.iter_mut().filter(|one| one.version.is_some() && one.has(CauseEvidence::StoredAsProven))
-        {
-            update.add(CauseEvidence::UnseenActs);
-        }
-    });
-    doubted.map_or_else(|| recorded.explanation.clone(), Arc::new)
 }

@@ -25,6 +25,7 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::settings::DecidingSetting;
 use crate::fsm::state::State;
 use crate::health::restart_history::RestartTrigger;
 use crate::health::runs::{RunEnd, RunOutcome};
@@ -44,6 +45,9 @@ pub(crate) enum HealthStanding {
         version: u64,
         submitted: Index,
         supply: Option<Supply>,
+        /// The setting that makes the deployment slow.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        setting: Option<DecidingSetting>,
     },
     /// The job lacks allocations that it has only just asked for, and nothing has gone wrong with them.
     Starting(Option<Supply>),

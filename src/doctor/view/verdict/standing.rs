@@ -6,7 +6,6 @@ use super::{
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
-use crate::acts::versions::KeptVersion;
 use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
 use crate::doctor::checks::launches_missed::due_launches;
 use crate::doctor::checks::support::commands::NomadCommand;
@@ -14,10 +13,11 @@ use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
+use crate::doctor::cluster::versions::VersionHistory;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::settings::NomadReaction;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
-use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::live_checks::CheckVerdict;
 use crate::health::statuses::ClientStatus;
@@ -64,24 +64,20 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
 /// The act is the one that made the first of the job's last versions that all run nothing for the same reason.
 fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let is_alike = |job: &Job| job.stop == row.stop && (row.stop || has_only_zeros(job));
-    let mut older = KeptVersion::all(&row.key, cluster.state.untraced(), cluster.stored, &cluster.stored.variables);
-    let idle = older.split_off(older.iter().rposition(|version| !is_alike(&version.job)).map_or(0, |last| last + 1));
-    let first = idle.first().filter(|first| first.job.version == 0 || first.previous(&older).is_some());
+    let history = cluster.state.as_far_as_known(|| VersionHistory::of(cluster, &row.key));
+    let first = history.versions().rev().take_while(|version| is_alike(version.job())).last();
+    let first = first.filter(|first| first.number() == 0 || first.before().is_some());
     let reason = match first {
         _ if row.stop => IdleReason::Stopped,
-        Some(first) if first.job.version == 0 => IdleReason::RegisteredWithZero,
-        Some(first) if first.previous(&older).is_some_and(|previous| !has_only_zeros(&previous.job)) => {
+        Some(first) if first.number() == 0 => IdleReason::RegisteredWithZero,
+        Some(first) if first.before().is_some_and(|previous| !has_only_zeros(previous.job())) => {
             IdleReason::ScaledToZero
         }
         _ => IdleReason::HasZero,
     };
     let act = first.filter(|_| reason != IdleReason::HasZero).map(|first| {
-        let index = first.job.job_modify_index;
-        let from_version = || IdleAct {
-            at: Mark::at(index, first.time(&older).unwrap_or(0)),
-            by: first.submitter(&older).map(|accessor| cluster.senders.of_accessor(accessor).to_string()),
-        };
-        cluster.health.acts.at(&ActTarget::Job(row.key.clone()), index).map_or_else(from_version, idle_act)
+        let from_version = || IdleAct { at: first.at(), by: first.sender().map(|sender| sender.to_string()) };
+        first.request().map_or_else(from_version, idle_act)
     });
     let (stopping, runs) = (cluster.health.stopping(&row.key).count(), cluster.health.job(&row.key).runs());
     let live_children = runs.live + runs.schedules.len();
@@ -125,7 +121,12 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         pending.any(|eval| eval.triggered_by == "job-register" || eval.triggered_by == "rolling-update")
     };
     if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active()) || is_unanswered() {
-        return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply };
+        let job = CheckedJob::new(cluster, row);
+        let watched = job.allocs().find(|alloc| {
+            alloc.version() == row.version && alloc.row.client_status == "running" && alloc.is_healthy().is_none()
+        });
+        let setting = watched.and_then(|alloc| job.setting_of(alloc, NomadReaction::WatchesNewAllocation));
+        return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
     }
     let (job, outage) = (CheckedJob::new(cluster, row), tracked.timeline.outage());
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {

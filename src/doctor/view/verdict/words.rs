@@ -82,7 +82,10 @@ impl HealthStanding {
         let healthy = healthy_since.map(|since| format!("has been healthy since {}", moment(since)));
         match self {
             HealthStanding::Working(working) => working.words(healthy_since, true),
-            HealthStanding::Deploying { supply, .. } => with_supply("is being deployed", supply.as_ref()),
+            HealthStanding::Deploying { supply, setting, .. } => {
+                let setting = setting.as_ref().map(|setting| format!("; {}", setting.words())).unwrap_or_default();
+                with_supply("is being deployed", supply.as_ref()) + &setting
+            }
             HealthStanding::Starting(supply) => with_supply("is starting", supply.as_ref()),
             HealthStanding::BetweenRuns(supply) => {
                 with_supply("waits for the restart of a task that exited with 0", supply.as_ref())

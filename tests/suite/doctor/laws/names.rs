@@ -1,4 +1,5 @@
-//! Names do not matter: if jobs, keys, images and meta values are renamed, only the names in the answer change.
+//! Names do not matter: if jobs, keys, images and meta values are renamed, only the names in the answer change. Nor
+//! does the answer change if the tasks and the health checks of all jobs have the same names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,6 +7,7 @@ use super::support::answer::{Answer, Cause, Problem, Subject, command};
 use super::support::copy::LogCopy;
 use super::support::recording::{Effort, Recording, recordings};
 use super::support::renaming::{Renaming, Vocabulary};
+use super::support::same_names::with_same_names;
 use super::support::score::{Rule, Score};
 
 const SAME_DIAGNOSIS: Rule = Rule { text: "an object has the same diagnosis after a renaming", minimum: 100 };
@@ -72,6 +74,8 @@ fn names_do_not_matter() {
         let vocabulary = Vocabulary::of(&log);
         // A copy lacks the list of servers that a snapshot comes with, so it is compared with another copy.
         let control = LogCopy::write(&recording, "unpacked", log.clone()).ask(None);
+        let alike = LogCopy::write(&recording, "same-names", with_same_names(&log));
+        compare(&recording, &control, &Renaming::default(), &alike, &mut score);
         let mut dice = recording.dice();
         for word in WORDS.iter().cycle().skip(dice.below(WORDS.len() as u64) as usize).take(rounds) {
             let Some(renaming) = vocabulary.renaming(word, &mut dice) else { continue };

@@ -18,7 +18,7 @@ use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
-use crate::health::resources::{Resource, ResourceAmounts};
+use crate::health::resources::Resource;
 use crate::health::stored::named;
 use crate::health::thresholds::RECENT_CHANGE;
 use crate::rows::Row;
@@ -79,7 +79,7 @@ pub fn shortage<'e>(
     nodes.sort_by_key(|node| node.id);
     let winners = displaced.iter().filter_map(|alloc| cluster.alloc(&alloc.row.preempted_by));
     let displaced = displaced.iter().copied().chain(winners).collect();
-    let asked = demand(&job.spec(), &needs.name).of(resource);
+    let asked = job.cluster.stored.demand_in(&job.spec(), &needs.name).of(resource);
     CapacitySearch { job, needs, resource, asked, since, nodes, displaced }.candidates()
 }
 
@@ -87,7 +87,7 @@ pub fn shortage<'e>(
 /// uses the one for which the winner needs the largest share of its node.
 pub fn preemption<'e>(job: &'e CheckedJob<'e>, evicted: CheckedAlloc<'e>) -> Option<Vec<Candidate>> {
     let winner = job.cluster.alloc(&evicted.row.preempted_by)?;
-    let asked = demand(&*job.spec_of(winner)?, &winner.row.task_group);
+    let asked = job.cluster.stored.demand_in(&*job.spec_of(winner)?, &winner.row.task_group);
     let offered = job.cluster.known_node(&winner.row.node_id)?.tracked.capacity;
     let share = |resource: &Resource| asked.of(*resource).saturating_mul(1000).checked_div(offered.of(*resource));
     let resource = Resource::ALL.into_iter().max_by_key(share)?;
@@ -96,11 +96,6 @@ pub fn preemption<'e>(job: &'e CheckedJob<'e>, evicted: CheckedAlloc<'e>) -> Opt
     candidates.retain(|candidate| candidate.version.is_none());
     let link = CauseLink::Preemption { by: job_name(&winner.row.job_key) };
     Some(candidates.into_iter().map(|candidate| candidate.linked(link.clone())).collect())
-}
-
-/// What one allocation of a group asks for. `job` is the row of its job.
-fn demand(job: &Row, group: &str) -> ResourceAmounts {
-    ResourceAmounts::of_group(named(job, "TaskGroups", group))
 }
 
 fn sum(amounts: impl Iterator<Item = i64>) -> i64 {
@@ -112,7 +107,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let largest = self.nodes.iter().map(|node| self.former_capacity_of(*node)).max().unwrap_or_default();
         if (1..self.asked).contains(&largest) {
             // Not even one allocation fits, so only the version that outgrew the nodes matters.
-            let size = |job: &Row| demand(job, &self.needs.name).of(self.resource);
+            let size = |job: &Row| self.job.cluster.stored.demand_in(job, &self.needs.name).of(self.resource);
             let growth = self.own_growth(|version| version.previous().is_none_or(|previous| size(previous) <= largest));
             return Vec::from_iter(growth.and_then(|growth| growth.candidate));
         }
@@ -181,7 +176,7 @@ impl<'e> CapacitySearch<'_, 'e> {
     /// What all allocations of a group ask for. The count of a system job is for one node.
     fn total_demand(&self, job: &Row, group: &str) -> i64 {
         let count = if job["Stop"] == Row::Bool(true) { 0 } else { named(job, "TaskGroups", group).int("Count") };
-        demand(job, group).of(self.resource).saturating_mul(count)
+        self.job.cluster.stored.demand_in(job, group).of(self.resource).saturating_mul(count)
     }
 
     /// How much more a version asks for than the one before it, in all or for each allocation.
@@ -193,8 +188,13 @@ impl<'e> CapacitySearch<'_, 'e> {
 
     /// Returns how much more one allocation asks for than in the version before.
     fn added_size(&self, version: JobVersion<'_>, group: &str) -> i64 {
-        let before = demand(version.previous().unwrap_or(&Row::Null), group);
-        demand(version.row(), group).of(self.resource).saturating_sub(before.of(self.resource))
+        let before = self.job.cluster.stored.demand_in(version.previous().unwrap_or(&Row::Null), group);
+        self.job
+            .cluster
+            .stored
+            .demand_in(version.row(), group)
+            .of(self.resource)
+            .saturating_sub(before.of(self.resource))
     }
 
     /// Returns the last version by which the group asked for more, if it was never placed in full.

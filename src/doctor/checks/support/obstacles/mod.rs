@@ -12,7 +12,6 @@ use super::wording::Wording;
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::row::Origin;
-use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
 use crate::types::Index;
@@ -38,6 +37,9 @@ pub(crate) struct Obstacles {
 struct GroupObstacles {
     /// Set if the job has several.
     name: Option<String>,
+    /// The version of the allocation that found no node, if that allocation is a canary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    canary_of: Option<u64>,
     /// The nodes that would fit, and why each takes no work.
     absent: NameList<AbsentNode>,
     reasons: Vec<Reason>,
@@ -106,8 +108,8 @@ impl Obstacles {
     pub fn of<'e>(job: &'e CheckedJob<'e>, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
         // The scheduler may not have seen the newest version yet.
         let is_outdated = job.row.job_modify_index >= evaluated.index;
-        let mut versions = if is_outdated { job.cluster.state.versions(&fold(&job.row.key)) } else { &[] }.iter();
-        let tried = versions.rfind(|version| version.key == job.row.key && version.job_modify_index < evaluated.index);
+        let history = is_outdated.then(|| job.own_history());
+        let tried = history.and_then(|history| history.jobs().rfind(|one| one.job_modify_index < evaluated.index));
         let origin = tried.map_or(job.row.origin, |version| version.origin);
         job.cluster.state.as_far_as_known(|| Obstacles::of_version(job, origin, groups, evaluated))
     }
@@ -137,6 +139,7 @@ impl Obstacles {
                     }),
                 ),
                 reasons: Reason::all(group.obstacles, &search),
+                canary_of: (origin == job.row.origin && job.lacks_canary(&group.name)).then_some(job.row.version),
                 name: (job.row.groups.len() > 1).then_some(group.name),
                 pool: needs.pool.clone(),
             });
@@ -218,7 +221,12 @@ impl GroupObstacles {
         let reasons =
             self.reasons.iter().map(|reason| reason.detail.added_to(reason.obstacle.words(of_reasons), of_reasons));
         let words = Vec::from_iter(reasons.chain(Some(absent).filter(|absent| !absent.is_empty()))).join(", ");
-        self.name.as_ref().map_or(words.clone(), |name| format!("for group {name}, {words}"))
+        match (self.canary_of, &self.name) {
+            (Some(version), Some(name)) => format!("for a canary of version {version} in group {name}, {words}"),
+            (Some(version), None) => format!("for a canary of version {version}, {words}"),
+            (None, Some(name)) => format!("for group {name}, {words}"),
+            (None, None) => words,
+        }
     }
 }
 

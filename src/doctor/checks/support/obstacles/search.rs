@@ -18,8 +18,7 @@ use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::needs::{GroupNeeds, Objection};
 use crate::health::nodes::NodeTurnKind;
-use crate::health::resources::{Resource, ResourceAmounts};
-use crate::health::stored::named;
+use crate::health::resources::Resource;
 use crate::rows::Row;
 
 pub(super) struct ClusterSearch<'s, 'e> {
@@ -105,7 +104,7 @@ impl<'e> ClusterSearch<'_, 'e> {
 
     /// What one allocation of the group asks for.
     fn asked(&self, resource: Resource) -> i64 {
-        ResourceAmounts::of_group(named(self.spec, "TaskGroups", &self.needs.name)).of(resource)
+        self.job.cluster.stored.demand_in(self.spec, &self.needs.name).of(resource)
     }
 
     fn demand(&self, resource: &str) -> Option<String> {
@@ -141,17 +140,28 @@ impl<'e> ClusterSearch<'_, 'e> {
         words.collect()
     }
 
-    /// Each that the group asks for, with the allocations that use it.
+    /// Names the volumes that some node lacks or offers only for reading, and those that other jobs use. If the nodes
+    /// show no such volume, it names all that the group asks for.
     fn host_volumes(&self) -> Vec<String> {
         let cluster = self.job.cluster;
-        let words = self.needs.host_volumes.iter().map(|need| {
+        let mut words = Vec::new();
+        for need in &self.needs.host_volumes {
+            let source = &need.source;
+            let unfit = self.nodes().filter(|node| !need.is_met_on(node.tracked));
+            let (read_only, lacking): (Vec<_>, Vec<_>) =
+                unfit.partition(|node| need.offers(node.tracked).next().is_some());
             let others = self.neighbours().filter(|(_, alloc)| alloc.job_key != self.job.row.key);
-            match NameList::of(others.filter_map(|(_, alloc)| cluster.host_volume_holder(alloc, &need.source))) {
-                holders if holders.is_empty() => need.source.clone(),
-                holders => format!("{}, held by {holders}", need.source),
+            let holders = NameList::of(others.filter_map(|(_, alloc)| cluster.host_volume_holder(alloc, source)));
+            if !read_only.is_empty() {
+                let nodes = NameList::of(read_only.iter().map(|node| &node.tracked.name));
+                words.push(format!("{source} is read-only on {nodes}, but the job asks to write"));
+            } else if !holders.is_empty() {
+                words.push(format!("{source}, held by {holders}"));
+            } else if !lacking.is_empty() {
+                words.push(source.clone());
             }
-        });
-        words.collect()
+        }
+        if words.is_empty() { self.needs.host_volumes.iter().map(|need| need.source.clone()).collect() } else { words }
     }
 
     fn claims(&self) -> Vec<String> {

@@ -9,4 +9,5 @@ pub mod packed;
 pub mod print;
 pub mod recording;
 pub mod renaming;
+pub mod same_names;
 pub mod score;

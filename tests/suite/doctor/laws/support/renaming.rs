@@ -142,6 +142,7 @@ impl Vocabulary {
 }
 
 /// The new name for each old one.
+#[derive(Default)]
 pub struct Renaming(BTreeMap<String, String>);
 
 impl Renaming {
@@ -156,27 +157,29 @@ impl Renaming {
     }
 
     pub fn log(&self, log: &Playback) -> Playback {
-        let mut copy = log.clone();
-        for entry in copy.entries.values_mut() {
-            if let Some(body) = Packed::body(entry) {
-                *entry = self.value(body).to_entry(entry);
-            }
-        }
-        for snapshot in copy.snapshots.values_mut() {
-            for record in Packed::records(&std::mem::take(&mut snapshot.state)) {
-                self.value(record).encode(&mut snapshot.state);
-            }
-        }
-        copy
-    }
-
-    fn value<'a>(&self, mut value: Packed<'a>) -> Packed<'a> {
-        value.walk("", &mut |_, value| {
+        edited(log, &mut |_, value| {
             let mut words = value.text().split(is_separator);
             if words.any(|word| word.starts_with(char::is_lowercase) && self.0.contains_key(word)) {
                 *value = Packed::of(self.text(value.text()));
             }
-        });
-        value
+        })
     }
+}
+
+/// Returns a copy of the log in which `edit` has seen every value, with the name of its field.
+pub fn edited(log: &Playback, edit: &mut impl FnMut(&str, &mut Packed<'_>)) -> Playback {
+    let mut copy = log.clone();
+    for entry in copy.entries.values_mut() {
+        if let Some(mut body) = Packed::body(entry) {
+            body.walk("", &mut |field, value| edit(field, value));
+            *entry = body.to_entry(entry);
+        }
+    }
+    for snapshot in copy.snapshots.values_mut() {
+        for mut record in Packed::records(&std::mem::take(&mut snapshot.state)) {
+            record.walk("", &mut |field, value| edit(field, value));
+            record.encode(&mut snapshot.state);
+        }
+    }
+    copy
 }

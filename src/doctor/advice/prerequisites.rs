@@ -1,0 +1,247 @@
+//! Holds back a repair while something that its tasks need is broken, as the problems of all jobs show.
+//!
+//! An outside system is broken from the moment that it fails for one job, until a job that it had failed for recovers,
+//! or a task starts with a new image from it.
+//! A job that Nomad has given up keeps its old error, so that error counts only until such a recovery. A
+//! refused login can be the fault of one job, so it counts against other jobs only if several have it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::steps::RepairStep;
+use super::symptoms::JobSymptoms;
+use crate::acts::job_changes::{JobChange, JobField};
+use crate::acts::trouble::Trouble;
+use crate::doctor::causes::services_read;
+use crate::doctor::checks::support::name_list::NameList;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::cluster::errors::{FailureReason, host, registry_of};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::problems::dependencies::{Dependency, DependencyId};
+use crate::doctor::problems::ending::EndingKind;
+use crate::doctor::problems::problem::Problem;
+use crate::fsm::table::RowKey;
+use crate::health::Mark;
+use crate::health::stored::named;
+use crate::health::thresholds::RECENT_CHANGE;
+use crate::rows::Row;
+
+/// Returns what the tasks that a repair starts will need.
+pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> BTreeSet<DependencyId> {
+    let spec = match step {
+        RepairStep::ResumeScheduler | RepairStep::AcceptRegistrations => None,
+        RepairStep::Revert(revert) if !revert.starts_tasks => None,
+        RepairStep::Revert(revert) => job.version(revert.version).and_then(|old| job.cluster.stored.version(old)),
+        _ => Some(job.spec()),
+    };
+    let Some(spec) = spec else { return BTreeSet::new() };
+    let mut needs = symptoms.failing_dependencies();
+    let current = job.spec();
+    for group in spec.list("TaskGroups") {
+        for task in group.list("Tasks") {
+            let running = named(named(&current, "TaskGroups", group.text("Name")), "Tasks", task.text("Name"));
+            if !matches!(step, RepairStep::Revert(_)) || must_pull(task, running) {
+                needs.extend(registry_for(task));
+            }
+            needs.extend(systems_of(task));
+            let services = services_read(&spec, group.text("Name"), task.text("Name"));
+            needs.extend(services.iter().filter_map(|service| only_provider(job, service)));
+        }
+    }
+    needs.iter().map(Dependency::id).collect()
+}
+
+/// Returns false if a task can use the image that the nodes have pulled for the `current` version of that task.
+fn must_pull(task: &Row, current: &Row) -> bool {
+    let image = task["Config"].text("image");
+    let name = image.rsplit('/').next().unwrap_or(image);
+    // Docker's driver pulls an image again if its tag is `latest`, which is also the default.
+    let is_latest = !name.contains(':') || name.ends_with(":latest");
+    is_latest || task["Config"]["force_pull"] == Row::Bool(true) || image != current["Config"].text("image")
+}
+
+fn registry_for(task: &Row) -> Option<Dependency> {
+    let image = task["Config"].text("image");
+    // A client fills in a variable at the start of an image, so only an error can show that registry.
+    (!image.is_empty() && !image.starts_with("${")).then(|| Dependency::Registry(registry_of(image).to_owned()))
+}
+
+fn systems_of(task: &Row) -> Vec<Dependency> {
+    let hosts = task.list("Artifacts").iter().filter_map(|artifact| host(artifact.text("GetterSource")));
+    let mut systems = Vec::from_iter(hosts.map(|host| Dependency::FileServer(host.to_owned())));
+    let calls = |functions: &[&str]| {
+        let mut templates = task.list("Templates").iter().map(|template| template.text("EmbeddedTmpl"));
+        templates.any(|text| functions.iter().any(|function| text.contains(function)))
+    };
+    if !task["Vault"].is_null() || calls(&["secret \""]) {
+        systems.push(Dependency::Vault);
+    }
+    if calls(&["key \"", "keyOrDefault \"", "service \""]) {
+        systems.push(Dependency::Consul);
+    }
+    systems
+}
+
+fn only_provider(job: &CheckedJob<'_>, service: &str) -> Option<Dependency> {
+    let providers = job.cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), service))?;
+    let jobs = BTreeSet::from_iter(providers.iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job));
+    let [provider] = Vec::from_iter(jobs)[..] else { return None };
+    (*provider != job.row.key).then(|| Dependency::Job(provider.clone()))
+}
+
+/// What the problems show of one dependency.
+struct DependencyState {
+    dependency: Dependency,
+    failures: Vec<DependencyFailure>,
+    recovery: Option<DependencyRecovery>,
+}
+
+/// The latest sign that a dependency works.
+struct DependencyRecovery {
+    at: Mark,
+    /// The ID of the problem that shows it.
+    problem: String,
+}
+
+struct DependencyFailure {
+    job: String,
+    /// `None` while the job keeps trying.
+    last_attempt: Option<Mark>,
+    is_refusal: bool,
+    /// What the repair of the failing job needs.
+    needs: BTreeSet<DependencyId>,
+}
+
+impl DependencyState {
+    /// Returns the jobs whose failures count against the repair of a problem.
+    fn failing_jobs(&self, problem: &Problem) -> NameList {
+        let (job, own) = (problem.object_name(), Dependency::Job(problem.object_key()).id());
+        let is_current = |failure: &&DependencyFailure| {
+            // If two jobs read each other's services, one of them must be repaired first.
+            let is_mutual = matches!(self.dependency, Dependency::Job(_)) && failure.needs.contains(&own);
+            let is_recent = |last: Mark| {
+                self.recovery.as_ref().is_none_or(|recovery| recovery.at.index < last.index)
+                    && problem.since.is_within(RECENT_CHANGE, last)
+            };
+            !is_mutual && failure.last_attempt.is_none_or(is_recent)
+        };
+        let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
+        if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
+            && current.iter().all(|failure| failure.is_refusal && failure.job == *other)
+        {
+            current.clear();
+        }
+        NameList::of(current.iter().map(|failure| failure.job.clone()))
+    }
+}
+
+#[derive(Default)]
+struct DependencyStates(BTreeMap<DependencyId, DependencyState>);
+
+impl DependencyStates {
+    fn of(problems: &[Problem]) -> Self {
+        let mut states = DependencyStates::default();
+        for problem in problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
+            if problem.open {
+                states.note_failures(problem);
+            } else {
+                states.note_ending(problem);
+            }
+            states.note_pulls(problem);
+        }
+        states
+    }
+
+    fn entry(&mut self, dependency: Dependency) -> &mut DependencyState {
+        self.0.entry(dependency.id()).or_insert(DependencyState { dependency, failures: Vec::new(), recovery: None })
+    }
+
+    fn note_failures(&mut self, problem: &Problem) {
+        let failure = |last_attempt, is_refusal| {
+            let needs = problem.links.dependent_repair.as_ref().map(|repair| repair.needs.clone()).unwrap_or_default();
+            DependencyFailure { job: problem.object_name(), last_attempt, is_refusal, needs }
+        };
+        if problem.outage {
+            self.entry(Dependency::Job(problem.object_key())).failures.push(failure(None, false));
+        }
+        for stage in problem.stage_facts().filter(|stage| stage.until.is_none()) {
+            if let Some(dependency) = problem.failing_dependency(stage) {
+                let is_refusal = stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::Denied);
+                self.entry(dependency).failures.push(failure(stage.given_up, is_refusal));
+            }
+        }
+    }
+
+    /// A job that an act has repaired may no longer need the dependency, so its recovery shows nothing.
+    fn note_ending(&mut self, problem: &Problem) {
+        let Some(until) = problem.until else { return };
+        if !problem.ending.as_ref().is_some_and(|ending| ending.recovered && ending.kind != EndingKind::Repaired) {
+            return;
+        }
+        for dependency in problem.stage_facts().filter_map(|stage| problem.failing_dependency(stage)) {
+            self.note_recovery(dependency, until, problem);
+        }
+    }
+
+    /// A task that exits after an update has changed its image shows that this image could be pulled.
+    fn note_pulls(&mut self, problem: &Problem) {
+        for stage in problem.stage_facts() {
+            let (Some(failure), Some(update)) = (stage.symptom.failure(), stage.cause()) else { continue };
+            if !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
+                continue;
+            }
+            for change in update.job_changes() {
+                if let JobChange::Value { field: JobField::Image, to: Some(image), task, .. } = change
+                    && task.as_ref().is_none_or(|task| *task == failure.task)
+                {
+                    self.note_recovery(Dependency::Registry(registry_of(image).to_owned()), update.at(), problem);
+                }
+            }
+        }
+    }
+
+    fn note_recovery(&mut self, dependency: Dependency, at: Mark, problem: &Problem) {
+        let recovery = &mut self.entry(dependency).recovery;
+        if recovery.as_ref().is_none_or(|earlier| earlier.at.index < at.index) {
+            *recovery = Some(DependencyRecovery { at, problem: problem.id.clone() });
+        }
+    }
+}
+
+/// Returns the IDs of the problems that show a dependency to work again, although open problems still have its error.
+pub fn recoveries(problems: &[Problem]) -> Vec<String> {
+    let states = DependencyStates::of(problems).0.into_values().filter(|state| !state.failures.is_empty());
+    states.filter_map(|state| Some(state.recovery?.problem)).collect()
+}
+
+/// Turns each repair that needs something broken into a hint, and back again if that has recovered since.
+pub fn apply(problems: &mut [Problem]) {
+    if !problems.iter().any(|problem| problem.open && problem.links.dependent_repair.is_some()) {
+        return;
+    }
+    let states = DependencyStates::of(problems);
+    for problem in problems.iter_mut().filter(|problem| problem.open) {
+        let Some(needs) = problem.links.dependent_repair.as_ref().map(|dependent| &dependent.needs) else { continue };
+        let broken = needs.iter().filter_map(|id| states.0.get(id)).find_map(|state| {
+            let jobs = state.failing_jobs(problem);
+            (!jobs.is_empty()).then_some((&state.dependency, jobs))
+        });
+        let Some(dependent) = problem.links.dependent_repair.as_deref_mut() else { continue };
+        if let Some(outdated) = dependent.hint.take() {
+            problem.hints.retain(|hint| *hint != outdated);
+        }
+        let Some((dependency, jobs)) = broken else {
+            (problem.repair, problem.links.repair_basis) = (Some(dependent.repair.clone()), Some(dependent.basis));
+            continue;
+        };
+        let (first, command) = (dependency.words(), &dependent.repair.command);
+        let hint = match dependency {
+            Dependency::Job(_) => format!("{first} is down, and must work again first. Then run `{command}`."),
+            _ => format!("{first} must work again first, because it has failed for {jobs}. Then run `{command}`."),
+        };
+        problem.hints.insert(0, hint.clone());
+        (dependent.hint, problem.repair) = (Some(hint), None);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,99 @@
+use std::sync::Arc;
+
+use super::*;
+use crate::doctor::causes::evidence::CauseEvidence::NotWorkedSince;
+use crate::doctor::problems::ending::ProblemEnding;
+use crate::doctor::problems::repair::{DependentRepair, ProblemRepair, RepairBasis, RepairKind};
+use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
+
+const UNREACHABLE: &str = "Failed to pull `hub.test/db:1`: dial tcp 192.0.2.7:443: connect: connection refused";
+const REFUSED: &str = "Failed to pull `hub.test/db:1`: unauthorized: authentication required";
+
+/// Returns the problem of a job that began at second 100, and whose repair needs the registry `hub.test`.
+fn with_repair(error: &str) -> Problem {
+    let mut problem = failure("web", 100, "birch", error, Vec::new());
+    let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert web 0".to_owned(), note: None };
+    let needs = [Dependency::Registry("hub.test".to_owned()).id()].into();
+    let dependent = DependentRepair { repair: repair.clone(), basis: RepairBasis::State, needs, hint: None };
+    (problem.repair, problem.links.dependent_repair) = (Some(repair), Some(Box::new(dependent)));
+    problem
+}
+
+fn trying(job: &str, error: &str) -> Problem {
+    failure(job, 90, "alder", error, Vec::new())
+}
+
+fn given_up(second: u64) -> Problem {
+    let mut problem = trying("stuck", UNREACHABLE);
+    Arc::make_mut(problem.links.facts.as_mut().unwrap()).stages[0].given_up = Some(moment(second));
+    problem
+}
+
+fn ended(second: u64, kind: EndingKind) -> Problem {
+    let ending = Some(ProblemEnding { kind, recovered: true, act: None }.into());
+    Problem { open: false, until: Some(moment(second)), ending, ..trying("back", UNREACHABLE) }
+}
+
+fn is_held_back(own_error: &str, others: &[Problem]) -> bool {
+    let mut problems = [&[with_repair(own_error)], others].concat();
+    apply(&mut problems);
+    assert_eq!(problems[0].repair.is_none(), problems[0].hints.len() == 1);
+    problems[0].repair.is_none()
+}
+
+#[test]
+fn a_repair_becomes_a_hint_that_says_what_comes_first_and_then_a_repair_again() {
+    let mut problems = [with_repair(EXIT), trying("db", UNREACHABLE)];
+    apply(&mut problems);
+    apply(&mut problems);
+    let hint = "The registry hub.test must work again first, because it has failed for db. Then run \
+                `nomad job revert web 0`.";
+    assert_eq!((&problems[0].repair, &problems[0].hints[..]), (&None, &[hint.to_owned()][..]));
+    apply(&mut problems[..1]);
+    assert!(problems[0].repair.is_some() && problems[0].hints.is_empty());
+}
+
+#[test]
+fn another_registry_and_a_missing_image_are_no_obstacle() {
+    assert!(!is_held_back(EXIT, &[trying("db", &UNREACHABLE.replace("hub", "mirror"))]));
+    assert!(!is_held_back(EXIT, &[trying("db", "Failed to pull `hub.test/db:1`: manifest unknown")]));
+}
+
+#[test]
+fn the_error_of_a_job_that_was_given_up_counts_until_another_job_recovers_by_itself() {
+    assert!(is_held_back(EXIT, &[given_up(120)]));
+    assert!(!is_held_back(EXIT, &[given_up(120), ended(130, EndingKind::NoAct)]));
+    assert!(is_held_back(EXIT, &[given_up(120), ended(110, EndingKind::NoAct)]));
+    assert!(is_held_back(EXIT, &[given_up(120), ended(130, EndingKind::Repaired)]));
+    assert!(is_held_back(EXIT, &[trying("db", UNREACHABLE), ended(130, EndingKind::NoAct)]));
+}
+
+#[test]
+fn a_new_image_that_has_started_shows_that_its_registry_works() {
+    let crashing = |image| deployed("api", image, "birch", EXIT, &[NotWorkedSince]);
+    assert!(!is_held_back(EXIT, &[given_up(95), crashing("hub.test/api:2")]));
+    assert!(is_held_back(EXIT, &[given_up(95), crashing("mirror.test/api:2")]));
+    assert_eq!(recoveries(&[given_up(95), crashing("hub.test/api:2")]), ["api"]);
+}
+
+#[test]
+fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
+    let reading = |job: &str, provider: &str| {
+        let mut problem = Problem { object: job.to_owned(), outage: true, ..with_repair(EXIT) };
+        let needs = [Dependency::Job(RowKey::new("default", provider)).id()].into();
+        problem.links.dependent_repair.as_mut().unwrap().needs = needs;
+        problem
+    };
+    for (needed_by_db, expected) in [("cache", [false, true]), ("web", [true, true])] {
+        let mut problems = [reading("web", "db"), reading("db", needed_by_db)];
+        apply(&mut problems);
+        assert_eq!(problems.map(|problem| problem.repair.is_some()), expected);
+    }
+}
+
+#[test]
+fn the_refused_login_of_one_job_holds_back_only_its_own_repair() {
+    assert!(!is_held_back(EXIT, &[trying("db", REFUSED)]));
+    assert!(is_held_back(EXIT, &[trying("db", REFUSED), trying("api", REFUSED)]));
+    assert!(is_held_back(REFUSED, &[]));
+}

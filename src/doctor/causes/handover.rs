@@ -1,0 +1,85 @@
+//! Chooses between the cause that an earlier replay stored for a problem, and the one that a later replay finds.
+//!
+//! The later replay began at a snapshot, and may not see the cause. So the stored cause stays for as long as the symptom
+//! does, unless an earlier release only guessed it and the later replay knows better.
+
+use super::cause::ProblemCause;
+use super::evidence::CauseEvidence;
+use super::explanation::CauseExplanation;
+use crate::doctor::cluster::acts::ActChange;
+use crate::health::Mark;
+use crate::types::Index;
+
+pub struct CauseHandover<'h> {
+    pub stored: &'h CauseExplanation,
+    pub found: &'h CauseExplanation,
+    /// The start of the stored symptom.
+    pub since: Mark,
+    pub is_same_symptom: bool,
+    /// The later replay has an error that names a system outside Nomad.
+    pub names_outside_system: bool,
+    /// The later replay has seen every act after this entry.
+    pub replayed_from: Option<Index>,
+}
+
+impl CauseHandover<'_> {
+    pub fn choose(&self) -> CauseExplanation {
+        let CauseHandover { stored, found, since, .. } = *self;
+        let late = found.cause().filter(|cause| cause.index > since.index);
+        if !self.is_same_symptom {
+            // A restore brings back only what was wrong before.
+            return if late.is_some_and(ProblemCause::is_restore) {
+                CauseExplanation::default()
+            } else {
+                found.clone()
+            };
+        }
+        let Some(cause) = stored.cause().filter(|cause| !cause.is_first_registration()) else {
+            // A cause without candidates, such as that of a wrong count, cannot be weighed against others.
+            return match (stored.cause(), late) {
+                (None, _) if !found.is_from_earlier_release() => stored.with_later(found, since),
+                (_, None) => found.clone(),
+                (_, Some(_)) => CauseExplanation::default(),
+            };
+        };
+        let has_answer = found.cause().is_some_and(|own| own.act.is_some()) || self.names_outside_system;
+        let knows_better = self.replayed_from.is_some_and(|first| cause.index > first)
+            || (cause.act.is_none() && has_answer)
+            || found.supersedes(stored);
+        if stored.is_from_earlier_release() && late.is_none() && knows_better {
+            return found.clone();
+        }
+        // 0.4.0 proved an update too readily, and this replay cannot check it.
+        let doubted = stored.revised(|candidates| {
+            let updates = candidates.iter_mut().filter(|one| one.version.is_some());
+            for update in updates.filter(|one| one.has(CauseEvidence::StoredAsProven)) {
+                update.add(CauseEvidence::UnseenActs);
+            }
+        });
+        doubted.unwrap_or_else(|| stored.clone())
+    }
+}
+
+impl CauseExplanation {
+    /// Returns true if today's rules have judged an act that an earlier release only guessed, or proved too readily.
+    pub fn supersedes(&self, stored: &CauseExplanation) -> bool {
+        let Some(cause) = stored.cause() else { return false };
+        stored.is_from_earlier_release()
+            && (cause.act.is_none() || cause.version.is_some())
+            && self.candidates().iter().any(|candidate| candidate.act.index == cause.index)
+    }
+}
+
+impl ProblemCause {
+    /// Older releases blamed a job's first registration, which is no cause.
+    pub(crate) fn is_first_registration(&self) -> bool {
+        self.act.is_none() && self.version == Some(0)
+    }
+
+    pub(crate) fn is_restore(&self) -> bool {
+        self.act.as_ref().is_some_and(|act| act.change == ActChange::Restored)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,213 @@
+//! The settings of a task group that decide what Nomad does when its allocations fail, move, change or stop.
+
+use jiff::SignedDuration;
+
+use super::stored::named;
+use crate::rows::Row;
+
+/// The part of a job that has a setting.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SettingOwner {
+    Job,
+    Group,
+    Task,
+}
+
+#[derive(Clone, Copy)]
+enum ValueKind {
+    Number,
+    Duration,
+    /// A duration that is not set if it is 0.
+    Timer,
+    Flag,
+    /// A flag that is not set if it is false.
+    Switch,
+    Word,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum SettingValue {
+    Number(i64),
+    Duration(SignedDuration),
+    Flag(bool),
+    Word(String),
+}
+
+struct SettingField {
+    name: &'static str,
+    owner: SettingOwner,
+    path: &'static [&'static str],
+    kind: ValueKind,
+}
+
+/// Declares [`JobSetting`], each with its name in a job file and its place in the job's row.
+macro_rules! settings {
+    ($($setting:ident: $name:literal, $owner:ident $path:tt, $kind:ident;)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum JobSetting {
+            $($setting,)*
+        }
+
+        const FIELDS: &[SettingField] =
+            &[$(SettingField { name: $name, owner: SettingOwner::$owner, path: &$path, kind: ValueKind::$kind },)*];
+    };
+}
+
+settings! {
+    JobType: "type", Job ["Type"], Word;
+    Count: "count", Group ["Count"], Number;
+    RestartAttempts: "restart.attempts", Task ["RestartPolicy", "Attempts"], Number;
+    RestartInterval: "restart.interval", Task ["RestartPolicy", "Interval"], Duration;
+    RestartDelay: "restart.delay", Task ["RestartPolicy", "Delay"], Duration;
+    RestartMode: "restart.mode", Task ["RestartPolicy", "Mode"], Word;
+    RescheduleAttempts: "reschedule.attempts", Group ["ReschedulePolicy", "Attempts"], Number;
+    RescheduleInterval: "reschedule.interval", Group ["ReschedulePolicy", "Interval"], Duration;
+    RescheduleDelay: "reschedule.delay", Group ["ReschedulePolicy", "Delay"], Duration;
+    DelayFunction: "reschedule.delay_function", Group ["ReschedulePolicy", "DelayFunction"], Word;
+    MaxDelay: "reschedule.max_delay", Group ["ReschedulePolicy", "MaxDelay"], Timer;
+    Unlimited: "reschedule.unlimited", Group ["ReschedulePolicy", "Unlimited"], Flag;
+    UpdateParallel: "update.max_parallel", Group ["Update", "MaxParallel"], Number;
+    Canary: "update.canary", Group ["Update", "Canary"], Number;
+    AutoRevert: "update.auto_revert", Group ["Update", "AutoRevert"], Flag;
+    AutoPromote: "update.auto_promote", Group ["Update", "AutoPromote"], Flag;
+    HealthCheck: "update.health_check", Group ["Update", "HealthCheck"], Word;
+    MinHealthyTime: "update.min_healthy_time", Group ["Update", "MinHealthyTime"], Duration;
+    HealthyDeadline: "update.healthy_deadline", Group ["Update", "HealthyDeadline"], Timer;
+    ProgressDeadline: "update.progress_deadline", Group ["Update", "ProgressDeadline"], Duration;
+    MigrateParallel: "migrate.max_parallel", Group ["Migrate", "MaxParallel"], Number;
+    MigrateHealthyTime: "migrate.min_healthy_time", Group ["Migrate", "MinHealthyTime"], Duration;
+    LostAfter: "disconnect.lost_after", Group ["Disconnect", "LostAfter"], Timer;
+    Replace: "disconnect.replace", Group ["Disconnect", "Replace"], Flag;
+    StopOnClientAfter: "disconnect.stop_on_client_after", Group ["Disconnect", "StopOnClientAfter"], Timer;
+    MaxClientDisconnect: "max_client_disconnect", Group ["MaxClientDisconnect"], Timer;
+    PreventReschedule: "prevent_reschedule_on_lost", Group ["PreventRescheduleOnLost"], Switch;
+    StopAfterDisconnect: "stop_after_client_disconnect", Group ["StopAfterClientDisconnect"], Timer;
+    GroupShutdownDelay: "the group's shutdown_delay", Group ["ShutdownDelay"], Timer;
+    ShutdownDelay: "shutdown_delay", Task ["ShutdownDelay"], Timer;
+    KillTimeout: "kill_timeout", Task ["KillTimeout"], Timer;
+}
+
+impl JobSetting {
+    /// Returns the name of the setting in a job file, such as `restart.attempts`.
+    pub fn name(self) -> &'static str {
+        FIELDS.get(self as usize).map_or("", |field| field.name)
+    }
+}
+
+impl SettingField {
+    fn read(&self, owner: &Row) -> Option<SettingValue> {
+        let value = self.path.iter().fold(owner, |row, key| &row[*key]);
+        let duration = value.as_int().map(SignedDuration::from_nanos);
+        match (self.kind, value) {
+            (ValueKind::Number, _) => value.as_int().map(SettingValue::Number),
+            (ValueKind::Duration, _) => duration.map(SettingValue::Duration),
+            (ValueKind::Timer, _) => duration.filter(SignedDuration::is_positive).map(SettingValue::Duration),
+            (ValueKind::Flag, &Row::Bool(flag)) | (ValueKind::Switch, &Row::Bool(flag @ true)) => {
+                Some(SettingValue::Flag(flag))
+            }
+            (ValueKind::Flag | ValueKind::Switch, _) => None,
+            (ValueKind::Word, _) => {
+                Some(SettingValue::Word(value.as_text().filter(|word| !word.is_empty())?.to_owned()))
+            }
+        }
+    }
+}
+
+/// The value of each setting for one task, with those of its group and its job.
+#[derive(Debug)]
+pub struct TaskSettings {
+    pub task: String,
+    values: Vec<Option<SettingValue>>,
+}
+
+#[derive(Debug)]
+pub struct GroupSettings {
+    /// The list is not empty.
+    tasks: Vec<TaskSettings>,
+}
+
+impl GroupSettings {
+    /// Returns `None` unless the job has the group, and the group has a task.
+    pub fn of(job: &Row, group: &str) -> Option<Self> {
+        let group = named(job, "TaskGroups", group);
+        let tasks = Vec::from_iter(group.list("Tasks").iter().map(|task| {
+            let values = FIELDS.iter().map(|field| match field.owner {
+                SettingOwner::Job => field.read(job),
+                SettingOwner::Group => field.read(group),
+                // A task without a restart policy of its own has that of its group.
+                SettingOwner::Task if field.path.len() > 1 => field.read(task).or_else(|| field.read(group)),
+                SettingOwner::Task => field.read(task),
+            });
+            TaskSettings { task: task.text("Name").to_owned(), values: values.collect() }
+        }));
+        (!tasks.is_empty()).then_some(GroupSettings { tasks })
+    }
+
+    pub fn tasks(&self) -> &[TaskSettings] {
+        &self.tasks
+    }
+
+    pub fn of_task(&self, name: &str) -> Option<&TaskSettings> {
+        self.tasks.iter().find(|own| own.task == name)
+    }
+
+    /// Returns a setting of the group or of its job.
+    pub fn number(&self, setting: JobSetting) -> i64 {
+        self.tasks.first().map_or(0, |task| task.number(setting))
+    }
+}
+
+/// A setting that is not set reads as 0, or as no flag or word at all.
+impl TaskSettings {
+    fn value(&self, setting: JobSetting) -> Option<&SettingValue> {
+        self.values.get(setting as usize)?.as_ref()
+    }
+
+    pub fn has(&self, setting: JobSetting) -> bool {
+        self.value(setting).is_some()
+    }
+
+    pub fn number(&self, setting: JobSetting) -> i64 {
+        if let Some(SettingValue::Number(number)) = self.value(setting) { *number } else { 0 }
+    }
+
+    pub fn duration(&self, setting: JobSetting) -> SignedDuration {
+        if let Some(SettingValue::Duration(time)) = self.value(setting) { *time } else { SignedDuration::ZERO }
+    }
+
+    pub fn flag(&self, setting: JobSetting) -> Option<bool> {
+        if let Some(SettingValue::Flag(flag)) = self.value(setting) { Some(*flag) } else { None }
+    }
+
+    pub fn is(&self, setting: JobSetting, word: &str) -> bool {
+        matches!(self.value(setting), Some(SettingValue::Word(own)) if own == word)
+    }
+
+    /// Returns the value as a job file has it, such as `30s` or `"fail"`.
+    pub fn text(&self, setting: JobSetting) -> Option<String> {
+        Some(match self.value(setting)? {
+            SettingValue::Number(number) => number.to_string(),
+            SettingValue::Duration(time) => format!("{time:#}").replace(' ', ""),
+            SettingValue::Flag(flag) => flag.to_string(),
+            SettingValue::Word(word) => format!("\"{word}\""),
+        })
+    }
+
+    pub fn has_same_restart_policy(&self, other: &TaskSettings) -> bool {
+        use JobSetting::{RestartAttempts, RestartDelay, RestartInterval, RestartMode};
+        [RestartAttempts, RestartInterval, RestartDelay, RestartMode]
+            .iter()
+            .all(|one| self.value(*one) == other.value(*one))
+    }
+
+    /// Returns true if the client restarts the task after so many failures within one interval.
+    pub fn restarts_after(&self, failures: i64) -> bool {
+        self.is(JobSetting::RestartMode, "delay") || failures <= self.number(JobSetting::RestartAttempts)
+    }
+
+    /// Returns how long the client may take to stop the task.
+    pub fn time_to_stop(&self) -> SignedDuration {
+        let waits = [JobSetting::GroupShutdownDelay, JobSetting::ShutdownDelay, JobSetting::KillTimeout];
+        waits.into_iter().map(|wait| self.duration(wait)).fold(SignedDuration::ZERO, SignedDuration::saturating_add)
+    }
+}
