@@ -47,12 +47,17 @@ pub enum Step {
         outage: Outage,
         restarts_task: bool,
     },
+    /// The neighbour's task exits, and meets the second fault when it starts again.
+    BeginOverlap(Outage),
+    EndOverlap,
 }
 
 pub struct Plan {
     pub situation: Situation,
     /// The job's name is also that of its node pool.
     pub job: JobPlan,
+    /// A job in a pool of its own, which shares the registry if the situation has a second fault.
+    pub neighbour: Option<JobPlan>,
     pub node_memory: Vec<u32>,
     pub world: World,
     pub steps: VecDeque<Step>,
@@ -101,6 +106,17 @@ fn new_job(situation: Situation, name: String, namespace: String, dice: &mut Dic
     job
 }
 
+fn neighbour_of(job: &JobPlan) -> JobPlan {
+    let (registry, _) = job.repository.split_once('/').unwrap();
+    let mut neighbour = JobPlan::service(format!("{}-admin", job.name), job.namespace.clone(), registry, 1);
+    neighbour.spec["NodePool"] = json!(neighbour.name);
+    let group = neighbour.group();
+    group["Tasks"][0]["Templates"] = Value::Null;
+    group["Tasks"][0]["Config"]["force_pull"] = json!(true);
+    group["RestartPolicy"]["Attempts"] = json!(200);
+    neighbour
+}
+
 impl Plan {
     /// The name of the token that performs the script.
     pub fn sender(&self) -> String {
@@ -109,7 +125,8 @@ impl Plan {
 
     fn new(situation: Situation, job: JobPlan, dice: &mut Dice) -> Self {
         let node_memory = vec![AMPLE_SLOTS * SLOT; 2];
-        let mut plan = Plan { situation, job, node_memory, world: World::default(), steps: VecDeque::new() };
+        let neighbour = situation.overlap.map(|_| neighbour_of(&job));
+        let mut plan = Plan { situation, job, neighbour, node_memory, world: World::default(), steps: VecDeque::new() };
         plan.wait(dice.below(10) as u32);
         plan.submit();
         plan.steps.push_back(Step::FinishDeployment);
@@ -123,8 +140,12 @@ impl Plan {
         }
         plan.pause_if_planned();
         plan.wait(8 + dice.below(8) as u32);
+        plan.steps.extend(situation.overlap.map(|overlap| Step::BeginOverlap(overlap.outage)));
         plan.surround(situation.after, dice);
         plan.pause_if_planned();
+        if situation.overlap.is_some_and(|overlap| !overlap.lasts) {
+            plan.steps.extend([Step::Wait(15 + dice.below(10) as u32), Step::EndOverlap]);
+        }
         plan
     }
 

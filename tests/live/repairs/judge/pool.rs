@@ -6,17 +6,22 @@ use serde_json::{Value, json};
 
 use super::plan::{Plan, Step};
 use super::situation::Outage;
+use super::world::failure_in;
 use crate::agent::text;
 use crate::fleet::clients::Client;
 use crate::fleet::plan::{NodePlan, SECOND};
 use crate::fleet::server::{Server, VERSION};
 
 const DRAIN_DEADLINE: u64 = 8 * SECOND;
+/// In megabytes.
+const NEIGHBOUR_MEMORY: u32 = 1024;
 
 pub struct Pool<'s> {
     pub server: &'s Server,
     pub plan: Plan,
     pub clients: Vec<Client>,
+    /// The only node of the neighbour's pool.
+    neighbour_client: Option<Client>,
     /// The IDs of the jobs that were submitted.
     pub jobs: BTreeSet<String>,
     /// The IDs of the nodes on which somebody is still working.
@@ -27,12 +32,13 @@ pub struct Pool<'s> {
 
 impl<'s> Pool<'s> {
     pub fn join(server: &'s Server, plan: Plan, first_node: usize) -> Self {
-        let mut clients = Vec::new();
-        for (number, &memory) in (first_node..).zip(&plan.node_memory) {
+        let mut numbers = first_node..;
+        let mut join = |pool: &str, memory| {
+            let number = numbers.next().unwrap();
             let node = NodePlan {
                 number,
                 name: format!("host-{number:02}"),
-                pool: plan.job.name.clone(),
+                pool: pool.to_owned(),
                 datacenter: "dc1".to_owned(),
                 memory,
                 attributes: BTreeMap::from([("nomad.version", VERSION.to_owned())]),
@@ -40,23 +46,45 @@ impl<'s> Pool<'s> {
                 is_faulty: false,
                 is_spare: false,
             };
-            clients.push(Client::join(node, server.ports).0);
+            Client::join(node, server.ports).0
+        };
+        let clients = plan.node_memory.iter().map(|&memory| join(&plan.job.name, memory)).collect();
+        let neighbour_client = plan.neighbour.as_ref().map(|job| join(&job.name, NEIGHBOUR_MEMORY));
+        let (jobs, maintenance) = Default::default();
+        let pool = Pool { server, plan, clients, neighbour_client, jobs, maintenance, waited: 0 };
+        if let Some(neighbour) = &pool.plan.neighbour {
+            pool.post("jobs", &json!({"Job": neighbour.spec})).unwrap();
         }
-        Pool { server, plan, clients, jobs: BTreeSet::new(), maintenance: BTreeSet::new(), waited: 0 }
+        pool
     }
 
-    /// Lets a second pass for the tasks. `rows` are the pool's live allocations, as the API lists them.
-    pub fn advance_clients(&mut self, rows: &[&Value]) {
-        for client in &mut self.clients {
-            for allocation in client.allocations.values_mut() {
-                allocation.advance(|task| self.plan.world.failure_of(task, &client.id));
-            }
+    pub fn count_nodes(&self) -> usize {
+        self.clients.len() + self.neighbour_client.iter().len()
+    }
+
+    /// Lets a second pass for the tasks. `rows` are the live allocations of the cluster, as the API lists them.
+    pub fn advance_clients(&mut self, rows: &[Value]) {
+        let (plan, server) = (&self.plan, self.server);
+        let follow = |client: &mut Client, job| {
             for row in rows {
                 if row["NodeID"] == client.id {
-                    client.follow(row, &self.plan.job, self.server);
+                    client.follow(row, job, server);
                 }
             }
             client.report_changes();
+        };
+        for client in &mut self.clients {
+            for allocation in client.allocations.values_mut() {
+                let is_running = allocation.is_working();
+                allocation.advance(|task| plan.world.failure_of(task, &client.id, is_running));
+            }
+            follow(client, &plan.job);
+        }
+        if let (Some(client), Some(neighbour)) = (&mut self.neighbour_client, &plan.neighbour) {
+            for allocation in client.allocations.values_mut() {
+                allocation.advance(|_| plan.world.overlap.as_ref());
+            }
+            follow(client, neighbour);
         }
     }
 
@@ -104,6 +132,12 @@ impl<'s> Pool<'s> {
                 self.post(&format!("{}/eligibility", self.node_path(*node)), &request).unwrap();
             }
             Step::Begin { outage, restarts_task } => self.begin(*outage, *restarts_task),
+            Step::BeginOverlap(outage) => {
+                self.plan.world.overlap = Some(failure_in(*outage, &self.plan.job.repository));
+                let client = self.neighbour_client.as_mut().unwrap();
+                client.allocations.values_mut().for_each(|allocation| allocation.crash_once());
+            }
+            Step::EndOverlap => self.plan.world.overlap = None,
         }
         true
     }

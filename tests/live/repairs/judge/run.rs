@@ -50,7 +50,7 @@ pub fn record(seed: u64, dir: &Path) {
     let mut nodes = 0;
     for plan in plans {
         let pool = Pool::join(&server, plan, nodes);
-        nodes += pool.clients.len();
+        nodes += pool.count_nodes();
         trials.push(Trial::new(pool));
     }
     let run = Run { server: &server, dir, trials, dice: dice_for(seed), second: 0, has_collected: false };

@@ -8,6 +8,7 @@ use crate::dice::Dice;
 use crate::fleet::plan::shuffled;
 
 const SITUATIONS_PER_KIND: usize = 12;
+const REGISTRY_OUTAGES: [Outage; 2] = [Outage::RegistryUnreachable, Outage::RegistryRefusesLogin];
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Fault {
@@ -71,6 +72,14 @@ pub enum Surrounding {
     Drain,
 }
 
+/// A second fault, which begins while the first one lasts. It also hits another job, which keeps trying.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Overlap {
+    pub outage: Outage,
+    /// False if the outage ends before the diagnosis.
+    pub lasts: bool,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Source {
     Log,
@@ -80,6 +89,8 @@ pub enum Source {
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Situation {
     pub fault: Fault,
+    #[serde(default)]
+    pub overlap: Option<Overlap>,
     pub strategy: Strategy,
     pub before: Surrounding,
     pub after: Surrounding,
@@ -142,8 +153,14 @@ impl Situation {
         let before = deal(&[Nothing, ScaleUp, ScaleDown, Deploy, Deploy, HeldDeploy, Drain], dice);
         let after = deal(&[Nothing, Nothing, ScaleUp, ScaleUp, ScaleDown, Deploy, Drain], dice);
         let sources = deal(&[Source::Log, Source::Log, Source::Backup], dice);
+        let mut overlaps = vec![None, None];
+        for outage in REGISTRY_OUTAGES {
+            overlaps.extend([true, false].map(|lasts| Some(Overlap { outage, lasts })));
+        }
+        let overlaps = deal(&overlaps, dice);
         let combine = |number: usize| Situation {
             fault: faults[number],
+            overlap: overlaps[number].filter(|_| !REGISTRY_OUTAGES.map(Fault::Outside).contains(&faults[number])),
             strategy: strategies[number],
             before: before[number],
             after: after[number],
@@ -155,8 +172,10 @@ impl Situation {
         (0..SITUATIONS_PER_KIND).map(combine).collect()
     }
 
-    pub fn is_deploy_that_fails_at_once(&self) -> bool {
+    /// True for a deploy that fails at once, unless a second fault stands in the way of its repair.
+    pub fn needs_repair(&self) -> bool {
         matches!(self.fault, Fault::BadDeploy(mistake) if mistake != Mistake::LateCrash)
+            && self.overlap.is_none_or(|overlap| !overlap.lasts)
     }
 
     /// True if the log shows only a deploy and bare exit codes, although the fault lies outside.
@@ -170,6 +189,9 @@ impl Situation {
 impl fmt::Display for Situation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{:?}: {:?}, {:?}, {:?}", self.strategy, self.before, self.fault, self.after)?;
+        if let Some(Overlap { outage, lasts }) = self.overlap {
+            write!(out, ", {outage:?} {}", if lasts { "until the end" } else { "for a while" })?;
+        }
         if self.is_collected {
             write!(out, ", garbage collection")?;
         }

@@ -70,7 +70,7 @@ impl<'s> Trial<'s> {
         }
         let rows: Vec<&Value> = allocations.iter().filter(|row| self.pool.jobs.contains(text(row, "JobID"))).collect();
         self.observer.watch(&rows);
-        self.pool.advance_clients(&rows);
+        self.pool.advance_clients(allocations);
         if !self.has_finished_script() {
             self.pool.advance_script();
             self.observer.quiet_seconds = 0;

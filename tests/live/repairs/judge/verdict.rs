@@ -100,7 +100,7 @@ impl Verdict {
     }
 
     fn judge_silence(&mut self, outcome: &Outcome) {
-        if outcome.situation.source != Source::Log || !outcome.situation.is_deploy_that_fails_at_once() {
+        if outcome.situation.source != Source::Log || !outcome.situation.needs_repair() {
             return;
         }
         let first = &outcome.rounds[0];

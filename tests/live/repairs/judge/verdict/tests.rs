@@ -22,6 +22,7 @@ fn round(kind: &str, working: u64) -> Round {
 fn bad_deploy(rounds: Vec<Round>) -> Outcome {
     let situation = Situation {
         fault: Fault::BadDeploy(Mistake::MissingTag),
+        overlap: None,
         strategy: Strategy::Canary,
         before: Surrounding::Deploy,
         after: Surrounding::Nothing,
