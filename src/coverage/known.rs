@@ -147,7 +147,7 @@ impl<'s> KnownState<'s> {
 
     pub fn children(&self, parent: &JobKey) -> impl Iterator<Item = &'s Arc<Job>> + use<'s> {
         self.depend_on_job(TableName::Jobs, parent);
-        self.state.children(parent)
+        self.state.rows_of_job(parent).children()
     }
 
     pub fn versions(&self, folded: &JobKey) -> &'s [Arc<Job>] {
@@ -165,7 +165,7 @@ impl<'s> KnownState<'s> {
 
     pub fn allocs_of(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Alloc>> + use<'s> {
         self.depend_on_job(TableName::Allocs, job);
-        self.state.allocs_of(job)
+        self.state.rows_of_job(job).allocs_of()
     }
 
     pub fn eval(&self, id: &Id) -> Option<&'s Arc<Eval>> {
@@ -174,7 +174,7 @@ impl<'s> KnownState<'s> {
 
     pub fn evals_of(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Eval>> + use<'s> {
         self.depend_on_job(TableName::Evals, job);
-        self.state.evals_of(job)
+        self.state.rows_of_job(job).evals_of()
     }
 
     pub fn deployment(&self, id: &Id) -> Option<&'s Arc<Deployment>> {
@@ -183,7 +183,7 @@ impl<'s> KnownState<'s> {
 
     pub fn deployments_of(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Deployment>> + use<'s> {
         self.depend_on_job(TableName::Deployments, job);
-        self.state.deployments_of(job)
+        self.state.rows_of_job(job).deployments_of()
     }
 
     /// The stub of a node counts as unknown, because it would seem to lack every attribute.

@@ -103,6 +103,20 @@ pub fn fold(key: &JobKey) -> JobKey {
     }
 }
 
+/// The rows that refer to one job. Its iterators borrow only the state, and not the job's key.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct JobRows<'s> {
+    state: &'s State,
+    slot: Option<&'s JobSlot>,
+}
+
+impl<'s> JobRows<'s> {
+    pub fn children(self) -> impl Iterator<Item = &'s Arc<Job>> {
+        self.slot.into_iter().flat_map(|slot| &slot.children).filter_map(|key| self.state.job(key))
+    }
+}
+
 /// The look-ups of a table whose rows have IDs: one row, all rows, and those that refer to a job.
 macro_rules! rows_with_ids {
     ($($one:ident $all:ident $($of_job:ident)?: $Row:ty,)*) => {
@@ -115,10 +129,16 @@ macro_rules! rows_with_ids {
                 self.$all.values()
             }
 
-            $(pub fn $of_job<'s>(&'s self, key: &JobKey) -> impl Iterator<Item = &'s Arc<$Row>> + use<'s> {
-                self.jobs.get(key).into_iter().flat_map(|slot| &slot.$all.ids).filter_map(|id| self.$all.get(id))
+            $(pub fn $of_job(&self, key: &JobKey) -> impl Iterator<Item = &Arc<$Row>> {
+                self.rows_of_job(key).$of_job()
             })?
         )*}
+
+        impl<'s> JobRows<'s> {$($(
+            pub fn $of_job(self) -> impl Iterator<Item = &'s Arc<$Row>> {
+                self.slot.into_iter().flat_map(|slot| &slot.$all.ids).filter_map(|id| self.state.$all.get(id))
+            }
+        )?)*}
     };
 }
 
@@ -170,8 +190,13 @@ impl State {
     }
 
     /// The existing jobs in the same namespace whose ParentID is this job.
-    pub fn children<'s>(&'s self, parent: &JobKey) -> impl Iterator<Item = &'s Arc<Job>> + use<'s> {
-        self.jobs.get(parent).into_iter().flat_map(|slot| &slot.children).filter_map(|key| self.job(key))
+    pub fn children(&self, parent: &JobKey) -> impl Iterator<Item = &Arc<Job>> {
+        self.rows_of_job(parent).children()
+    }
+
+    #[doc(hidden)]
+    pub fn rows_of_job(&self, key: &JobKey) -> JobRows<'_> {
+        JobRows { state: self, slot: self.jobs.get(key).map(|slot| &**slot) }
     }
 
     /// Sorted by version number.
