@@ -14,6 +14,7 @@ use crate::acts::trouble::Trouble;
 use crate::doctor::causes::services_read;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::errors::{FailureReason, host, registry_of};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::problems::dependencies::{Dependency, DependencyId};
@@ -36,10 +37,13 @@ pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<
     let Some(spec) = spec else { return BTreeSet::new() };
     let mut needs = symptoms.failing_dependencies();
     let current = job.spec();
+    // A client soon deletes an image that no task uses, and a replacement can get a node that never had it.
+    let may_reuse_images = matches!(step, RepairStep::Revert(revert) if !revert.replaces_working)
+        && (job.row.is_parent() || job.rows().any(|alloc| !alloc.is_terminal()));
     for group in spec.list("TaskGroups") {
         for task in group.list("Tasks") {
             let running = named(named(&current, "TaskGroups", group.text("Name")), "Tasks", task.text("Name"));
-            if !matches!(step, RepairStep::Revert(_)) || must_pull(task, running) {
+            if !may_reuse_images || must_pull(task, running) {
                 needs.extend(registry_for(task));
             }
             needs.extend(systems_of(task));
@@ -56,7 +60,10 @@ fn must_pull(task: &Row, current: &Row) -> bool {
     let name = image.rsplit('/').next().unwrap_or(image);
     // Docker's driver pulls an image again if its tag is `latest`, which is also the default.
     let is_latest = !name.contains(':') || name.ends_with(":latest");
-    is_latest || task["Config"]["force_pull"] == Row::Bool(true) || image != current["Config"].text("image")
+    is_latest
+        || image.contains("${")
+        || task["Config"]["force_pull"] == Row::Bool(true)
+        || image != current["Config"].text("image")
 }
 
 fn registry_for(task: &Row) -> Option<Dependency> {
@@ -186,7 +193,9 @@ impl DependencyStates {
     fn note_pulls(&mut self, problem: &Problem) {
         for stage in problem.stage_facts() {
             let (Some(failure), Some(update)) = (stage.symptom.failure(), stage.cause()) else { continue };
-            if !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
+            // A node can still have the image to which a job was reverted.
+            let is_new = update.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::Updated { .. }));
+            if !is_new || !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
                 continue;
             }
             for change in update.job_changes() {

@@ -47,6 +47,8 @@ pub struct Revert {
     pub may_need_promotion: bool,
     /// The job lacks allocations, or the revert replaces some.
     pub starts_tasks: bool,
+    /// The revert replaces an allocation that works.
+    pub replaces_working: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -198,6 +200,7 @@ impl Comparison<'_, '_> {
             starts_tasks: self.job.is_short()
                 || self.job.row.is_parent()
                 || self.job.unsteady().iter().any(|alloc| !alloc.is_canary()),
+            replaces_working: false,
         }
     }
 
@@ -355,6 +358,7 @@ impl Comparison<'_, '_> {
                 continue;
             }
             candidate.revert.starts_tasks = true;
+            candidate.revert.replaces_working = true;
             // A group that has started beside the failing one is not affected by whatever breaks that one.
             if of_other_group.is_none_or(|failing| !failing.run.first.is_within(STEADY_RUN, alloc.tracked.placed)) {
                 candidate.endangered_allocs += 1;

@@ -73,7 +73,7 @@ rules! {
         "so the deployment waits until somebody promotes it";
     RoomForCanary: NeedsRoomForCanary => [Canary],
         "so each canary needs room of its own, while all the old allocations keep running";
-    ManualHealth: AwaitsHealth if job.is(HealthCheck, "manual") => [HealthCheck],
+    ManualHealth: AwaitsHealth | WatchesNewAllocation if job.is(HealthCheck, "manual") => [HealthCheck],
         "so the deployment waits until somebody marks the allocation as healthy";
     LongProbation: AwaitsHealth | WatchesNewAllocation if job.duration(MinHealthyTime) >= LONG_RETRY_DELAY => [MinHealthyTime, HealthyDeadline],
         "so an allocation must work that long without a break, before its deadline";
