@@ -18,7 +18,7 @@ use super::terminal::{self, Reporter};
   # Save that page.
   raftscope man logs > raftscope-logs.1")]
 pub struct ManCommand {
-    /// The command to describe.
+    /// COMMAND is the command to describe. Without it, `man` prints the main page.
     #[arg(value_name = "COMMAND")]
     command: Option<String>,
 }

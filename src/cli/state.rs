@@ -31,10 +31,15 @@ use super::live::{LiveFlag, LiveNeed};
 use super::partial;
 use super::terminal::Reporter;
 
+const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
+                        directory, a copy of its log, a backup, a printed state or a debug bundle; \
+                        it defaults to the current directory";
+
 /// Print the whole state of the server at one moment.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope state [OPTIONS] [JOB] [PATH]",
+    mut_arg("operands", |operands| operands.help(OPERANDS)),
     before_help = "Examples:
   # Print the state after entry 1608.
   raftscope state --last-index 1608 server/raft

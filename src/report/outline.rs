@@ -31,12 +31,13 @@ pub(super) struct NumberedIncident<'p> {
     pub rank: IncidentRank,
 }
 
-/// The order of a report's incidents, in which every open error comes before anything that has ended.
+/// The order of a report's incidents, in which every open error comes before any warning and anything that has ended.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum IncidentRank {
-    Open,
+    OpenError,
     /// The incident is minor, because its open errors are in jobs that have never worked.
     NeverWorked,
+    OpenWarning,
     Ended,
     /// A summary only counts these minor incidents.
     Rest,
@@ -44,11 +45,13 @@ pub(super) enum IncidentRank {
 
 impl IncidentRank {
     fn of(incident: &Incident<'_>, is_minor: bool) -> Self {
-        if !is_minor {
-            return if incident.open { IncidentRank::Open } else { IncidentRank::Ended };
+        match (incident.problems.iter().any(|problem| problem.is_open_error()), is_minor) {
+            (true, false) => IncidentRank::OpenError,
+            (true, true) => IncidentRank::NeverWorked,
+            (false, false) if incident.open => IncidentRank::OpenWarning,
+            (false, false) => IncidentRank::Ended,
+            (false, true) => IncidentRank::Rest,
         }
-        let has_open_error = incident.problems.iter().any(|problem| problem.is_open_error());
-        if has_open_error { IncidentRank::NeverWorked } else { IncidentRank::Rest }
     }
 }
 

@@ -33,6 +33,7 @@ pub struct OldAuditFlags {
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope watch [OPTIONS] [PATH]",
+    mut_arg("paths", |path| path.help("PATH is the data directory of a running server, or its server/raft")),
     before_help = "Examples:
   # Keep checking a running server.
   raftscope watch server/raft

@@ -32,10 +32,15 @@ use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;
 
+const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
+                        directory or a copy of its log; \
+                        it defaults to the current directory";
+
 /// Print the decoded entries of the log.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope logs [OPTIONS] [JOB] [PATH]",
+    mut_arg("operands", |operands| operands.help(OPERANDS)),
     before_help = "Examples:
   # List the registrations of the job web and its children.
   raftscope logs --filter type=JobRegister web server/raft

@@ -228,7 +228,7 @@ fn the_report_on_a_fleet_is_short_and_has_every_incident() {
         assert!(summary.contains(words) && causes.contains(words), "{words}: {report}");
     }
     assert_eq!(causes.matches("\n### Incident ").count(), 6, "{causes}");
-    assert!(causes.contains("\n- **Incident 7: dev/old-demo (open error):**") && !causes.contains("gen-005"));
+    assert!(causes.contains("\n- **Incident 6: dev/old-demo (open error):**") && !causes.contains("gen-005"));
     assert!(section(&report, "Impact by job").contains("| prod/waf | 0 of 6 | 39 s |"), "{report}");
     let timeline = rows(section(&report, "Timeline"));
     let count = |sender: &str, verb: &str| {

@@ -63,7 +63,7 @@ struct BlameDocument<'d> {
   raftscope blame web --jq '.units[] | select(.change < 0) | .index' server/raft"
 )]
 pub struct BlameCommand {
-    /// The ID of a periodic or parameterized job, then the log, `.` by default.
+    /// JOB is the ID of a periodic or parameterized job. PATH is a log; it defaults to the current directory.
     #[arg(value_name = "JOB PATH")]
     operands: Vec<PathBuf>,
     /// The job's namespace, if several have a job with that ID.
