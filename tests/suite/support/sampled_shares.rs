@@ -56,6 +56,7 @@ pub fn disagreements(job: &str, cells: &[&str], samples: &[ServiceSample], inter
 
 /// The review leaves out a first start that took less than a minute.
 fn after_first_start(samples: &[ServiceSample]) -> &[ServiceSample] {
+    let samples = &samples[samples.iter().position(|sample| sample.wanted > 0).unwrap_or(0)..];
     let started = samples.iter().position(|sample| sample.wanted > 0 && sample.working >= sample.wanted);
     match started {
         Some(started) if samples[started].second - samples[0].second < 60.0 => &samples[started..],
