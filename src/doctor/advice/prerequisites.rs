@@ -3,7 +3,7 @@
 //! An outside system is broken from the moment that it fails for one job, until a job that it had failed for recovers,
 //! or a task starts with a new image from it.
 //! A job that Nomad has given up keeps its old error, so that error counts only until such a recovery. A
-//! refused login can be the fault of one job, so it counts against other jobs only if several have it.
+//! refused login can be the fault of one job, so a job that is down and has nothing to lose need not wait for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -133,6 +133,7 @@ impl DependencyState {
         };
         let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
         if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
+            && problem.outage
             && current.iter().all(|failure| failure.is_refusal && failure.job == *other)
         {
             current.clear();

@@ -11,7 +11,7 @@ const REFUSED: &str = "Failed to pull `hub.test/db:1`: unauthorized: authenticat
 
 /// Returns the problem of a job that began at second 100, and whose repair needs the registry `hub.test`.
 fn with_repair(error: &str) -> Problem {
-    let mut problem = failure("web", 100, "birch", error, Vec::new());
+    let mut problem = Problem { outage: true, ..failure("web", 100, "birch", error, Vec::new()) };
     let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert web 0".to_owned(), note: None };
     let needs = [Dependency::Registry("hub.test".to_owned()).id()].into();
     let dependent = DependentRepair { repair: repair.clone(), basis: RepairBasis::State, needs, hint: None };
@@ -79,7 +79,7 @@ fn a_new_image_that_has_started_shows_that_its_registry_works() {
 #[test]
 fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
     let reading = |job: &str, provider: &str| {
-        let mut problem = Problem { object: job.to_owned(), outage: true, ..with_repair(EXIT) };
+        let mut problem = Problem { object: job.to_owned(), ..with_repair(EXIT) };
         let needs = [Dependency::Job(RowKey::new("default", provider)).id()].into();
         problem.links.dependent_repair.as_mut().unwrap().needs = needs;
         problem
@@ -92,8 +92,11 @@ fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
 }
 
 #[test]
-fn the_refused_login_of_one_job_holds_back_only_its_own_repair() {
+fn the_refused_login_of_one_job_does_not_hold_back_another_that_is_down() {
     assert!(!is_held_back(EXIT, &[trying("db", REFUSED)]));
     assert!(is_held_back(EXIT, &[trying("db", REFUSED), trying("api", REFUSED)]));
     assert!(is_held_back(REFUSED, &[]));
+    let mut problems = [Problem { outage: false, ..with_repair(EXIT) }, trying("db", REFUSED)];
+    apply(&mut problems);
+    assert_eq!(problems[0].repair, None, "a job that still works has something to lose");
 }
