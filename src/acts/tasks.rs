@@ -178,7 +178,7 @@ pub(crate) enum Interruption {
     Restart(RestartReason),
     /// The client began to stop the task. Its message says how long it waits before it uses force.
     Kill(ClientMessage),
-    /// The task ends because another task of its allocation has ended, or it had exited already.
+    /// The task ends because another task of its allocation has ended, or it had exited or been stopped already.
     Cleanup,
 }
 
@@ -283,7 +283,8 @@ pub(crate) struct TaskReader {
     is_asked_to_end: Option<bool>,
     /// An exit that is a failure only if the client goes on to apply the restart policy.
     doubtful_exit: Option<TaskFailure>,
-    /// Another task of the allocation has ended, so the kill that follows is routine.
+    /// This task or another one of its allocation has ended for good, so a kill that follows is routine. A client kills
+    /// every task once more when it deletes the allocation, which it does at once if its disk is nearly full.
     is_cleaning_up: bool,
 }
 
@@ -308,6 +309,7 @@ impl TaskReader {
             self.last_event = Some(event.time);
         }
         if task.state == "dead" && self.doubtful_exit.take() == Some(TaskFailure::CLEAN_EXIT) {
+            self.is_cleaning_up = true;
             news.extend(self.last_event.map(|time| TaskNews { time, step: TaskStep::Finished, is_final: true }));
         }
         news
@@ -316,6 +318,7 @@ impl TaskReader {
     fn step(&mut self, event: &TaskEvent<'_>) -> Option<TaskStep> {
         let message = || ClientMessage::of(event);
         let cannot_start = |step| Some(TaskStep::Failed(TaskFailure::Start { step, message: message() }));
+        self.is_cleaning_up |= event.fails_task || event.kind == "Not Restarting";
         match &*event.kind {
             "Started" => {
                 (self.is_asked_to_end, self.doubtful_exit, self.is_cleaning_up) = (Some(false), None, false);
@@ -323,20 +326,19 @@ impl TaskReader {
             }
             "Restart Signaled" | "Killing" | "Leader Task Dead" | "Sibling Task Failed" | "Main Tasks Dead" => {
                 let was_asked = self.is_asked_to_end.replace(true);
-                match (event.fails_task && event.kind == "Killing") || event.reason().starts_with("healthcheck") {
-                    true if was_asked.is_none() && event.fails_task => cannot_start("setup failure".to_owned()),
-                    true => Some(TaskStep::Failed(TaskFailure::Killed(message()))),
-                    false => Some(TaskStep::Interrupted(match &*event.kind {
-                        RESTART_SIGNAL => Interruption::Restart(RestartReason::of_signal(event)),
-                        "Killing" if self.doubtful_exit.is_none() && !self.is_cleaning_up => {
-                            Interruption::Kill(message())
-                        }
-                        _ => {
-                            self.is_cleaning_up = true;
-                            Interruption::Cleanup
-                        }
-                    })),
+                let is_routine = self.is_cleaning_up || self.doubtful_exit.is_some();
+                self.is_cleaning_up |= event.kind != RESTART_SIGNAL;
+                if (event.fails_task && event.kind == "Killing") || event.reason().starts_with("healthcheck") {
+                    if was_asked.is_none() && event.fails_task {
+                        return cannot_start("setup failure".to_owned());
+                    }
+                    return Some(TaskStep::Failed(TaskFailure::Killed(message())));
                 }
+                Some(TaskStep::Interrupted(match &*event.kind {
+                    RESTART_SIGNAL => Interruption::Restart(RestartReason::of_signal(event)),
+                    "Killing" if !is_routine => Interruption::Kill(message()),
+                    _ => Interruption::Cleanup,
+                }))
             }
             "Terminated" if self.is_asked_to_end != Some(true) => {
                 let exit = TaskFailure::of_exit(event);
@@ -411,13 +413,21 @@ mod tests {
     use crate::acts::trouble::Trouble;
 
     /// Each event is `Type`, `Type:exit code` or `Type:restart reason`.
-    fn failures(events: &[&'static str]) -> Vec<String> {
+    fn task_with(events: &[&'static str]) -> TaskState<'static> {
         let events = events.iter().zip(1..).map(|(event, time)| {
             let (kind, detail) = event.split_once(':').unwrap_or((event, ""));
             let exit_code = detail.parse().unwrap_or(0);
             TaskEvent { kind: kind.into(), time, exit_code, restart_reason: detail.into(), ..TaskEvent::default() }
         });
-        let (task, mut reader) = (TaskState { events: events.collect(), ..Default::default() }, TaskReader::default());
+        TaskState { events: events.collect(), ..Default::default() }
+    }
+
+    fn kills(news: &[TaskNews]) -> usize {
+        news.iter().filter(|news| matches!(news.step, TaskStep::Interrupted(Interruption::Kill(_)))).count()
+    }
+
+    fn failures(events: &[&'static str]) -> Vec<String> {
+        let (task, mut reader) = (task_with(events), TaskReader::default());
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
         let words = |news: TaskNews| match news.step {
@@ -446,6 +456,29 @@ mod tests {
     fn a_restart_by_a_health_check_is_one_failure() {
         let events = ["Started", "Restart Signaled:healthcheck", "Terminated:130", "Restarting:Restart within policy"];
         assert_eq!(failures(&events), ["was stopped by its client"]);
+    }
+
+    #[test]
+    fn a_kill_of_a_task_that_has_ended_is_no_stop() {
+        let kills_in = |events| kills(&TaskReader::default().read(&task_with(events)));
+        assert_eq!(kills_in(&["Started", "Killing", "Terminated:130", "Killed", "Killing"]), 1);
+        assert_eq!(kills_in(&["Started", "Terminated:1", "Not Restarting:Policy allows no restarts", "Killing"]), 0);
+        assert_eq!(kills_in(&["Started", "Terminated:0", "Killing"]), 0);
+        assert_eq!(kills_in(&["Started", "Terminated:1", "Restarting:Restart within policy", "Killing"]), 1);
+        assert_eq!(kills_in(&["Started", "Restart Signaled", "Killing"]), 1);
+        assert_eq!(kills_in(&["Started", "Killing", "Terminated:130", "Killed", "Started", "Killing"]), 2);
+        let mut never_started = task_with(&["Received", "Setup Failure", "Killing"]);
+        never_started.events[1].fails_task = true;
+        assert_eq!(kills(&TaskReader::default().read(&never_started)), 0);
+    }
+
+    #[test]
+    fn a_kill_in_a_later_report_does_not_stop_a_finished_task() {
+        let mut reader = TaskReader::default();
+        let dead = |events| TaskState { state: "dead".into(), ..task_with(events) };
+        let news = reader.read(&dead(&["Received", "Started", "Terminated:0"]));
+        assert_eq!(news.last().map(|news| &news.step), Some(&TaskStep::Finished));
+        assert_eq!(kills(&reader.read(&dead(&["Received", "Started", "Terminated:0", "Killing"]))), 0);
     }
 
     #[test]
