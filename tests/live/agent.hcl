@@ -33,6 +33,12 @@ client {
   enabled           = IS_CLIENT
   network_interface = "lo"
   cpu_total_compute = 20000
+  # The tests must not depend on the machine's disk. By default, a client offers only the space that is free, and
+  # deletes ended allocations with their logs once the disk is 80 % full.
+  disk_total_mb            = 100000
+  disk_free_mb             = 100000
+  gc_disk_usage_threshold  = 100
+  gc_inode_usage_threshold = 100
   options = {
     "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
     "driver.allowlist"     = "raw_exec"
