@@ -69,6 +69,7 @@ impl LiveCluster {
             let checks = self.checks.of(&alloc.id).into_iter().flat_map(|checks| checks.unsound()).take(MOST_RESPONSES);
             let mut quotes =
                 Vec::from_iter(checks.map(|check| quoter.quote(OutputOrigin::Check, &check.name, &check.response)));
+            let are_logs_deleted = matches!(tails, Err(ClientFailure::Gone));
             match tails {
                 Ok(tails) => quotes.extend(tails.iter().map(|tail| quoter.quote(tail.origin, &tail.task, &tail.text))),
                 Err(reason) => failures.entry(reason).or_default().push(job_name(&alloc.job_key)),
@@ -76,6 +77,9 @@ impl LiveCluster {
             quotes.retain(|quote| !quote.lines.is_empty());
             if let Some(problem) = report.problems.get_mut(*position) {
                 problem.output = quotes;
+                if are_logs_deleted {
+                    problem.note_deleted_logs(&alloc.id);
+                }
             }
         }
         for (reason, jobs) in failures {

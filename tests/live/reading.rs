@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::agent::{eventually, text};
+use crate::agent::{eventually, stdout_of, text};
 use cluster::{Cluster, JobFile, Reply};
 
 /// The jobs that have a problem which a backup shows too.
@@ -102,6 +102,17 @@ fn compare_with_backup(cluster: &Cluster) {
     assert!(refused.code == 2 && refused.stderr.contains("NOMAD_TOKEN"), "{}", refused.stderr);
 }
 
+/// A client does this by itself once its disk is nearly full.
+fn delete_the_logs_of_a_task(cluster: &Cluster) {
+    let alloc = text(&cluster.get("job/import/allocations")[0], "ID").to_owned();
+    cluster.get(&format!("client/allocation/{alloc}/gc"));
+    let reply = cluster.run(&cluster.recommended, "doctor --json --task-logs import");
+    assert!(reply.stderr.contains("is unknown, because the client no longer has it"), "{}", reply.stderr);
+    let next = text(&reply.problems()[0], "next").to_owned();
+    let printed = String::from_utf8(stdout_of(&mut cluster.agent.shell(&next))).unwrap();
+    assert!(printed.contains("Exit Code: 3"), "{next}\n{printed}");
+}
+
 /// Nomad itself waits for at least 15 seconds.
 fn freeze_a_client(cluster: &Cluster) {
     let (client, _) = cluster.agent.add_client("remote", "node_pool = \"remote\"");
@@ -120,6 +131,7 @@ fn reads(version: &str) {
     let cluster = Cluster::start(version);
     start_jobs(&cluster);
     compare_with_backup(&cluster);
+    delete_the_logs_of_a_task(&cluster);
     freeze_a_client(&cluster);
     let requests = cluster.requests();
     assert!(

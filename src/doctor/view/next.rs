@@ -153,7 +153,7 @@ impl Problem {
         next.map_or_else(|| EvidenceUse::of_released_command(&self.next), NextCommand::evidence_use)
     }
 
-    fn live_detail(&self) -> Option<&LiveDetail> {
+    pub(super) fn live_detail(&self) -> Option<&LiveDetail> {
         if self.open { self.links.live_detail.as_deref() } else { None }
     }
 

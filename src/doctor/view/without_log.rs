@@ -1,10 +1,12 @@
 //! Chooses the next command for somebody who has asked a running cluster, and so has no log.
 
 use super::report::DoctorReport;
-use crate::doctor::checks::support::commands::{NextCommand, NomadCommand};
+use crate::acts::short;
+use crate::doctor::checks::support::commands::{LiveDetail, NextCommand, NomadCommand};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
 use crate::evidence::coverage::PartialSource;
+use crate::fsm::id::Id;
 use crate::shell::quote;
 
 impl DoctorReport {
@@ -22,6 +24,14 @@ impl DoctorReport {
 }
 
 impl Problem {
+    /// Suggests the events of an allocation in place of its logs, which its client has deleted.
+    #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `--task-logs` asks a client for logs"))]
+    pub(crate) fn note_deleted_logs(&mut self, alloc: &Id) {
+        if matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))) {
+            self.links.next = Some(NextCommand::Why(short(alloc)));
+        }
+    }
+
     fn command_without_log(&self, has_output: bool) -> String {
         let namespace = self.namespace.as_deref().unwrap_or_default();
         match &self.links.next {
