@@ -111,9 +111,14 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
     words.collect::<Vec<_>>().join("; ")
 }
 
+/// Returns the time of an entry with a comma after it, or nothing if it is unknown.
+fn time_before(entry: &DatedEntry) -> Prose {
+    Prose::from(entry.time.map(|at| format!("{}, ", times::of_entry(at))).unwrap_or_default())
+}
+
 /// `about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)`
 fn dated(entry: &DatedEntry) -> Prose {
-    let time = Prose::from(entry.time.map(|at| format!("{}, ", times::of_entry(at))).unwrap_or_default());
+    let time = time_before(entry);
     let at = &entry.at;
     let kind = match &*at.entry {
         "snapshot" => return time.then("the snapshot at entry ").entry(at.index),
@@ -163,10 +168,11 @@ fn stretch(fault: &Fault) -> Prose {
         Some(FaultEnd::Between { between: (last, next) }) => {
             return dated(&fault.since).then(format!("; healed between entries {last} and {next}{undated}"));
         }
-        None => {
-            let earlier = if *fault.since.at.entry == *"snapshot" { ", or earlier" } else { "" };
-            return dated(&fault.since).then(earlier).then(undated);
+        // The explanation says which snapshot, printed state or cluster has shown the count.
+        None if *fault.since.at.entry == *"snapshot" => {
+            return time_before(&fault.since).then("entry ").entry(fault.since.at.index).then(" or earlier");
         }
+        None => return dated(&fault.since).then(undated),
     };
     let ends = fault.since.time.zip(until.time);
     let times = ends.map(|(from, until)| format!("{}, ", times::span(from.time, until.time)));

@@ -50,6 +50,7 @@ impl From<&Act> for Event {
             Effect::Applied => {}
             Effect::Nothing => event.text += ", which changed nothing",
             Effect::Unknown => event.text += " (requested; the outcome is unknown)",
+            Effect::WithoutLog => event.kind = kind::OLDER.into(),
             Effect::BeforeLog | Effect::InGap => {
                 event.kind = kind::OLDER.into();
                 if matches!(act.action, Action::Job(..) | Action::Object(..)) {

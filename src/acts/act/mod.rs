@@ -87,6 +87,15 @@ pub(crate) enum Effect {
     BeforeLog,
     /// Only a snapshot shows the act; its entry is in a gap of the log.
     InGap,
+    /// Only a state shows the act, and its source has no log: a printed state or a running cluster.
+    WithoutLog,
+}
+
+impl Effect {
+    /// Returns false if only a state shows the act.
+    pub fn has_entry(self) -> bool {
+        matches!(self, Effect::Applied | Effect::Nothing | Effect::Unknown)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -149,7 +158,8 @@ impl Act {
         match &self.action {
             // The blocked evaluation repeats the reasons of the completed one, but outlives it in a snapshot.
             Action::Eval(_, eval)
-                if !eval.unplaced.is_empty() && (eval.status == "complete" || self.effect == Effect::BeforeLog) =>
+                if !eval.unplaced.is_empty()
+                    && (eval.status == "complete" || matches!(self.effect, Effect::BeforeLog | Effect::WithoutLog)) =>
             {
                 Scope::Job
             }

@@ -32,6 +32,9 @@ use crate::types::{Index, JobKey};
 impl ActReader<'_> {
     /// `None` if the log has the entry.
     fn lacks(&self, index: Index) -> Option<Effect> {
+        if self.evidence.as_ref().is_some_and(|evidence| evidence.coverage().is_some()) {
+            return Some(Effect::WithoutLog);
+        }
         let is_in_gap = self.holes.iter().any(|hole| (hole.first..=hole.last).contains(&index));
         if index < self.first_entry { Some(Effect::BeforeLog) } else { is_in_gap.then_some(Effect::InGap) }
     }

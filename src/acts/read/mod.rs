@@ -211,8 +211,7 @@ impl<'b> ActReader<'b> {
     }
 
     fn push(&mut self, mut act: Act) {
-        let is_from_entry = !matches!(act.effect, Effect::BeforeLog | Effect::InGap);
-        if is_from_entry && self.unproven.iter().any(|range| range.contains(&act.at.index)) {
+        if act.effect.has_entry() && self.unproven.iter().any(|range| range.contains(&act.at.index)) {
             act.standing = ActStanding::Unproven;
         }
         match &act.action {

@@ -4,7 +4,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::{LedgerWriter, sources};
 use crate::acts::senders::Sender;
-use crate::acts::{Act, ActStanding, Action, ClusterAction, Effect};
+use crate::acts::{Act, ActStanding, Action, ClusterAction};
 use crate::ledger::act_row::{self, ActTable, VerbFacts};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -107,8 +107,7 @@ impl LedgerWriter<'_> {
 }
 
 fn is_older(act: &Act) -> bool {
-    matches!(act.effect, Effect::BeforeLog | Effect::InGap)
-        || matches!(&act.action, Action::Released(event) if event.kind == kind::OLDER)
+    !act.effect.has_entry() || matches!(&act.action, Action::Released(event) if event.kind == kind::OLDER)
 }
 
 fn is_restore(act: &Act) -> bool {

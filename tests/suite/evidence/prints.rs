@@ -268,3 +268,13 @@ fn a_json_log_keeps_its_times_and_its_hidden_values_are_unknown() {
     });
     assert_eq!(hidden, log);
 }
+
+#[test]
+fn an_answer_from_a_print_speaks_of_no_log_that_begins_later() {
+    let dir = tempdir().unwrap();
+    let print = put(&dir, "hey.json", run_to(0, &["state", "--json", &fixture("horizontal_hey")]).stdout.as_bytes());
+    let audit = run_to(1, &["audit", &print]).stdout;
+    assert!(audit.contains("since entry 3045 or earlier\n"), "{audit}");
+    let report = run(&["report", "--format", "md", "-o", "-", &recorded("1.11.3", "snapshot-state.json.xz")]).stdout;
+    assert!(report.contains("version 0 submitted") && !report.contains("before the log"), "{report}");
+}
