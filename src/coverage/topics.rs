@@ -1,7 +1,7 @@
 //! What `audit` and `doctor` check, and the tables that each part needs.
 
 use crate::evidence::coverage::{StateCoverage, TableCoverage};
-use crate::fsm::row::Job;
+use crate::fsm::row::{Job, is_on_every_node};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName::{self, *};
 use crate::types::JobKey;
@@ -90,8 +90,8 @@ pub(crate) const OF_DOCTOR: &[&CheckTopic] = &[
 
 /// Returns true if the evidence has the tables without which the record of the job's health would be wrong.
 pub(crate) fn can_judge_health(job: &Job, coverage: Option<&StateCoverage>) -> bool {
-    let is_on_every_node = job.kind == "system" || job.kind == "sysbatch";
-    JOBS.can_judge(&job.key, coverage) && (!is_on_every_node || SYSTEM_JOBS.can_judge(&job.key, coverage))
+    let needs_nodes = is_on_every_node(job.kind.as_str());
+    JOBS.can_judge(&job.key, coverage) && (!needs_nodes || SYSTEM_JOBS.can_judge(&job.key, coverage))
 }
 
 /// Returns the plural noun for the rows of a table.

@@ -19,7 +19,7 @@ use super::statuses::{ClientStatus, JobType};
 use super::tasks::TrackedTask;
 use super::timeline::{AllocStanding, Correction, GroupAllocs};
 use crate::fsm::id::Id;
-use crate::fsm::row::{Alloc, Job};
+use crate::fsm::row::{Alloc, Job, is_on_every_node};
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -285,7 +285,7 @@ impl JobAllocs {
             GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
         }));
         (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
-        self.is_on_every_node = job.kind == "system" || job.kind == "sysbatch";
+        self.is_on_every_node = is_on_every_node(job.kind.as_str());
     }
 
     /// Moves an allocation from one phase to another. It has none before it is counted, and after it is deleted.

@@ -14,6 +14,7 @@ use super::api::{ApiPath, ListedRow};
 use super::extent::is_in_family;
 use super::failure::{LiveError, unless};
 use super::{LivePurpose, ReadPlan};
+use crate::fsm::row::is_on_every_node;
 use crate::fsm::table::TableName;
 use crate::types::JobKey;
 
@@ -274,7 +275,7 @@ impl JobLists {
     }
 
     pub fn have_job_on_every_node(&self) -> bool {
-        self.jobs.iter().any(|job| job.kind.starts_with("sys"))
+        self.jobs.iter().any(|job| is_on_every_node(&job.kind))
     }
 
     pub fn show_trouble(&self) -> bool {

@@ -77,6 +77,12 @@ pub struct JobDefaults {
     pub system_count: bool,
 }
 
+/// Returns true if a job of this type runs on every node that fits it.
+#[doc(hidden)]
+pub fn is_on_every_node(job_type: &str) -> bool {
+    matches!(job_type, "system" | "sysbatch")
+}
+
 impl Job {
     pub(crate) fn is_parameterized(&self) -> bool {
         self.parameterized_block && !self.dispatched

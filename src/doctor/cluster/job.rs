@@ -9,7 +9,7 @@ use super::failures::FailingTask;
 use super::view::ClusterView;
 use crate::acts::placement::{UnplacedGroup, of_stored};
 use crate::acts::tasks::TaskWait;
-use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
+use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup, is_on_every_node};
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::allocs::TrackedAlloc;
@@ -123,7 +123,7 @@ impl<'e> CheckedJob<'e> {
     }
 
     pub fn is_on_every_node(&self) -> bool {
-        self.row.kind == "system" || self.row.kind == "sysbatch"
+        is_on_every_node(self.row.kind.as_str())
     }
 
     pub fn spec(&self) -> Rc<Row> {
