@@ -1,4 +1,4 @@
-//! Finds the variables that the templates of a task read.
+//! Finds what the templates of a task read.
 
 use std::sync::LazyLock;
 
@@ -27,6 +27,38 @@ pub(crate) fn variable_key(text: &str, job: &JobKey) -> RowKey {
     }
 }
 
+/// Returns true if a template of the task calls one of these functions. Strings and the names of fields or variables
+/// do not count.
+pub(crate) fn calls_any(task: &Row, functions: &[&str]) -> bool {
+    let has_call = |action| tokens_of(action).any(|token| functions.contains(&token));
+    task.list("Templates").iter().flat_map(actions_of).any(has_call)
+}
+
+/// Returns the parts of a template that lie between its delimiters, without those that are comments.
+pub(crate) fn actions_of(template: &Row) -> Vec<&str> {
+    let delimiter = |field, default| Some(template.text(field)).filter(|own| !own.is_empty()).unwrap_or(default);
+    let (left, right) = (delimiter("LeftDelim", "{{"), delimiter("RightDelim", "}}"));
+    let (mut text, mut actions) = (template.text("EmbeddedTmpl"), Vec::new());
+    while let Some((_, start)) = text.split_once(left) {
+        text = start;
+        while let Some(token) = tokens_of(text).next()
+            && !text.starts_with(right)
+        {
+            text = text.strip_prefix(token).unwrap_or_default();
+        }
+        actions.extend(start.strip_suffix(text));
+    }
+    actions.retain(|action| !action.trim_start_matches(['-', ' ']).starts_with("/*"));
+    actions
+}
+
+/// Splits a text into comments, strings, names and single characters. A comment or a string can contain delimiters.
+fn tokens_of(text: &str) -> impl Iterator<Item = &str> {
+    const PATTERN: &str = r#"(?s)/\*.*?(?:\*/|$)|"(?:[^"\\]|\\.)*"?|`[^`]*`?|[.$]?\w+|."#;
+    static TOKEN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(PATTERN).ok());
+    TOKEN.iter().flat_map(move |token| token.find_iter(text)).map(|token| token.as_str())
+}
+
 fn templates<'r>(spec: &'r Row, group: &'r str, task: &'r str) -> impl Iterator<Item = &'r Row> {
     let groups = spec.list("TaskGroups").iter().filter(move |row| row.text("Name") == group);
     let tasks = groups.flat_map(|group| group.list("Tasks")).filter(move |row| row.text("Name") == task);
@@ -36,7 +68,8 @@ fn templates<'r>(spec: &'r Row, group: &'r str, task: &'r str) -> impl Iterator<
 fn variables_of(template: &Row, job: &JobKey) -> Vec<RowKey> {
     static CALL: LazyLock<Option<Regex>> =
         LazyLock::new(|| Regex::new(r#"nomadVar(?:Exists)?\s+["`]([^"`]+)["`]"#).ok());
-    let calls = CALL.iter().flat_map(|call| call.captures_iter(template.text("EmbeddedTmpl")));
+    let calls =
+        actions_of(template).into_iter().flat_map(|action| CALL.iter().flat_map(|call| call.captures_iter(action)));
     calls.filter_map(|call| Some(variable_key(call.get(1)?.as_str(), job))).collect()
 }
 
@@ -45,6 +78,29 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_a_function_in_an_action_is_a_call() {
+        let calls_key = |template| calls_any(&Row::from(json!({"Templates": [template]})), &["key"]);
+        for text in [r#"a={{ key "a" }}"#, "{{key `a`}}", r#"{{ "a" | key }}"#, r#"{{ with (key (print "a" $b)) }}"#] {
+            assert!(calls_key(json!({"EmbeddedTmpl": text})), "{text}");
+        }
+        for text in [r#"key "a" {{ env "b" }}"#, r#"{{ env "my key" }}"#, "{{ $key }}{{ .key }}", "{{/* key */}}"] {
+            assert!(!calls_key(json!({"EmbeddedTmpl": text})), "{text}");
+        }
+        for text in [r#"{{- /* {{ key "a" }} */ -}}"#, r#"{{ print "}} {{ key }}" }}"#, "{{ é", "{{ `key"] {
+            assert!(!calls_key(json!({"EmbeddedTmpl": text})), "{text}");
+        }
+        let with_brackets = |text| json!({"EmbeddedTmpl": text, "LeftDelim": "[[", "RightDelim": "]]"});
+        assert!(calls_key(with_brackets("[[ key `a` ]]")) && !calls_key(with_brackets("{{ key `a` }}")));
+    }
+
+    #[test]
+    fn a_variable_in_a_comment_or_in_plain_text_is_not_read() {
+        let text = r#"# nomadVar "a" {{/* {{ nomadVar "b" }} */}} {{ with nomadVar "c" }}"#;
+        let read = variables_of(&Row::from(json!({"EmbeddedTmpl": text})), &JobKey::new("default", "web"));
+        assert_eq!(read, [RowKey::new("default", "c")]);
+    }
 
     #[test]
     fn only_a_template_with_the_mode_restart_restarts_its_task() {

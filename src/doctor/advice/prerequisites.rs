@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
 use crate::acts::job_changes::{JobChange, JobField};
+use crate::acts::templates::calls_any;
 use crate::acts::trouble::Trouble;
 use crate::doctor::causes::services_read;
 use crate::doctor::checks::support::name_list::NameList;
@@ -75,14 +76,10 @@ fn registry_for(task: &Row) -> Option<Dependency> {
 fn systems_of(task: &Row) -> Vec<Dependency> {
     let hosts = task.list("Artifacts").iter().filter_map(|artifact| host(artifact.text("GetterSource")));
     let mut systems = Vec::from_iter(hosts.map(|host| Dependency::FileServer(host.to_owned())));
-    let calls = |functions: &[&str]| {
-        let mut templates = task.list("Templates").iter().map(|template| template.text("EmbeddedTmpl"));
-        templates.any(|text| functions.iter().any(|function| text.contains(function)))
-    };
-    if !task["Vault"].is_null() || calls(&["secret \""]) {
+    if !task["Vault"].is_null() || calls_any(task, &["secret", "secrets", "pkiCert"]) {
         systems.push(Dependency::Vault);
     }
-    if calls(&["key \"", "keyOrDefault \"", "service \""]) {
+    if calls_any(task, &["key", "keyExists", "keyOrDefault", "ls", "tree", "service", "services", "connect"]) {
         systems.push(Dependency::Consul);
     }
     systems

@@ -8,6 +8,7 @@ use regex_lite::Regex;
 use super::placement;
 use super::tasks::{self, TaskSymptom};
 use crate::acts::job_name;
+use crate::acts::templates::actions_of;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::decision::decide;
@@ -33,8 +34,8 @@ pub fn services_read(spec: &Row, group: &str, task: &str) -> Vec<String> {
     const CALL: &str = r#"\bnomadService\s+(?:\d+\s+(?:\([^)]*\)|\S+)\s+)?["`]([\w.-]+)["`]|\b(?:service|connect)\s+["`](?:[\w-]+\.)?([\w-]+)["`|]"#;
     static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(CALL).ok());
     let templates = named(named(spec, "TaskGroups", group), "Tasks", task).list("Templates");
-    let calls =
-        PATTERN.iter().flat_map(|call| templates.iter().flat_map(|t| call.captures_iter(t.text("EmbeddedTmpl"))));
+    let actions = templates.iter().flat_map(actions_of);
+    let calls = actions.flat_map(|action| PATTERN.iter().flat_map(|call| call.captures_iter(action)));
     // The name in a call of Nomad's function can have a tag too.
     calls.filter_map(|call| Some(call.get(1).or(call.get(2))?.as_str().rsplit('.').next()?.to_owned())).collect()
 }
