@@ -50,11 +50,12 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
                 None => format!("{missing} is"),
             };
             // In `restarts`, --job is an option of --plan.
-            let working =
-                subcommand.filter(|_| missing == "--plan").and_then(|own| with_selection("--job", own, typed));
-            match working {
-                Some(line) => format!("{subject} missing; to select a job, run `{line}`"),
-                None => format!("{subject} missing; see `{called} --help`"),
+            if missing == "--plan"
+                && let Some(line) = subcommand.and_then(|own| with_selection("--job", own, typed))
+            {
+                format!("{subject} missing; to select a job, run `{line}`")
+            } else {
+                format!("{subject} missing; see `{called} --help`")
             }
         }
         _ => first_line(error),

@@ -104,7 +104,8 @@ impl GateCaveats {
             self.has_unknown_nodes.then_some("the token may not read the nodes, so it may be missing on some"),
             self.is_untried.then_some("its current version has not run yet, or no finished run of it is left"),
             (self.outdated_allocs > 0).then_some(&*outdated),
-            self.has_unread_checks.then_some("its deployment stands in for health checks that could not be read"),
+            self.has_unread_checks
+                .then_some("its health checks could not be read, so the verdict rests on its deployment"),
         ];
         let clauses = Vec::from_iter(clauses.into_iter().flatten());
         if clauses.is_empty() { String::new() } else { format!(", but {}", joined(&clauses)) }

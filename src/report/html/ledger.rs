@@ -29,7 +29,8 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
     let moments = text::Moments { explained: &text::EntrySet::default(), today: mortem.doctor.at.time };
     let outline = ReportOutline::of(mortem, evidence.is_filtered);
     let title = title::of(mortem, &outline);
-    let review_title = mortem.days().filter(|_| mortem.begins_with_review()).map(|days| format!("Review of {days}"));
+    let review_title =
+        if mortem.begins_with_review() { mortem.days().map(|days| format!("Review of {days}")) } else { None };
     let header = html! {
         @match &review_title {
             Some(review_title) => (header::of_review(&page, mortem, review_title, &title)),

@@ -160,7 +160,11 @@ impl Situation {
         let overlaps = deal(&overlaps, dice);
         let combine = |number: usize| Situation {
             fault: faults[number],
-            overlap: overlaps[number].filter(|_| !REGISTRY_OUTAGES.map(Fault::Outside).contains(&faults[number])),
+            overlap: if REGISTRY_OUTAGES.map(Fault::Outside).contains(&faults[number]) {
+                None
+            } else {
+                overlaps[number]
+            },
             strategy: strategies[number],
             before: before[number],
             after: after[number],
