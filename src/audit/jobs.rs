@@ -17,7 +17,7 @@ use crate::types::{Index, JobKey};
 /// In entries. Less waiting is normal.
 pub(super) const PATIENCE: u64 = 200;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Waiting {
     Job(JobKey),
     Eval(Id),
@@ -85,8 +85,11 @@ impl JobDetector {
     }
 
     fn report_overdue(&mut self, now: Index, state: &State, findings: &mut FindingList) {
-        while self.queue.front().is_some_and(|(_, at)| at.index.0 + PATIENCE <= now.0) {
-            let Some((what, at)) = self.queue.pop_front() else { return };
+        let count = self.queue.iter().take_while(|(_, at)| at.index.0 + PATIENCE <= now.0).count();
+        let mut due = Vec::from_iter(self.queue.drain(..count));
+        // The state lists its rows in no order, so those that began to wait at one entry were queued in any order.
+        due.sort_by(|(a, a_since), (b, b_since)| (a_since.index, a).cmp(&(b_since.index, b)));
+        for (what, at) in due {
             if self.since.get(&what) != Some(&at.index) {
                 continue;
             }

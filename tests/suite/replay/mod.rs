@@ -8,6 +8,7 @@ mod every_table;
 mod properties;
 mod recorded_answers;
 mod refusals;
+mod repeatable;
 mod restored_snapshots;
 mod rules;
 mod snapshot_mismatch;

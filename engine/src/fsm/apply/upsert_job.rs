@@ -206,7 +206,8 @@ impl Txn<'_> {
 
     fn skip_shutdown_delay(&mut self, key: &JobKey) {
         let Some(created) = self.state.job(key).map(|j| j.indexes.create) else { return };
-        let allocs: Vec<_> = self.state.allocs_of(key).cloned().collect();
+        let mut allocs: Vec<_> = self.state.allocs_of(key).cloned().collect();
+        allocs.sort_by(|a, b| a.id.cmp(&b.id));
         for alloc in allocs.iter().filter(|a| a.job.as_ref().is_some_and(|j| j.create_index == created)) {
             let mut row = Alloc::clone(alloc);
             row.transition.no_shutdown_delay = Some(true);
@@ -243,8 +244,9 @@ impl Txn<'_> {
         Ok(())
     }
 
+    /// The rows are written in the order of their IDs, because the history lists them in the order of the writes.
     fn clean_up_purged(&mut self, key: &JobKey) {
-        let deployments: Vec<_> = self.state.deployments_of(key).map(|d| d.id.clone()).collect();
+        let deployments: BTreeSet<_> = self.state.deployments_of(key).map(|d| d.id.clone()).collect();
         for id in &deployments {
             self.state.put_deployment(id, None);
             self.bump("deployment");
@@ -255,7 +257,8 @@ impl Txn<'_> {
         } else {
             vec![key.clone()]
         };
-        let evals: Vec<_> = names.iter().flat_map(|name| self.state.evals_of(name)).cloned().collect();
+        let mut evals: Vec<_> = names.iter().flat_map(|name| self.state.evals_of(name)).cloned().collect();
+        evals.sort_by(|a, b| a.id.cmp(&b.id));
         for eval in evals.iter().filter(|eval| eval.status == "pending") {
             let mut row = Eval::clone(eval);
             row.status = Word::new("complete");
@@ -264,7 +267,7 @@ impl Txn<'_> {
             self.state.put_eval(&eval.id, Some(Arc::new(row)));
             self.bump("evals");
         }
-        let allocs: Vec<_> = self.state.allocs_of(key).map(|a| a.id.clone()).collect();
+        let allocs: BTreeSet<_> = self.state.allocs_of(key).map(|a| a.id.clone()).collect();
         for id in &allocs {
             self.state.put_alloc(id, None);
         }
