@@ -19,13 +19,21 @@ pub struct Advice {
 }
 
 pub fn decide(job: &JobSituation) -> Advice {
+    let mut advice = choose(job);
+    if let Some(step) = advice.repair.take_if(|step| job.lacks_room && step.is_retry()) {
+        advice.hints.insert(0, Hint::NeedsRoom(step));
+    }
+    advice
+}
+
+fn choose(job: &JobSituation) -> Advice {
     // Every other step needs the scheduler.
     if job.is_scheduler_paused {
         return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), hints: Vec::new() };
     }
     let mut hints = Vec::from_iter(job.stopped_cause.clone().map(Hint::StartStoppedJob));
     // A revert gives up a version, so the steps that keep it come first.
-    if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|choose| choose(job)) {
+    if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|step_for| step_for(job)) {
         return Advice { repair: Some(step), hints };
     }
     let revert = job.revert.as_ref().filter(|candidate| would_revert_help(candidate));

@@ -13,7 +13,7 @@ use super::versions::{VersionHealth, VersionRecord};
 use crate::acts::short;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::fsm::row::Deployment;
+use crate::fsm::row::{Deployment, TaskGroup};
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::thresholds::UNRELATED_FAILURES;
@@ -113,6 +113,8 @@ impl JobSituation {
             situation.version = VersionRecord::of(job).map(|versions| versions.health()).unwrap_or_default();
             situation.lacks_room = lacks_room(job, inputs);
             situation.may_replacements_fail = may_replacements_fail(job);
+        } else if situation.stalled.may_recover() && has_lacked_room(job, symptoms) {
+            situation.lacks_room = lacks_room(job, inputs);
         }
         situation
     }
@@ -168,12 +170,22 @@ fn shows_outside_trouble(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool 
         || (job.replaces_collected_failure(alloc) && is_recent(alloc.tracked.placed))
 }
 
+/// Returns true if a placement of the job has failed. Without that, a retry does not depend on the nodes, so it stays a
+/// repair for a token that may not read them.
+fn has_lacked_room(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
+    job.tracked.unplaced.is_some() || symptoms.stages().any(|stage| stage.symptom.check() == CheckId::Unplaceable)
+}
+
 fn lacks_room<'e>(job: &'e CheckedJob<'e>, inputs: &mut AdviceInputs) -> bool {
-    if !job.is_service() {
+    if !job.is_service() || job.unplaced_group().is_none() {
         return false;
     }
-    let Some(group) = job.unplaced_group().and_then(|name| job.group(name)) else { return false };
     inputs.reads_nodes = true;
+    let mut short_groups = job.row.groups.iter().filter(|group| job.counts(&group.name).placed() < group.count);
+    short_groups.any(|group| group_lacks_room(job, group))
+}
+
+fn group_lacks_room<'e>(job: &'e CheckedJob<'e>, group: &TaskGroup) -> bool {
     // The allocations on ineligible nodes stay where they are.
     let live = job.rows().filter(|alloc| alloc.task_group == group.name && !alloc.is_terminal());
     let staying = live.filter(|alloc| job.cluster.node(&alloc.node_id).is_some_and(|node| !node.takes_work())).count();

@@ -64,6 +64,11 @@ impl StalledTasks {
         stalled.awaits_outside_system = are_all_stalled && has_only_outside_faults(job, symptoms);
         stalled
     }
+
+    /// Returns true if another attempt can work, now or once an outside system is back.
+    pub fn may_recover(&self) -> bool {
+        self.is_cause_undone || self.awaits_outside_system
+    }
 }
 
 fn has_only_outside_faults<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>) -> bool {

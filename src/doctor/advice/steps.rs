@@ -39,6 +39,8 @@ pub enum Hint {
     },
     /// Nomad has stopped trying, and the job has a repair.
     NeedsRepair,
+    /// The step would be the repair, but the nodes cannot hold all that the job wants.
+    NeedsRoom(RepairStep),
     StartStoppedJob(StoppedJob),
     /// The step would be the repair, but the evidence cannot show that it is safe.
     Unverified {
@@ -119,6 +121,12 @@ impl RepairStep {
             RepairStep::Revert(revert) => RepairBasis::Update(revert.blamed),
             _ => RepairBasis::State,
         }
+    }
+
+    /// Returns true if the step gives failed tasks another attempt, with the same specification.
+    pub fn is_retry(&self) -> bool {
+        use RepairStep::{Redeploy, ReplaceAllocation, ReplaceAllocations, Reschedule};
+        matches!(self, Reschedule | ReplaceAllocation { .. } | ReplaceAllocations | Redeploy(_))
     }
 
     pub fn kind(&self) -> RepairKind {
@@ -240,6 +248,11 @@ impl Hint {
         match self {
             Hint::GivenUp { reason, step, replaced } => given_up_words(*reason, step.as_ref(), *replaced, scope),
             Hint::NeedsRepair => "Nomad does not try again by itself.".to_owned(),
+            Hint::NeedsRoom(step) => format!(
+                "The nodes cannot hold all that {job} wants. Once it has room and the fault of its tasks is fixed, `{}` \
+                 starts them again.",
+                step.command(scope)
+            ),
             Hint::StartStoppedJob(stopped) => stopped.words(scope.region),
             Hint::Unverified { step, precautions } => {
                 let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");

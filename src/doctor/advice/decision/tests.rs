@@ -152,3 +152,20 @@ fn a_job_that_was_given_up_is_started_again_once_the_obstacle_is_gone() {
     job.revert = with_suspect(&[]).revert;
     assert!(matches!(decide(&job).hints[..], [Hint::GivenUp { step: None, .. }]), "a suspect is not rolled out again");
 }
+
+#[test]
+fn a_job_without_room_needs_room_before_another_attempt() {
+    let causes: [Variation<StalledTasks>; 2] =
+        [|stalled| stalled.is_cause_undone = true, |stalled| stalled.awaits_outside_system = true];
+    for cause in causes {
+        let new_version = Some(NewVersion::SameCount { group: "web".into(), count: 2 });
+        let mut job = JobSituation { new_version, deployment: DeploymentState::Failed, ..Default::default() };
+        cause(&mut job.stalled);
+        assert_only_without(&job, RepairKind::Redeploy, &[|job| job.lacks_room = true]);
+        job.lacks_room = true;
+        assert!(matches!(decide(&job).hints[..], [Hint::NeedsRoom(RepairStep::Redeploy(_)), ..]));
+    }
+    let mut suspect = with_suspect(&EVIDENCE);
+    suspect.stalled.is_cause_undone = true;
+    assert_only_without(&suspect, RepairKind::Reschedule, &[|job| job.lacks_room = true]);
+}
