@@ -127,7 +127,8 @@ impl Problem {
         self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
         self.hints = advice.hints.iter().map(|hint| hint.words(scope)).collect();
         if let (Some(repair), Some(basis), false) = (self.repair.clone(), self.links.repair_basis, needs.is_empty()) {
-            let dependent = DependentRepair { repair, basis, needs: needs.clone(), hint: None };
+            let replaces_working = advice.repair.as_ref().is_some_and(RepairStep::replaces_working);
+            let dependent = DependentRepair { replaces_working, repair, basis, needs: needs.clone(), hint: None };
             self.links.dependent_repair = Some(Box::new(dependent));
         }
     }

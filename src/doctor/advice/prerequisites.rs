@@ -131,6 +131,7 @@ impl DependencyState {
         let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
         if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
             && problem.outage
+            && problem.links.dependent_repair.as_ref().is_some_and(|repair| !repair.replaces_working)
             && current.iter().all(|failure| failure.is_refusal && failure.job == *other)
         {
             current.clear();

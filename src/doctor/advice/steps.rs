@@ -129,6 +129,14 @@ impl RepairStep {
         matches!(self, Reschedule | ReplaceAllocation { .. } | ReplaceAllocations | Redeploy(_))
     }
 
+    pub fn replaces_working(&self) -> bool {
+        match self {
+            RepairStep::Revert(revert) => revert.replaces_working,
+            RepairStep::Resume { replaced, .. } | RepairStep::Promote { replaced, .. } => *replaced > 0,
+            _ => false,
+        }
+    }
+
     pub fn kind(&self) -> RepairKind {
         match self {
             RepairStep::Revert(_) => RepairKind::Revert,

@@ -33,6 +33,9 @@ pub enum RepairBasis {
 /// A repair that starts tasks, and what those tasks need. Only the other problems show whether the repair can work now.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct DependentRepair {
+    /// The repair replaces allocations that work, which are lost if a dependency fails.
+    #[serde(default)]
+    pub replaces_working: bool,
     pub repair: ProblemRepair,
     pub basis: RepairBasis,
     pub needs: BTreeSet<DependencyId>,

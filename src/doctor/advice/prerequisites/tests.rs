@@ -14,7 +14,13 @@ fn with_repair(error: &str) -> Problem {
     let mut problem = Problem { outage: true, ..failure("web", 100, "birch", error, Vec::new()) };
     let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert web 0".to_owned(), note: None };
     let needs = [Dependency::Registry("hub.test".to_owned()).id()].into();
-    let dependent = DependentRepair { repair: repair.clone(), basis: RepairBasis::State, needs, hint: None };
+    let dependent = DependentRepair {
+        replaces_working: false,
+        repair: repair.clone(),
+        basis: RepairBasis::State,
+        needs,
+        hint: None,
+    };
     (problem.repair, problem.links.dependent_repair) = (Some(repair), Some(Box::new(dependent)));
     problem
 }
@@ -99,4 +105,14 @@ fn the_refused_login_of_one_job_does_not_hold_back_another_that_is_down() {
     let mut problems = [Problem { outage: false, ..with_repair(EXIT) }, trying("db", REFUSED)];
     apply(&mut problems);
     assert_eq!(problems[0].repair, None, "a job that still works has something to lose");
+}
+
+#[test]
+fn one_refused_login_holds_back_a_repair_that_replaces_a_working_group() {
+    let mut problems = [with_repair(EXIT), trying("db", REFUSED)];
+    apply(&mut problems);
+    assert!(problems[0].repair.is_some());
+    problems[0].links.dependent_repair.as_mut().unwrap().replaces_working = true;
+    apply(&mut problems);
+    assert!(problems[0].repair.is_none());
 }
