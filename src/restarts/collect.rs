@@ -27,6 +27,7 @@ use crate::entry::split;
 use crate::evidence::LogType;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::Outcome;
+use crate::fsm::row::is_on_every_node;
 use crate::fsm::state::State;
 use crate::replay::clock::written_at;
 use crate::replay::{Rebased, Replayed, Subscriber};
@@ -230,7 +231,7 @@ impl Collector {
         for (id, wish) in &request.allocs.0 {
             let Some(alloc) = entry.state.alloc(&Id::new(id)).filter(|_| wish.migrate == Some(true)) else { continue };
             let job = &alloc.job_key;
-            let system = entry.state.job(job).is_some_and(|j| matches!(j.kind.as_str(), "system" | "sysbatch"));
+            let system = entry.state.job(job).is_some_and(|row| is_on_every_node(row.kind.as_str()));
             let traces = self.jobs.entry(job.clone()).or_default();
             self.stops.ask(alloc, system, at, &mut traces.stops);
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::Moment;
 use crate::fsm::id::Id;
-use crate::fsm::row::{Alloc, Job};
+use crate::fsm::row::{Alloc, Job, is_on_every_node};
 use crate::fsm::state::State;
 use crate::health::counts::AllocPhase;
 use crate::replay::Replayed;
@@ -144,7 +144,7 @@ impl JobCounts {
     }
 
     fn want(&mut self, job: Option<&Job>, at: Moment) {
-        self.is_on_every_node = job.map_or(self.is_on_every_node, |job| job.kind == "system" || job.kind == "sysbatch");
+        self.is_on_every_node = job.map_or(self.is_on_every_node, |job| is_on_every_node(job.kind.as_str()));
         let groups = job.filter(|job| !job.stop && !job.is_parent()).map(|job| &*job.groups).unwrap_or_default();
         for group in groups {
             self.groups.entry(group.name.clone()).or_default();

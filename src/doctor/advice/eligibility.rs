@@ -73,9 +73,8 @@ fn drain_message(node: CheckedNode<'_>) -> Option<String> {
 
 fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
     let (spec, needs) = (job.spec(), job.needs());
-    let mut short_groups = job.row.groups.iter().filter(|group| job.counts(&group.name).placed() < group.count);
     job.unplaced_group().is_some()
-        && short_groups.all(|group| {
+        && job.groups_below_count().all(|group| {
             let Some(needs) = needs.group(&group.name) else { return false };
             let here = job.rows().filter(|alloc| alloc.node_id == node.row.id && alloc.task_group == group.name);
             let held = here.filter(|alloc| !alloc.is_terminal()).count() as i64;

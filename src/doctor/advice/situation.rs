@@ -109,13 +109,13 @@ impl JobSituation {
         };
         let is_waiting =
             matches!(situation.deployment, DeploymentState::AwaitingPromotion { .. } | DeploymentState::Paused { .. });
-        if is_waiting || situation.lacks_evaluation || situation.ineligible_node.is_some() {
+        let may_roll_out = is_waiting || situation.lacks_evaluation || situation.ineligible_node.is_some();
+        if may_roll_out {
             situation.version = VersionRecord::of(job).map(|versions| versions.health()).unwrap_or_default();
-            situation.lacks_room = lacks_room(job, inputs);
             situation.may_replacements_fail = may_replacements_fail(job);
-        } else if situation.stalled.may_recover() && has_lacked_room(job, symptoms) {
-            situation.lacks_room = lacks_room(job, inputs);
         }
+        let needs_room = may_roll_out || (situation.stalled.may_recover() && has_lacked_room(job, symptoms));
+        situation.lacks_room = needs_room && lacks_room(job, inputs);
         situation
     }
 }
@@ -181,8 +181,7 @@ fn lacks_room<'e>(job: &'e CheckedJob<'e>, inputs: &mut AdviceInputs) -> bool {
         return false;
     }
     inputs.reads_nodes = true;
-    let mut short_groups = job.row.groups.iter().filter(|group| job.counts(&group.name).placed() < group.count);
-    short_groups.any(|group| group_lacks_room(job, group))
+    job.groups_below_count().any(|group| group_lacks_room(job, group))
 }
 
 fn group_lacks_room<'e>(job: &'e CheckedJob<'e>, group: &TaskGroup) -> bool {

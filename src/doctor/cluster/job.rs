@@ -196,6 +196,11 @@ impl<'e> CheckedJob<'e> {
         Some(&group.name)
     }
 
+    /// Returns the groups that have fewer allocations than their count, whether or not those have started.
+    pub fn groups_below_count(&self) -> impl Iterator<Item = &'e TaskGroup> + use<'_, 'e> {
+        self.row.groups.iter().filter(|group| self.counts(&group.name).placed() < group.count)
+    }
+
     /// Returns true if an allocation of this group that finds no node is a canary: the group has all that it asks for,
     /// and its update begins with canaries that have not been promoted.
     pub fn lacks_canary(&self, group: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use std::mem::take;
 
+use crate::fsm::row::is_on_every_node;
 use crate::rows::Row;
 
 /// Fields that servers write into a job, and the tokens of its submitter.
@@ -17,7 +18,7 @@ pub(super) fn submitted(row: Row) -> Row {
     if job.list("TaskGroups").iter().all(|group| group["Update"].is_object()) {
         job.set("Update", Row::object(pace.into_iter().filter(|pair| *pair != ("Stagger", 0))));
     }
-    let is_system = ["system", "sysbatch"].contains(&job.text("Type"));
+    let is_system = is_on_every_node(job.text("Type"));
     for group in job.list_mut("TaskGroups") {
         drop_identity_constraint(group);
         if is_system {
