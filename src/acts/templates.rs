@@ -1,5 +1,6 @@
 //! Finds what the templates of a task read.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex_lite::Regex;
@@ -27,11 +28,10 @@ pub(crate) fn variable_key(text: &str, job: &JobKey) -> RowKey {
     }
 }
 
-/// Returns true if a template of the task calls one of these functions. Strings and the names of fields or variables
-/// do not count.
-pub(crate) fn calls_any(task: &Row, functions: &[&str]) -> bool {
-    let has_call = |action| tokens_of(action).any(|token| functions.contains(&token));
-    task.list("Templates").iter().flat_map(actions_of).any(has_call)
+/// Returns the functions and keywords in the actions of a task's templates, without strings, fields and variables.
+pub(crate) fn names_in_actions(task: &Row) -> BTreeSet<&str> {
+    let tokens = task.list("Templates").iter().flat_map(actions_of).flat_map(tokens_of);
+    tokens.filter(|token| token.starts_with(char::is_alphabetic)).collect()
 }
 
 /// Returns the parts of a template that lie between its delimiters, without those that are comments.
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn only_a_function_in_an_action_is_a_call() {
-        let calls_key = |template| calls_any(&Row::from(json!({"Templates": [template]})), &["key"]);
+        let calls_key = |template| names_in_actions(&Row::from(json!({"Templates": [template]}))).contains("key");
         for text in [r#"a={{ key "a" }}"#, "{{key `a`}}", r#"{{ "a" | key }}"#, r#"{{ with (key (print "a" $b)) }}"#] {
             assert!(calls_key(json!({"EmbeddedTmpl": text})), "{text}");
         }

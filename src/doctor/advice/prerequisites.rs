@@ -1,22 +1,22 @@
 //! Holds back a repair while something that its tasks need is broken, as the problems of all jobs show.
 //!
-//! An outside system is broken from the moment that it fails for one job, until a job that it had failed for recovers,
-//! or a task starts with a new image from it.
-//! A job that Nomad has given up keeps its old error, so that error counts only until such a recovery. A
-//! refused login can be the fault of one job, so a job that is down and has nothing to lose need not wait for it.
+//! An outside system is broken while it fails for a job. It shows that it works when such a job recovers, and a registry
+//! also does when it serves a new image or answers that an image does not exist.
+//! A job that Nomad has given up keeps its old error, so that error counts only until such a sign. So does the refused
+//! login of another job, unless the repair would replace an allocation that works.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
 use crate::acts::job_changes::{JobChange, JobField};
-use crate::acts::templates::calls_any;
+use crate::acts::templates::names_in_actions;
 use crate::acts::trouble::Trouble;
 use crate::doctor::causes::services_read;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::ActChange;
-use crate::doctor::cluster::errors::{FailureReason, host, registry_of};
+use crate::doctor::cluster::errors::{ErrorKind, FailedStep, FailureReason, host, registry_of};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::problems::dependencies::{Dependency, DependencyId};
 use crate::doctor::problems::ending::EndingKind;
@@ -24,7 +24,7 @@ use crate::doctor::problems::problem::Problem;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::stored::named;
-use crate::health::thresholds::RECENT_CHANGE;
+use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::rows::Row;
 
 /// Returns what the tasks that a repair starts will need.
@@ -76,10 +76,12 @@ fn registry_for(task: &Row) -> Option<Dependency> {
 fn systems_of(task: &Row) -> Vec<Dependency> {
     let hosts = task.list("Artifacts").iter().filter_map(|artifact| host(artifact.text("GetterSource")));
     let mut systems = Vec::from_iter(hosts.map(|host| Dependency::FileServer(host.to_owned())));
-    if !task["Vault"].is_null() || calls_any(task, &["secret", "secrets", "pkiCert"]) {
+    let names = names_in_actions(task);
+    let calls_any = |functions: &[&str]| functions.iter().any(|function| names.contains(function));
+    if !task["Vault"].is_null() || calls_any(&["secret", "secrets", "pkiCert"]) {
         systems.push(Dependency::Vault);
     }
-    if calls_any(task, &["key", "keyExists", "keyOrDefault", "ls", "tree", "service", "services", "connect"]) {
+    if calls_any(&["key", "keyExists", "keyOrDefault", "ls", "tree", "service", "services", "connect"]) {
         systems.push(Dependency::Consul);
     }
     systems
@@ -110,33 +112,46 @@ struct DependencyFailure {
     job: String,
     /// `None` while the job keeps trying.
     last_attempt: Option<Mark>,
-    is_refusal: bool,
+    /// `None` unless the dependency refuses the job's login.
+    refused_since: Option<Mark>,
     /// What the repair of the failing job needs.
     needs: BTreeSet<DependencyId>,
 }
 
 impl DependencyState {
-    /// Returns the jobs whose failures count against the repair of a problem.
-    fn failing_jobs(&self, problem: &Problem) -> NameList {
+    /// Returns the failures that count against the repair of a problem.
+    fn failures_against(&self, problem: &Problem) -> Vec<&DependencyFailure> {
         let (job, own) = (problem.object_name(), Dependency::Job(problem.object_key()).id());
+        let is_harmless = problem.links.dependent_repair.as_ref().is_some_and(|repair| !repair.replaces_working);
         let is_current = |failure: &&DependencyFailure| {
             // If two jobs read each other's services, one of them must be repaired first.
             let is_mutual = matches!(self.dependency, Dependency::Job(_)) && failure.needs.contains(&own);
-            let is_recent = |last: Mark| {
-                self.recovery.as_ref().is_none_or(|recovery| recovery.at.index < last.index)
-                    && problem.since.is_within(RECENT_CHANGE, last)
-            };
-            !is_mutual && failure.last_attempt.is_none_or(is_recent)
+            let is_other_login =
+                failure.job != job && failure.refused_since.is_some_and(|since| self.has_worked_since(since));
+            let is_recent = |last: Mark| !self.has_worked_since(last) && problem.since.is_within(RECENT_CHANGE, last);
+            !(is_mutual || (is_other_login && is_harmless)) && failure.last_attempt.is_none_or(is_recent)
         };
-        let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
-        if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
-            && problem.outage
-            && problem.links.dependent_repair.as_ref().is_some_and(|repair| !repair.replaces_working)
-            && current.iter().all(|failure| failure.is_refusal && failure.job == *other)
-        {
-            current.clear();
+        self.failures.iter().filter(is_current).collect()
+    }
+
+    /// Returns the hint that takes the place of a problem's repair, or `None` if the dependency is no obstacle.
+    fn hint_for(&self, problem: &Problem, command: &str) -> Option<String> {
+        let (failures, job) = (self.failures_against(problem), problem.object_name());
+        if failures.is_empty() {
+            return None;
         }
-        NameList::of(current.iter().map(|failure| failure.job.clone()))
+        let (first, jobs) = (self.dependency.words(), NameList::of(failures.iter().map(|one| one.job.clone())));
+        Some(if matches!(self.dependency, Dependency::Job(_)) {
+            format!("{first} is down, and must work again first. Then run `{command}`.")
+        } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {
+            format!("{first} has refused the login of {jobs}. If it accepts that of {job}, run `{command}`.")
+        } else {
+            format!("{first} must work again first, because it has failed for {jobs}. Then run `{command}`.")
+        })
+    }
+
+    fn has_worked_since(&self, moment: Mark) -> bool {
+        self.recovery.as_ref().is_some_and(|recovery| recovery.at.index >= moment.index)
     }
 }
 
@@ -153,6 +168,7 @@ impl DependencyStates {
                 states.note_ending(problem);
             }
             states.note_pulls(problem);
+            states.note_missing_images(problem);
         }
         states
     }
@@ -162,17 +178,17 @@ impl DependencyStates {
     }
 
     fn note_failures(&mut self, problem: &Problem) {
-        let failure = |last_attempt, is_refusal| {
+        let failure = |last_attempt, refused_since| {
             let needs = problem.links.dependent_repair.as_ref().map(|repair| repair.needs.clone()).unwrap_or_default();
-            DependencyFailure { job: problem.object_name(), last_attempt, is_refusal, needs }
+            DependencyFailure { job: problem.object_name(), last_attempt, refused_since, needs }
         };
         if problem.outage {
-            self.entry(Dependency::Job(problem.object_key())).failures.push(failure(None, false));
+            self.entry(Dependency::Job(problem.object_key())).failures.push(failure(None, None));
         }
         for stage in problem.stage_facts().filter(|stage| stage.until.is_none()) {
             if let Some(dependency) = problem.failing_dependency(stage) {
                 let is_refusal = stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::Denied);
-                self.entry(dependency).failures.push(failure(stage.given_up, is_refusal));
+                self.entry(dependency).failures.push(failure(stage.given_up, is_refusal.then_some(stage.since)));
             }
         }
     }
@@ -197,12 +213,24 @@ impl DependencyStates {
             if !is_new || !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
                 continue;
             }
+            // The pull came between the update and the first exit, so an early exit dates it.
+            let pulled = if stage.since.is_within(STEADY_RUN, update.at()) { stage.since } else { update.at() };
             for change in update.job_changes() {
                 if let JobChange::Value { field: JobField::Image, to: Some(image), task, .. } = change
                     && task.as_ref().is_none_or(|task| *task == failure.task)
                 {
-                    self.note_recovery(Dependency::Registry(registry_of(image).to_owned()), update.at(), problem);
+                    self.note_recovery(Dependency::Registry(registry_of(image).to_owned()), pulled, problem);
                 }
+            }
+        }
+    }
+
+    /// A registry says that an image does not exist only if it can be reached and has accepted the login.
+    fn note_missing_images(&mut self, problem: &Problem) {
+        const MISSING_IMAGE: ErrorKind = ErrorKind { step: FailedStep::Pull, reason: FailureReason::NotFound };
+        for stage in problem.stage_facts().filter(|stage| stage.error_kind == Some(MISSING_IMAGE)) {
+            if let Some(registry) = stage.client_error().and_then(|error| error.server) {
+                self.note_recovery(Dependency::Registry(registry), stage.since, problem);
             }
         }
     }
@@ -228,23 +256,16 @@ pub fn apply(problems: &mut [Problem]) {
     }
     let states = DependencyStates::of(problems);
     for problem in problems.iter_mut().filter(|problem| problem.open) {
-        let Some(needs) = problem.links.dependent_repair.as_ref().map(|dependent| &dependent.needs) else { continue };
-        let broken = needs.iter().filter_map(|id| states.0.get(id)).find_map(|state| {
-            let jobs = state.failing_jobs(problem);
-            (!jobs.is_empty()).then_some((&state.dependency, jobs))
-        });
+        let Some(dependent) = problem.links.dependent_repair.as_deref() else { continue };
+        let mut needed = dependent.needs.iter().filter_map(|id| states.0.get(id));
+        let hint = needed.find_map(|state| state.hint_for(problem, &dependent.repair.command));
         let Some(dependent) = problem.links.dependent_repair.as_deref_mut() else { continue };
         if let Some(outdated) = dependent.hint.take() {
             problem.hints.retain(|hint| *hint != outdated);
         }
-        let Some((dependency, jobs)) = broken else {
+        let Some(hint) = hint else {
             (problem.repair, problem.links.repair_basis) = (Some(dependent.repair.clone()), Some(dependent.basis));
             continue;
-        };
-        let (first, command) = (dependency.words(), &dependent.repair.command);
-        let hint = match dependency {
-            Dependency::Job(_) => format!("{first} is down, and must work again first. Then run `{command}`."),
-            _ => format!("{first} must work again first, because it has failed for {jobs}. Then run `{command}`."),
         };
         problem.hints.insert(0, hint.clone());
         (dependent.hint, problem.repair) = (Some(hint), None);

@@ -69,6 +69,12 @@ impl Problem {
         if stage.cause().is_some() || (self.never_worked && kind.reason == FailureReason::Denied) {
             return None;
         }
-        Dependency::failing_in(&ClientError::parse(stage.symptom.failure()?.trouble.message()?))
+        Dependency::failing_in(&stage.client_error()?)
+    }
+}
+
+impl StageFacts {
+    pub(crate) fn client_error(&self) -> Option<ClientError> {
+        Some(ClientError::parse(self.symptom.failure()?.trouble.message()?))
     }
 }

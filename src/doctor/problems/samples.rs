@@ -63,6 +63,7 @@ pub fn deployed(job: &str, image: &str, node: &str, error: &str, evidence: &[Cau
         serde_json::from_value(json!([{"value": {"within": null, "field": "image", "from": null, "to": image}}]))
             .unwrap();
     let object = ChangedObject::Job(RowKey::new("default", job));
+    update.act.time = moment(99).time;
     update.act.what = Arc::new(CauseAct { object, change: ActChange::Updated { version: 1, changes } });
     failure(job, 100, node, error, vec![update])
 }

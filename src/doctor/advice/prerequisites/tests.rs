@@ -8,6 +8,7 @@ use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
 
 const UNREACHABLE: &str = "Failed to pull `hub.test/db:1`: dial tcp 192.0.2.7:443: connect: connection refused";
 const REFUSED: &str = "Failed to pull `hub.test/db:1`: unauthorized: authentication required";
+const MISSING: &str = "Failed to pull `hub.test/db:1`: manifest unknown";
 
 /// Returns the problem of a job that began at second 100, and whose repair needs the registry `hub.test`.
 fn with_repair(error: &str) -> Problem {
@@ -62,7 +63,7 @@ fn a_repair_becomes_a_hint_that_says_what_comes_first_and_then_a_repair_again() 
 #[test]
 fn another_registry_and_a_missing_image_are_no_obstacle() {
     assert!(!is_held_back(EXIT, &[trying("db", &UNREACHABLE.replace("hub", "mirror"))]));
-    assert!(!is_held_back(EXIT, &[trying("db", "Failed to pull `hub.test/db:1`: manifest unknown")]));
+    assert!(!is_held_back(EXIT, &[trying("db", MISSING)]));
 }
 
 #[test]
@@ -75,9 +76,12 @@ fn the_error_of_a_job_that_was_given_up_counts_until_another_job_recovers_by_its
 }
 
 #[test]
-fn a_new_image_that_has_started_shows_that_its_registry_works() {
+fn a_new_image_that_has_started_or_is_missing_shows_that_its_registry_works() {
+    assert!(!is_held_back(MISSING, &[given_up(95)]));
+    assert!(is_held_back(MISSING, &[given_up(120)]));
     let crashing = |image| deployed("api", image, "birch", EXIT, &[NotWorkedSince]);
     assert!(!is_held_back(EXIT, &[given_up(95), crashing("hub.test/api:2")]));
+    assert!(!is_held_back(EXIT, &[given_up(100), crashing("hub.test/api:2")]), "it exited at once, at second 100");
     assert!(is_held_back(EXIT, &[given_up(95), crashing("mirror.test/api:2")]));
     assert_eq!(recoveries(&[given_up(95), crashing("hub.test/api:2")]), ["api"]);
 }
@@ -98,20 +102,26 @@ fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
 }
 
 #[test]
-fn the_refused_login_of_one_job_does_not_hold_back_another_that_is_down() {
-    assert!(!is_held_back(EXIT, &[trying("db", REFUSED)]));
-    assert!(is_held_back(EXIT, &[trying("db", REFUSED), trying("api", REFUSED)]));
-    assert!(is_held_back(REFUSED, &[]));
-    let mut problems = [Problem { outage: false, ..with_repair(EXIT) }, trying("db", REFUSED)];
-    apply(&mut problems);
-    assert_eq!(problems[0].repair, None, "a job that still works has something to lose");
+fn the_refused_login_of_another_job_counts_until_the_registry_has_accepted_one() {
+    assert!(is_held_back(EXIT, &[trying("db", REFUSED)]));
+    assert!(is_held_back(EXIT, &[trying("db", REFUSED), ended(80, EndingKind::NoAct)]));
+    assert!(!is_held_back(EXIT, &[trying("db", REFUSED), ended(130, EndingKind::NoAct)]));
+    assert!(!is_held_back(MISSING, &[trying("db", REFUSED)]));
+    assert!(is_held_back(REFUSED, &[ended(130, EndingKind::NoAct)]), "the job's own login is still refused");
 }
 
 #[test]
-fn one_refused_login_holds_back_a_repair_that_replaces_a_working_group() {
+fn the_hint_does_not_claim_that_the_refusal_of_another_job_holds_for_this_one() {
     let mut problems = [with_repair(EXIT), trying("db", REFUSED)];
     apply(&mut problems);
-    assert!(problems[0].repair.is_some());
+    let hint = "The registry hub.test has refused the login of db. If it accepts that of web, run \
+                `nomad job revert web 0`.";
+    assert_eq!(problems[0].hints, [hint]);
+}
+
+#[test]
+fn any_refused_login_holds_back_a_repair_that_replaces_a_working_allocation() {
+    let mut problems = [with_repair(MISSING), trying("db", REFUSED)];
     problems[0].links.dependent_repair.as_mut().unwrap().replaces_working = true;
     apply(&mut problems);
     assert!(problems[0].repair.is_none());
