@@ -91,10 +91,16 @@ impl<'s> Trial<'s> {
                 shells.push(Shell::spawn(self.pool.server, &repair.command));
             }
         }
+        // A repair can start a canary, whose promotion `doctor` advises only once it has run for a minute.
+        let awaits_trial = self.outcome.rounds.len() == 1 && before.deployment.awaits_operator();
         let evidence = diagnosis.evidence.clone();
         self.outcome.rounds.push(Round { evidence, printed, executions: Vec::new(), after: before.clone(), before });
         self.observer.quiet_seconds = 0;
-        self.phase = if shells.is_empty() { Phase::Done } else { Phase::Repairing(shells) };
+        self.phase = match shells.is_empty() {
+            false => Phase::Repairing(shells),
+            true if awaits_trial => Phase::AwaitingDiagnosis,
+            true => Phase::Done,
+        };
     }
 
     fn finish_round(&mut self) {
