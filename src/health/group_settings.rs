@@ -74,10 +74,12 @@ settings! {
     MinHealthyTime: "update.min_healthy_time", Group ["Update", "MinHealthyTime"], Duration;
     HealthyDeadline: "update.healthy_deadline", Group ["Update", "HealthyDeadline"], Timer;
     ProgressDeadline: "update.progress_deadline", Group ["Update", "ProgressDeadline"], Duration;
+    Stagger: "update.stagger", Job ["Update", "Stagger"], Timer;
     MigrateParallel: "migrate.max_parallel", Group ["Migrate", "MaxParallel"], Number;
     MigrateHealthyTime: "migrate.min_healthy_time", Group ["Migrate", "MinHealthyTime"], Duration;
     LostAfter: "disconnect.lost_after", Group ["Disconnect", "LostAfter"], Timer;
     Replace: "disconnect.replace", Group ["Disconnect", "Replace"], Flag;
+    Reconcile: "disconnect.reconcile", Group ["Disconnect", "Reconcile"], Word;
     StopOnClientAfter: "disconnect.stop_on_client_after", Group ["Disconnect", "StopOnClientAfter"], Timer;
     MaxClientDisconnect: "max_client_disconnect", Group ["MaxClientDisconnect"], Timer;
     PreventReschedule: "prevent_reschedule_on_lost", Group ["PreventRescheduleOnLost"], Switch;

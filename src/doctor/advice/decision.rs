@@ -103,7 +103,9 @@ fn given_up_hint(reason: NoRetry, job: &JobSituation) -> Hint {
 fn restart_after(reason: NoRetry, job: &JobSituation) -> Option<RepairStep> {
     let new_version = job.new_version.clone();
     match reason {
-        NoRetry::DeploymentFailed | NoRetry::ReschedulesForbidden => new_version.map(RepairStep::Redeploy),
+        NoRetry::DeploymentFailed | NoRetry::ReschedulesForbidden | NoRetry::SysbatchJob => {
+            new_version.map(RepairStep::Redeploy)
+        }
         NoRetry::DeploymentCollected => match new_version {
             Some(change @ NewVersion::ChangedMeta { .. }) => Some(RepairStep::Redeploy(change)),
             _ => Some(RepairStep::Reschedule),

@@ -310,6 +310,7 @@ fn given_up_words(reason: NoRetry, step: Option<&RepairStep>, replaced: usize, s
         NoRetry::ReschedulesSpent => format!("has stopped rescheduling {job}"),
         NoRetry::ReschedulesForbidden => format!("does not reschedule {job}"),
         NoRetry::SystemJob => format!("does not reschedule the system job {job}"),
+        NoRetry::SysbatchJob => format!("does not reschedule the sysbatch job {job}"),
     };
     let Some(step) = step else { return format!("Nomad {state}.") };
     let effect = match step {

@@ -36,6 +36,8 @@ pub(crate) enum NoRetry {
     ReschedulesForbidden,
     ReschedulesSpent,
     SystemJob,
+    /// Nomad runs each version of a sysbatch job only once on a node, even if it evaluates the job again.
+    SysbatchJob,
 }
 
 impl<'e> CheckedJob<'e> {
@@ -95,7 +97,7 @@ impl<'e> CheckedJob<'e> {
             return None;
         }
         if self.is_on_every_node() {
-            return Some(NoRetry::SystemJob);
+            return Some(if self.row.kind == "system" { NoRetry::SystemJob } else { NoRetry::SysbatchJob });
         }
         let deployment = self.cluster.state.deployment(&alloc.row.deployment_id).map(|own| own.status.as_str());
         match (deployment, self.spent_reschedules(alloc)) {

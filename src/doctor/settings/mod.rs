@@ -46,6 +46,8 @@ pub(crate) enum NomadReaction {
     OverlooksCheck,
     /// An update has stopped the last working allocation of the group.
     UpdatesAll,
+    /// An update without a deployment has reached only some nodes, and the evaluation for the next ones is delayed.
+    DelaysNextNodes,
     /// Drains of so many nodes have stopped so many allocations, and none is left working.
     Migrates {
         allocs: i64,

@@ -88,6 +88,8 @@ rules! {
         if job.is(JobType, "service") && job.number(Canary) == 0 && job.number(UpdateParallel) >= job.number(Count)
         => [Count, UpdateParallel, Canary],
         "so an update stops every allocation before its replacement runs";
+    StaggeredUpdate: DelaysNextNodes => [Stagger],
+        "so Nomad waits that long before it updates more nodes, unless it has another reason to evaluate the job";
 
     OldRestartPolicy: KeepsRestartPolicy => [RestartAttempts, RestartMode],
         "as when the allocation started; an update in place does not change the restart policy of a running task";
@@ -105,6 +107,8 @@ rules! {
 
     SystemJobStaysFailed: DoesNotReplace if job.is(JobType, "system") => [JobType],
         "so Nomad does not reschedule a failed allocation, and places a new one only when it evaluates the job again";
+    SysbatchJobRunsOnce: DoesNotReplace if job.is(JobType, "sysbatch") => [JobType],
+        "so Nomad runs each version only once on a node, and does not replace a failed allocation";
     ReschedulesForbidden: DoesNotReplace if forbids_rescheduling(job) => [RescheduleAttempts, Unlimited],
         "so Nomad does not replace a failed allocation";
     ReschedulesSpent: DoesNotReplace if job.flag(Unlimited) == Some(false) => [RescheduleAttempts, RescheduleInterval],
@@ -137,8 +141,8 @@ rules! {
     NoReplacementWhileAway: AwaitsClient if job.flag(Replace) == Some(false) || job.has(PreventReschedule)
         => [LostAfter, Replace, MaxClientDisconnect, PreventReschedule],
         "so Nomad waits for the client to return, and starts no replacement";
-    ReplacementWhileAway: AwaitsClient => [LostAfter, MaxClientDisconnect],
-        "so the allocation may still run while Nomad starts a replacement";
+    ReplacementWhileAway: AwaitsClient => [LostAfter, Reconcile, MaxClientDisconnect],
+        "so the allocation may still run beside its replacement, and Nomad stops one of them if the client returns";
     ReplacementAfterStop: LeavesLost if job.has(StopOnClientAfter) || job.has(StopAfterDisconnect)
         => [StopOnClientAfter, StopAfterDisconnect],
         "so Nomad waits that long before it starts a replacement";

@@ -12,7 +12,7 @@ const SECOND: i64 = 1_000_000_000;
 
 /// Returns the setting that decides for a service with Nomad's defaults, after these fields were changed.
 fn decided(reaction: NomadReaction, changes: &[(&str, Value)]) -> Option<DecidingSetting> {
-    let mut job = json!({"Type": "service", "TaskGroups": [{
+    let mut job = json!({"Type": "service", "Update": {"Stagger": 30 * SECOND}, "TaskGroups": [{
         "Name": "web", "Count": 3, "ShutdownDelay": null, "MaxClientDisconnect": null,
         "RestartPolicy": {"Attempts": 2, "Interval": 1800 * SECOND, "Delay": 15 * SECOND, "Mode": "fail"},
         "ReschedulePolicy": {
@@ -74,6 +74,7 @@ fn each_rule_applies_only_to_the_values_that_explain_the_reaction() {
         (UpdatesAll, vec![("Update/MaxParallel", json!(3)), canary], None),
         (UpdatesAll, vec![("Update/MaxParallel", json!(0))], Some(UpdateWithoutDeployment)),
         (UpdatesAll, vec![], None),
+        (DelaysNextNodes, vec![system.clone()], Some(StaggeredUpdate)),
         (KeepsRestartPolicy, vec![], Some(OldRestartPolicy)),
         (restarts(3, 1, true), vec![("RestartPolicy/Mode", json!("delay"))], Some(RestartsAfterInterval)),
         (restarts(2, 1, false), vec![("RestartPolicy/Mode", json!("delay"))], None),
@@ -81,6 +82,7 @@ fn each_rule_applies_only_to_the_values_that_explain_the_reaction() {
         (restarts(5, 10, false), vec![], None),
         (restarts(1, 1, true), vec![("RestartPolicy/Delay", json!(300 * SECOND))], Some(LongRestartDelay)),
         (DoesNotReplace, vec![system], Some(SystemJobStaysFailed)),
+        (DoesNotReplace, vec![("Type", json!("sysbatch")), limited.clone()], Some(SysbatchJobRunsOnce)),
         (DoesNotReplace, vec![limited.clone()], Some(ReschedulesForbidden)),
         (DoesNotReplace, vec![limited, ("ReschedulePolicy/Attempts", json!(2))], Some(ReschedulesSpent)),
         (DoesNotReplace, vec![], None),

@@ -76,6 +76,28 @@ fn a_long_wait_for_health_and_a_canary_in_a_full_node_are_explained() {
     assert!(text("gateway").contains("What came before: gateway was updated to version 1"));
 }
 
+#[test]
+fn a_failed_sysbatch_job_needs_a_new_version() {
+    for version in ["1.7.7", "1.11.3"] {
+        let sweep = problem(&format!("settings/copies-{version}.tar.xz"), "task_failed sweep");
+        assert_eq!(sweep["setting"]["rule"], "sysbatch_job_runs_once");
+        assert!(sweep["hints"][0].as_str().unwrap().contains("nomad job run -json"), "{sweep}");
+    }
+}
+
+#[test]
+fn a_verdict_names_the_stagger_and_a_replaced_allocation_that_may_still_run() {
+    let (old, new) = (fixture("settings/copies-1.7.7.tar.xz"), fixture("settings/copies-1.11.3.tar.xz"));
+    let stagger = run(&["doctor", "stagger", &old]).stdout;
+    assert!(stagger.contains("is being deployed: runs on 2 of 2 nodes; update.stagger = 10m"), "{stagger}");
+    assert!(!run(&["doctor", "stagger", &new]).stdout.contains("update.stagger"));
+
+    let away = run(&["doctor", "--until", "80", "keep-replacement", &new]).stdout;
+    assert!(away.contains("1 of 1 running; Nomad has no contact with 1 replaced allocation on n3"), "{away}");
+    assert!(away.contains("disconnect.reconcile = \"keep_replacement\""), "{away}");
+    assert!(!run(&["doctor", "keep-replacement", &new]).stdout.contains("no contact"));
+}
+
 /// Each job `mix-N` has other lifecycle tasks, and asks for more allocations than its node can hold.
 #[test]
 fn room_is_counted_as_the_scheduler_counts_it() {

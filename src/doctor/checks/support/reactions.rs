@@ -59,9 +59,9 @@ impl<'e> CheckedJob<'e> {
         }
         let retry = self.cluster.state.known(|| self.retry(failing))?;
         match retry {
-            Retry::Never(NoRetry::SystemJob | NoRetry::ReschedulesForbidden | NoRetry::ReschedulesSpent) => {
-                explain(NomadReaction::DoesNotReplace)
-            }
+            Retry::Never(
+                NoRetry::SystemJob | NoRetry::SysbatchJob | NoRetry::ReschedulesForbidden | NoRetry::ReschedulesSpent,
+            ) => explain(NomadReaction::DoesNotReplace),
             Retry::Never(_) => None,
             Retry::Reschedule(_) => {
                 let was_rescheduled = !self.reschedule_times(failing.alloc).is_empty();

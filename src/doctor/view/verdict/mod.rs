@@ -92,6 +92,16 @@ pub(crate) struct Working {
     restart: Option<LastRestart>,
     #[serde(default)]
     checks: WorkingChecks,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    disconnected: Option<DisconnectedCopies>,
+}
+
+/// The allocations that Nomad has replaced, although they may still run on disconnected nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct DisconnectedCopies {
+    count: usize,
+    nodes: NameList,
+    setting: Option<DecidingSetting>,
 }
 
 /// The health checks of a job whose tasks all run. A log does not hold their results, but a running cluster does.

@@ -1,8 +1,8 @@
 //! Derives the standing of a job, a node or a volume from the record of health.
 
 use super::{
-    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working,
-    WorkingChecks,
+    DisconnectedCopies, FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding,
+    VersionTrial, Working, WorkingChecks,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
@@ -11,11 +11,11 @@ use crate::doctor::checks::launches_missed::due_launches;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::schedule::WrittenSchedule;
-use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
-use crate::doctor::settings::NomadReaction;
+use crate::doctor::settings::{DecidingSetting, NomadReaction};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
@@ -114,21 +114,16 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
     let tracked = cluster.health.job(&row.key);
     let supply = tracked.timeline.supply();
-    // A new version has no deployment until the scheduler has seen it. Without deployments, an evaluation waits for each
-    // step of a rolling update.
-    let is_unanswered = || {
-        let mut pending = cluster.state.evals_of(&row.key).filter(|eval| eval.status == "pending");
-        pending.any(|eval| eval.triggered_by == "job-register" || eval.triggered_by == "rolling-update")
-    };
-    if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active()) || is_unanswered() {
-        let job = CheckedJob::new(cluster, row);
-        let watched = job.allocs().find(|alloc| {
-            alloc.version() == row.version && alloc.row.client_status == "running" && alloc.is_healthy().is_none()
-        });
-        let setting = watched.and_then(|alloc| job.setting_of(alloc, NomadReaction::WatchesNewAllocation));
+    let (job, outage) = (CheckedJob::new(cluster, row), tracked.timeline.outage());
+    // A new version has no deployment until the scheduler has seen it.
+    let is_unanswered = || job.pending_evals().any(|eval| eval.triggered_by == "job-register");
+    if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active())
+        || is_unanswered()
+        || awaits_next_nodes(&job)
+    {
+        let setting = setting_of_rollout(&job);
         return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
     }
-    let (job, outage) = (CheckedJob::new(cluster, row), tracked.timeline.outage());
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();
         let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
@@ -156,7 +151,36 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         rollback,
         restart: last_restart(&job),
         checks: working_checks(&job),
+        disconnected: disconnected_copies(&job),
     }))
+}
+
+/// Without deployments, an evaluation waits for each step of a rolling update. Other evaluations can finish the update
+/// before that one is due.
+fn awaits_next_nodes(job: &CheckedJob<'_>) -> bool {
+    job.pending_evals().any(|eval| eval.triggered_by == "rolling-update")
+        && job.allocs().any(|alloc| !alloc.row.is_terminal() && alloc.version() < job.row.version)
+}
+
+fn setting_of_rollout(job: &CheckedJob<'_>) -> Option<DecidingSetting> {
+    let reaction =
+        if awaits_next_nodes(job) { NomadReaction::DelaysNextNodes } else { NomadReaction::WatchesNewAllocation };
+    let watched = job.allocs().find(|alloc| {
+        alloc.version() == job.row.version && alloc.row.client_status == "running" && alloc.is_healthy().is_none()
+    })?;
+    job.setting_of(watched, reaction)
+}
+
+fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
+    let is_copy = |alloc: &CheckedAlloc<'e>| {
+        ClientStatus::of(alloc.row) == ClientStatus::Disconnected && !alloc.row.is_terminal() && job.is_replaced(*alloc)
+    };
+    let copies = Vec::from_iter(job.unsettled.iter().copied().filter(is_copy));
+    Some(DisconnectedCopies {
+        setting: job.setting_of(*copies.first()?, NomadReaction::AwaitsClient),
+        count: copies.len(),
+        nodes: NameList::of(copies.iter().map(|alloc| job.cluster.host_of(alloc.row))),
+    })
 }
 
 fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {

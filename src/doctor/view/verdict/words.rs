@@ -1,8 +1,8 @@
 //! The sentence of a verdict.
 
 use super::{
-    HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict, VerdictFinding, Working,
-    WorkingChecks,
+    DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict,
+    VerdictFinding, Working, WorkingChecks,
 };
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
@@ -138,6 +138,10 @@ impl Working {
             (None, _) => format!("has run again since {}, but not yet steadily", moment(self.since)),
         };
         let mut text = with_supply(&state, self.supply.as_ref());
+        if let Some(DisconnectedCopies { count, nodes, setting }) = &self.disconnected {
+            text += &format!("; Nomad has no contact with {} on {nodes}", counted(*count, "replaced allocation"));
+            text.extend(setting.iter().map(|setting| format!("; {}", setting.words())));
+        }
         if let Some(rollback) = &self.rollback {
             let wording = Wording { tense: Tense::Past, audience: Audience::Program };
             text += &format!("; it {}", Symptom::from(rollback.clone()).phrase(wording).words());
