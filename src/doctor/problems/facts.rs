@@ -160,11 +160,12 @@ impl ProblemFacts {
         self.with_further_symptoms(first.unwrap_or_default(), audience)
     }
 
-    /// Words an error for a line below the problem's sentence. A message that the sentence quotes is left out.
+    /// Words an error for a line below the problem's sentence. The first message that the sentence quotes is left out.
+    /// Any other stays, because two errors would otherwise read alike.
     pub(crate) fn words_beside_reason(&self, failure: &FailedTaskFacts, today: Option<Timestamp>) -> String {
         let mut quoted = self.described_stages().filter_map(|stage| stage.symptom.failure());
         let mut failure = failure.clone();
-        if quoted.any(|own| *own == failure)
+        if quoted.find(|own| own.trouble.message().is_some()) == Some(&failure)
             && let Trouble::Killed { message } | Trouble::NotStarted { message, .. } = &mut failure.trouble
         {
             *message = None;
@@ -277,5 +278,22 @@ impl Problem {
             self.setting = setting.map(|one| Box::new(WordedSetting { text: one.words(), setting: one.clone() }));
             self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::doctor::problems::samples::failure;
+
+    #[test]
+    fn only_the_first_of_two_quoted_messages_is_left_out() {
+        let [mut facts, later] = ["manifest unknown", "i/o timeout"]
+            .map(|error| Arc::unwrap_or_clone(failure("web", 100, "birch", error, Vec::new()).links.facts.unwrap()));
+        facts.stages.extend(later.stages);
+        facts.described = vec![0, 1];
+        let words = |stage: usize| facts.words_beside_reason(facts.stages[stage].symptom.failure().unwrap(), None);
+        assert!(!words(0).contains("manifest unknown"), "{}", words(0));
+        assert!(words(1).contains("i/o timeout"), "{}", words(1));
     }
 }
