@@ -1,9 +1,9 @@
 //! Holds back a repair while something that its tasks need is broken, as the problems of all jobs show.
 //!
-//! An outside system is broken while it fails for a job. It shows that it works when such a job recovers, and a registry
-//! also does when it serves a new image or answers that an image does not exist.
-//! A job that Nomad has given up keeps its old error, so that error counts only until such a sign. So does the refused
-//! login of another job, unless the repair would replace an allocation that works.
+//! An outside system is broken from the moment that it fails for one job, until a job that it had failed for recovers,
+//! or a task starts with a new image from it.
+//! A job that Nomad has given up keeps its old error, so that error counts only until such a recovery. A refused login
+//! can be the fault of one job, so a job that has nothing to lose need not wait for it if the registry still answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,14 +98,26 @@ fn only_provider(job: &CheckedJob<'_>, service: &str) -> Option<Dependency> {
 struct DependencyState {
     dependency: Dependency,
     failures: Vec<DependencyFailure>,
-    recovery: Option<DependencyRecovery>,
+    /// The latest sign that the dependency works, at the earliest moment that it can have.
+    recovery: Option<DependencySign>,
+    /// The latest sign that a registry has not refused a pull. That pull may have needed no login.
+    answer: Option<DependencySign>,
 }
 
-/// The latest sign that a dependency works.
-struct DependencyRecovery {
+struct DependencySign {
     at: Mark,
     /// The ID of the problem that shows it.
     problem: String,
+}
+
+fn keep_latest(sign: &mut Option<DependencySign>, at: Mark, problem: &Problem) {
+    if !has_come_since(sign.as_ref(), at) {
+        *sign = Some(DependencySign { at, problem: problem.id.clone() });
+    }
+}
+
+fn has_come_since(sign: Option<&DependencySign>, moment: Mark) -> bool {
+    sign.is_some_and(|sign| sign.at.index >= moment.index)
 }
 
 struct DependencyFailure {
@@ -122,16 +134,28 @@ impl DependencyState {
     /// Returns the failures that count against the repair of a problem.
     fn failures_against(&self, problem: &Problem) -> Vec<&DependencyFailure> {
         let (job, own) = (problem.object_name(), Dependency::Job(problem.object_key()).id());
-        let is_harmless = problem.links.dependent_repair.as_ref().is_some_and(|repair| !repair.replaces_working);
         let is_current = |failure: &&DependencyFailure| {
             // If two jobs read each other's services, one of them must be repaired first.
             let is_mutual = matches!(self.dependency, Dependency::Job(_)) && failure.needs.contains(&own);
-            let is_other_login =
-                failure.job != job && failure.refused_since.is_some_and(|since| self.has_worked_since(since));
-            let is_recent = |last: Mark| !self.has_worked_since(last) && problem.since.is_within(RECENT_CHANGE, last);
-            !(is_mutual || (is_other_login && is_harmless)) && failure.last_attempt.is_none_or(is_recent)
+            let is_recent = |last: Mark| {
+                !has_come_since(self.recovery.as_ref(), last) && problem.since.is_within(RECENT_CHANGE, last)
+            };
+            !is_mutual && failure.last_attempt.is_none_or(is_recent)
         };
-        self.failures.iter().filter(is_current).collect()
+        let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
+        if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
+            && problem.outage
+            && problem.links.dependent_repair.as_ref().is_some_and(|repair| !repair.replaces_working)
+            && current.iter().all(|failure| failure.job == *other && self.has_answered_since_refusal(failure))
+        {
+            current.clear();
+        }
+        current
+    }
+
+    fn has_answered_since_refusal(&self, failure: &DependencyFailure) -> bool {
+        let Some(refused) = failure.refused_since else { return false };
+        has_come_since(self.recovery.as_ref(), refused) || has_come_since(self.answer.as_ref(), refused)
     }
 
     /// Returns the hint that takes the place of a problem's repair, or `None` if the dependency is no obstacle.
@@ -144,14 +168,10 @@ impl DependencyState {
         Some(if matches!(self.dependency, Dependency::Job(_)) {
             format!("{first} is down, and must work again first. Then run `{command}`.")
         } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {
-            format!("{first} has refused the login of {jobs}. If it accepts that of {job}, run `{command}`.")
+            format!("{first} has refused the login of {jobs}. If it accepts the login of {job}, run `{command}`.")
         } else {
             format!("{first} must work again first, because it has failed for {jobs}. Then run `{command}`.")
         })
-    }
-
-    fn has_worked_since(&self, moment: Mark) -> bool {
-        self.recovery.as_ref().is_some_and(|recovery| recovery.at.index >= moment.index)
     }
 }
 
@@ -174,7 +194,8 @@ impl DependencyStates {
     }
 
     fn entry(&mut self, dependency: Dependency) -> &mut DependencyState {
-        self.0.entry(dependency.id()).or_insert(DependencyState { dependency, failures: Vec::new(), recovery: None })
+        let id = dependency.id();
+        self.0.entry(id).or_insert(DependencyState { dependency, failures: Vec::new(), recovery: None, answer: None })
     }
 
     fn note_failures(&mut self, problem: &Problem) {
@@ -185,10 +206,13 @@ impl DependencyStates {
         if problem.outage {
             self.entry(Dependency::Job(problem.object_key())).failures.push(failure(None, None));
         }
+        // A stage keeps its start when its error changes.
+        let last_error = problem.links.facts.as_ref().and_then(|facts| facts.errors.last());
         for stage in problem.stage_facts().filter(|stage| stage.until.is_none()) {
             if let Some(dependency) = problem.failing_dependency(stage) {
                 let is_refusal = stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::Denied);
-                self.entry(dependency).failures.push(failure(stage.given_up, is_refusal.then_some(stage.since)));
+                let since = last_error.map_or(stage.since, |error| stage.since.max_by_entry(error.since));
+                self.entry(dependency).failures.push(failure(stage.given_up, is_refusal.then_some(since)));
             }
         }
     }
@@ -200,7 +224,7 @@ impl DependencyStates {
             return;
         }
         for dependency in problem.stage_facts().filter_map(|stage| problem.failing_dependency(stage)) {
-            self.note_recovery(dependency, until, problem);
+            keep_latest(&mut self.entry(dependency).recovery, until, problem);
         }
     }
 
@@ -213,40 +237,35 @@ impl DependencyStates {
             if !is_new || !matches!(failure.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory) {
                 continue;
             }
-            // The pull came between the update and the first exit, so an early exit dates it.
-            let pulled = if stage.since.is_within(STEADY_RUN, update.at()) { stage.since } else { update.at() };
             for change in update.job_changes() {
                 if let JobChange::Value { field: JobField::Image, to: Some(image), task, .. } = change
                     && task.as_ref().is_none_or(|task| *task == failure.task)
                 {
-                    self.note_recovery(Dependency::Registry(registry_of(image).to_owned()), pulled, problem);
+                    let state = self.entry(Dependency::Registry(registry_of(image).to_owned()));
+                    keep_latest(&mut state.recovery, update.at(), problem);
+                    // The pull came between the update and the first exit, so an early exit is close to it.
+                    if stage.since.is_within(STEADY_RUN, update.at()) {
+                        keep_latest(&mut state.answer, stage.since, problem);
+                    }
                 }
             }
         }
     }
 
-    /// A registry says that an image does not exist only if it can be reached and has accepted the login.
     fn note_missing_images(&mut self, problem: &Problem) {
         const MISSING_IMAGE: ErrorKind = ErrorKind { step: FailedStep::Pull, reason: FailureReason::NotFound };
         for stage in problem.stage_facts().filter(|stage| stage.error_kind == Some(MISSING_IMAGE)) {
             if let Some(registry) = stage.client_error().and_then(|error| error.server) {
-                self.note_recovery(Dependency::Registry(registry), stage.since, problem);
+                keep_latest(&mut self.entry(Dependency::Registry(registry)).answer, stage.since, problem);
             }
-        }
-    }
-
-    fn note_recovery(&mut self, dependency: Dependency, at: Mark, problem: &Problem) {
-        let recovery = &mut self.entry(dependency).recovery;
-        if recovery.as_ref().is_none_or(|earlier| earlier.at.index < at.index) {
-            *recovery = Some(DependencyRecovery { at, problem: problem.id.clone() });
         }
     }
 }
 
 /// Returns the IDs of the problems that show a dependency to work again, although open problems still have its error.
-pub fn recoveries(problems: &[Problem]) -> Vec<String> {
+pub fn recoveries(problems: &[Problem]) -> BTreeSet<String> {
     let states = DependencyStates::of(problems).0.into_values().filter(|state| !state.failures.is_empty());
-    states.filter_map(|state| Some(state.recovery?.problem)).collect()
+    states.flat_map(|state| [state.recovery, state.answer]).flatten().map(|sign| sign.problem).collect()
 }
 
 /// Turns each repair that needs something broken into a hint, and back again if that has recovered since.

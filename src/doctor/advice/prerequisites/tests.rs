@@ -3,6 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::doctor::causes::evidence::CauseEvidence::NotWorkedSince;
 use crate::doctor::problems::ending::ProblemEnding;
+use crate::doctor::problems::facts::DatedError;
 use crate::doctor::problems::repair::{DependentRepair, ProblemRepair, RepairBasis, RepairKind};
 use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
 
@@ -76,14 +77,13 @@ fn the_error_of_a_job_that_was_given_up_counts_until_another_job_recovers_by_its
 }
 
 #[test]
-fn a_new_image_that_has_started_or_is_missing_shows_that_its_registry_works() {
-    assert!(!is_held_back(MISSING, &[given_up(95)]));
-    assert!(is_held_back(MISSING, &[given_up(120)]));
+fn a_new_image_that_has_started_shows_that_its_registry_works() {
     let crashing = |image| deployed("api", image, "birch", EXIT, &[NotWorkedSince]);
     assert!(!is_held_back(EXIT, &[given_up(95), crashing("hub.test/api:2")]));
-    assert!(!is_held_back(EXIT, &[given_up(100), crashing("hub.test/api:2")]), "it exited at once, at second 100");
+    assert!(is_held_back(EXIT, &[given_up(100), crashing("hub.test/api:2")]), "the pull may have come first");
+    assert!(is_held_back(MISSING, &[given_up(95)]));
     assert!(is_held_back(EXIT, &[given_up(95), crashing("mirror.test/api:2")]));
-    assert_eq!(recoveries(&[given_up(95), crashing("hub.test/api:2")]), ["api"]);
+    assert_eq!(recoveries(&[given_up(95), crashing("hub.test/api:2")]), ["api".to_owned()].into());
 }
 
 #[test]
@@ -102,27 +102,43 @@ fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
 }
 
 #[test]
-fn the_refused_login_of_another_job_counts_until_the_registry_has_accepted_one() {
-    assert!(is_held_back(EXIT, &[trying("db", REFUSED)]));
-    assert!(is_held_back(EXIT, &[trying("db", REFUSED), ended(80, EndingKind::NoAct)]));
-    assert!(!is_held_back(EXIT, &[trying("db", REFUSED), ended(130, EndingKind::NoAct)]));
-    assert!(!is_held_back(MISSING, &[trying("db", REFUSED)]));
+fn the_refused_login_of_one_other_job_counts_until_the_registry_answers_again() {
+    let refused = |job| trying(job, REFUSED);
+    assert!(is_held_back(EXIT, &[refused("db")]));
+    assert!(is_held_back(EXIT, &[refused("db"), ended(80, EndingKind::NoAct)]));
+    assert!(!is_held_back(EXIT, &[refused("db"), ended(130, EndingKind::NoAct)]));
+    assert!(!is_held_back(MISSING, &[refused("db")]));
+    assert!(is_held_back(MISSING, &[refused("db"), refused("api")]));
     assert!(is_held_back(REFUSED, &[ended(130, EndingKind::NoAct)]), "the job's own login is still refused");
+    let crashing = deployed("api", "hub.test/api:2", "birch", EXIT, &[NotWorkedSince]);
+    assert!(!is_held_back(EXIT, &[failure("db", 100, "alder", REFUSED, Vec::new()), crashing]));
+}
+
+#[test]
+fn a_refusal_dates_from_its_error_and_not_from_the_start_of_its_stage() {
+    let mut refused = trying("db", REFUSED);
+    let facts = Arc::make_mut(refused.links.facts.as_mut().unwrap());
+    let failure = facts.stages[0].symptom.failure().unwrap().clone();
+    facts.errors.push(DatedError { failure, pattern: String::new(), since: moment(200) });
+    assert!(is_held_back(EXIT, &[refused, ended(130, EndingKind::NoAct)]));
 }
 
 #[test]
 fn the_hint_does_not_claim_that_the_refusal_of_another_job_holds_for_this_one() {
     let mut problems = [with_repair(EXIT), trying("db", REFUSED)];
     apply(&mut problems);
-    let hint = "The registry hub.test has refused the login of db. If it accepts that of web, run \
+    let hint = "The registry hub.test has refused the login of db. If it accepts the login of web, run \
                 `nomad job revert web 0`.";
     assert_eq!(problems[0].hints, [hint]);
 }
 
 #[test]
-fn any_refused_login_holds_back_a_repair_that_replaces_a_working_allocation() {
-    let mut problems = [with_repair(MISSING), trying("db", REFUSED)];
-    problems[0].links.dependent_repair.as_mut().unwrap().replaces_working = true;
-    apply(&mut problems);
-    assert!(problems[0].repair.is_none());
+fn any_refused_login_holds_back_the_repair_of_a_job_that_has_something_to_lose() {
+    let mut replacing = with_repair(MISSING);
+    replacing.links.dependent_repair.as_mut().unwrap().replaces_working = true;
+    for problem in [replacing, Problem { outage: false, ..with_repair(MISSING) }] {
+        let mut problems = [problem, trying("db", REFUSED)];
+        apply(&mut problems);
+        assert_eq!(problems[0].repair, None);
+    }
 }
