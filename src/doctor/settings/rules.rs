@@ -142,7 +142,7 @@ rules! {
         => [LostAfter, Replace, MaxClientDisconnect, PreventReschedule],
         "so Nomad waits for the client to return, and starts no replacement";
     ReplacementWhileAway: AwaitsClient => [LostAfter, Reconcile, MaxClientDisconnect],
-        "so the allocation may still run beside its replacement, and Nomad stops one of them if the client returns";
+        "so the allocation may still run beside a replacement; if both run when the client returns, Nomad stops one";
     ReplacementAfterStop: LeavesLost if job.has(StopOnClientAfter) || job.has(StopAfterDisconnect)
         => [StopOnClientAfter, StopAfterDisconnect],
         "so Nomad waits that long before it starts a replacement";

@@ -81,8 +81,15 @@ fn a_failed_sysbatch_job_needs_a_new_version() {
     for version in ["1.7.7", "1.11.3"] {
         let sweep = problem(&format!("settings/copies-{version}.tar.xz"), "task_failed sweep");
         assert_eq!(sweep["setting"]["rule"], "sysbatch_job_runs_once");
-        assert!(sweep["hints"][0].as_str().unwrap().contains("nomad job run -json"), "{sweep}");
+        let hint = sweep["hints"][0].as_str().unwrap();
+        assert!(hint.contains("nomad job run -json") && !hint.contains("job eval"), "{hint}");
     }
+}
+
+#[test]
+fn an_update_that_has_reached_every_node_does_not_wait_for_its_stagger() {
+    let text = run(&["doctor", "shipper", &fixture("settings/finished-early.tar.xz")]).stdout;
+    assert!(text.starts_with("shipper has been healthy since"), "{text}");
 }
 
 #[test]

@@ -96,10 +96,12 @@ impl<'s> Trial<'s> {
         let evidence = diagnosis.evidence.clone();
         self.outcome.rounds.push(Round { evidence, printed, executions: Vec::new(), after: before.clone(), before });
         self.observer.quiet_seconds = 0;
-        self.phase = match shells.is_empty() {
-            false => Phase::Repairing(shells),
-            true if awaits_trial => Phase::AwaitingDiagnosis,
-            true => Phase::Done,
+        self.phase = if !shells.is_empty() {
+            Phase::Repairing(shells)
+        } else if awaits_trial {
+            Phase::AwaitingDiagnosis
+        } else {
+            Phase::Done
         };
     }
 
