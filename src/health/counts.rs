@@ -18,6 +18,7 @@ use super::runs::FailedTaskFacts;
 use super::statuses::{ClientStatus, JobType};
 use super::tasks::TrackedTask;
 use super::timeline::{AllocStanding, Correction, GroupAllocs};
+use crate::acts::trouble::Trouble;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job, is_on_every_node};
 use crate::types::{Index, JobKey};
@@ -87,7 +88,7 @@ pub struct JobAllocs {
     pub misplaced: BTreeMap<Id, Mark>,
     /// Those that run an older version.
     pub outdated: HashSet<Id>,
-    /// The first with a failed task in the newest deployment that has one.
+    /// The first with a failed task in the newest deployment that has one, unless its replacement got further.
     pub first_failure: Option<Box<DeploymentFailure>>,
     /// The allocations whose past a later report can correct.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -356,15 +357,25 @@ impl JobAllocs {
     }
 
     fn note_failure(&mut self, row: &Alloc, tracked: &TrackedAlloc) {
+        let failed = |task: &&TrackedTask| task.has_failed_here;
+        let Some((task, run)) = tracked.tasks.iter().filter(failed).find_map(|task| Some((task, task.run.as_ref()?)))
+        else {
+            return;
+        };
         let placed = row.indexes.create;
         let is_newer = |first: &DeploymentFailure| first.deployment != row.deployment_id && first.placed <= placed;
-        let own_failure =
-            |task: &TrackedTask| Some(task.run.as_ref().filter(|_| task.has_failed_here)?.facts(&task.name));
+        // A replacement that has started the same task shows that the obstacle to its start is gone.
+        let has_got_further = |first: &DeploymentFailure| {
+            matches!(first.facts.trouble, Trouble::NotStarted { .. })
+                && matches!(run.trouble, Trouble::Exit { .. } | Trouble::OutOfMemory)
+                && first.placed < placed
+                && *first.facts.task == *task.name
+                && self.slot(row, tracked).is_some_and(|slot| slot.allocs.contains(&first.alloc))
+        };
         if !row.deployment_id.is_empty()
-            && self.first_failure.as_deref().is_none_or(is_newer)
-            && let Some(facts) = tracked.tasks.iter().find_map(own_failure)
+            && self.first_failure.as_deref().is_none_or(|first| is_newer(first) || has_got_further(first))
         {
-            let (deployment, alloc) = (row.deployment_id.clone(), row.id.clone());
+            let (deployment, alloc, facts) = (row.deployment_id.clone(), row.id.clone(), run.facts(&task.name));
             self.first_failure = Some(Box::new(DeploymentFailure { deployment, alloc, placed, facts }));
         }
     }

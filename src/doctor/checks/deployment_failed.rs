@@ -130,7 +130,7 @@ fn is_unhealthy(alloc: &CheckedAlloc<'_>, deployment: &Deployment) -> bool {
     alloc.row.deployment_id == deployment.id && alloc.row.health.is_some_and(|health| health.healthy == Some(false))
 }
 
-/// The first task that failed in this deployment.
+/// Returns the first task that failed in this deployment, or its replacement if only that one could start.
 fn first_failure<'e>(job: &CheckedJob<'e>, failed: &Deployment) -> Option<FailingTask<'e>> {
     let first = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id)?;
     job.cluster.alloc(&first.alloc)?.failures().find(|failing| failing.task.has_failed_here)

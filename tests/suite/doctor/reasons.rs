@@ -77,6 +77,12 @@ fn an_outage_of_the_registry_does_not_hide_the_bad_deploy_before_it() {
 }
 
 #[test]
+fn a_failed_deployment_quotes_the_crash_that_followed_an_outside_fault() {
+    let parts = ["web: task app ended with exit code 3", "before: web was updated", "Repair: nomad job revert web 0"];
+    assert!(!tells("doctor web", "repairs/hidden-crash.tar.xz", &parts).contains("job scale"));
+}
+
+#[test]
 fn a_repair_waits_for_the_registry_and_a_job_that_was_given_up_gets_one_afterwards() {
     let during = tells("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
     assert!(!during.contains("Repair:"), "{during}");
