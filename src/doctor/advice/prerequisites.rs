@@ -1,9 +1,8 @@
 //! Holds back a repair while something that its tasks need is broken, as the problems of all jobs show.
 //!
-//! An outside system is broken from the moment that it fails for one job, until a job that it had failed for recovers,
-//! or a task starts with a new image from it.
-//! A job that Nomad has given up keeps its old error, so that error counts only until such a recovery. A refused login
-//! can be the fault of one job, so a job that has nothing to lose need not wait for it if the registry still answers.
+//! An outside system is broken while it fails for a job. A job that Nomad has given up keeps its old error, which counts
+//! only until a job recovers from it, or a task starts with a new image from that registry. A refused login can be the
+//! fault of one job, so a job that has nothing to lose need not wait for it if the registry still answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -98,7 +97,7 @@ fn only_provider(job: &CheckedJob<'_>, service: &str) -> Option<Dependency> {
 struct DependencyState {
     dependency: Dependency,
     failures: Vec<DependencyFailure>,
-    /// The latest sign that the dependency works, at the earliest moment that it can have.
+    /// The latest sign that the dependency works. A pull is dated by its update, before which it cannot have happened.
     recovery: Option<DependencySign>,
     /// The latest sign that a registry has not refused a pull. That pull may have needed no login.
     answer: Option<DependencySign>,
@@ -262,7 +261,7 @@ impl DependencyStates {
     }
 }
 
-/// Returns the IDs of the problems that show a dependency to work again, although open problems still have its error.
+/// Returns the IDs of the problems that show a dependency to work or to answer, although others still have its error.
 pub fn recoveries(problems: &[Problem]) -> BTreeSet<String> {
     let states = DependencyStates::of(problems).0.into_values().filter(|state| !state.failures.is_empty());
     states.flat_map(|state| [state.recovery, state.answer]).flatten().map(|sign| sign.problem).collect()

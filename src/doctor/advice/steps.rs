@@ -314,7 +314,7 @@ fn given_up_words(reason: NoRetry, step: Option<&RepairStep>, replaced: usize, s
     };
     let Some(step) = step else { return format!("Nomad {state}.") };
     let effect = match step {
-        _ if reason == NoRetry::SysbatchJob => "runs it again on every node, also where it has succeeded".to_owned(),
+        _ if reason == NoRetry::SysbatchJob => "runs it again on every node, even where it has succeeded".to_owned(),
         RepairStep::Redeploy(NewVersion::ChangedMeta { .. }) => "starts all its allocations anew".to_owned(),
         _ if replaced > 0 => format!("makes it go on, and replace {}", counted(replaced, "running allocation")),
         _ => "makes it try again".to_owned(),
