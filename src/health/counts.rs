@@ -88,7 +88,8 @@ pub struct JobAllocs {
     pub misplaced: BTreeMap<Id, Mark>,
     /// Those that run an older version.
     pub outdated: HashSet<Id>,
-    /// The first with a failed task in the newest deployment that has one, unless its replacement got further.
+    /// The first allocation with a failed task in the newest deployment that has one. If that task could not start,
+    /// and its replacement started and crashed, this is the replacement.
     pub first_failure: Option<Box<DeploymentFailure>>,
     /// The allocations whose past a later report can correct.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -357,6 +358,9 @@ impl JobAllocs {
     }
 
     fn note_failure(&mut self, row: &Alloc, tracked: &TrackedAlloc) {
+        if row.deployment_id.is_empty() {
+            return;
+        }
         let failed = |task: &&TrackedTask| task.has_failed_here;
         let Some((task, run)) = tracked.tasks.iter().filter(failed).find_map(|task| Some((task, task.run.as_ref()?)))
         else {
@@ -372,9 +376,7 @@ impl JobAllocs {
                 && *first.facts.task == *task.name
                 && self.slot(row, tracked).is_some_and(|slot| slot.allocs.contains(&first.alloc))
         };
-        if !row.deployment_id.is_empty()
-            && self.first_failure.as_deref().is_none_or(|first| is_newer(first) || has_got_further(first))
-        {
+        if self.first_failure.as_deref().is_none_or(|first| is_newer(first) || has_got_further(first)) {
             let (deployment, alloc, facts) = (row.deployment_id.clone(), row.id.clone(), run.facts(&task.name));
             self.first_failure = Some(Box::new(DeploymentFailure { deployment, alloc, placed, facts }));
         }

@@ -1,8 +1,8 @@
 //! Holds back a repair while something that its tasks need is broken, as the problems of all jobs show.
 //!
-//! An outside system is broken while it fails for a job. A job that Nomad has given up keeps its old error, which counts
-//! only until a job recovers from it, or a task starts with a new image from that registry. A refused login can be the
-//! fault of one job, so a job that has nothing to lose need not wait for it if the registry still answers.
+//! An outside system is broken while it fails for a job. A job that Nomad has given up keeps its old error, which
+//! counts only until a job recovers from it, or a task starts with a new image from that registry. A refused login can
+//! be the fault of one job, so a job that has nothing to lose need not wait for it if the registry still answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -157,7 +157,7 @@ impl DependencyState {
         has_come_since(self.recovery.as_ref(), refused) || has_come_since(self.answer.as_ref(), refused)
     }
 
-    /// Returns the hint that takes the place of a problem's repair, or `None` if the dependency is no obstacle.
+    /// Returns the hint to print instead of the repair, or `None` if the repair need not wait for this dependency.
     fn hint_for(&self, problem: &Problem, command: &str) -> Option<String> {
         let (failures, job) = (self.failures_against(problem), problem.object_name());
         if failures.is_empty() {

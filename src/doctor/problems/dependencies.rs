@@ -72,9 +72,3 @@ impl Problem {
         Dependency::failing_in(&stage.client_error()?)
     }
 }
-
-impl StageFacts {
-    pub(crate) fn client_error(&self) -> Option<ClientError> {
-        Some(ClientError::parse(self.symptom.failure()?.trouble.message()?))
-    }
-}

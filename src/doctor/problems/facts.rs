@@ -13,7 +13,7 @@ use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
-use crate::doctor::cluster::errors::ErrorKind;
+use crate::doctor::cluster::errors::{ClientError, ErrorKind};
 use crate::doctor::settings::DecidingSetting;
 use crate::health::Mark;
 use crate::health::runs::FailedTaskFacts;
@@ -93,6 +93,10 @@ pub(crate) struct OtherTargets {
 }
 
 impl StageFacts {
+    pub(crate) fn client_error(&self) -> Option<ClientError> {
+        Some(ClientError::parse(self.symptom.failure()?.trouble.message()?))
+    }
+
     pub fn cause(&self) -> Option<&ProblemCause> {
         self.explanation.cause()
     }

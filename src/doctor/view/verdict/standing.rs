@@ -117,11 +117,13 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
     let (job, outage) = (CheckedJob::new(cluster, row), tracked.timeline.outage());
     // A new version has no deployment until the scheduler has seen it.
     let is_unanswered = || job.pending_evals().any(|eval| eval.triggered_by == "job-register");
+    let is_staggered = awaits_next_nodes(&job);
     if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active())
         || is_unanswered()
-        || awaits_next_nodes(&job)
+        || is_staggered
     {
-        let setting = setting_of_rollout(&job);
+        let reaction = if is_staggered { NomadReaction::DelaysNextNodes } else { NomadReaction::WatchesNewAllocation };
+        let setting = setting_of_rollout(&job, reaction);
         return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
     }
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
@@ -162,9 +164,7 @@ fn awaits_next_nodes(job: &CheckedJob<'_>) -> bool {
         && job.allocs().any(|alloc| !alloc.row.is_terminal() && alloc.version() < job.row.version)
 }
 
-fn setting_of_rollout(job: &CheckedJob<'_>) -> Option<DecidingSetting> {
-    let reaction =
-        if awaits_next_nodes(job) { NomadReaction::DelaysNextNodes } else { NomadReaction::WatchesNewAllocation };
+fn setting_of_rollout(job: &CheckedJob<'_>, reaction: NomadReaction) -> Option<DecidingSetting> {
     let watched = job.allocs().find(|alloc| {
         alloc.version() == job.row.version && alloc.row.client_status == "running" && alloc.is_healthy().is_none()
     })?;
