@@ -38,7 +38,10 @@ const SCHEMA_11: [(i64, &str, &str); 2] =
 const SCHEMA_12: [(i64, &str, &str); 2] =
     [(12, "horizontal_hey", "horizontal_hey"), (12, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
 
-/// Ledgers of schemas 10 to 12 with their logs. The last two have incidents with causes, and a history that a rebuild
+const SCHEMA_13: [(i64, &str, &str); 2] =
+    [(13, "horizontal_hey", "horizontal_hey"), (13, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
+
+/// Ledgers of schemas 10 to 13 with their logs. The last two have incidents with causes, and a history that a rebuild
 /// undid.
 const WITH_IDS: [(&str, &str); 4] = [
     ("horizontal_hey", "horizontal_hey"),
@@ -92,8 +95,14 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 #[test]
 #[ignore = "slow"]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in
-        LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11).chain(SCHEMA_12)
+    for (schema, name, log) in LEDGERS
+        .into_iter()
+        .chain([SCHEMA_8])
+        .chain(SCHEMA_9)
+        .chain(SCHEMA_10)
+        .chain(SCHEMA_11)
+        .chain(SCHEMA_12)
+        .chain(SCHEMA_13)
     {
         let (_dir, db) = released(schema, name);
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
@@ -102,7 +111,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
         assert_eq!(
             before.len(),
             match schema {
-                9..=12 => 15,
+                9..=13 => 15,
                 8 => 14,
                 _ => 13,
             }
@@ -119,8 +128,14 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 #[test]
 #[ignore = "slow"]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in
-        LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11).chain(SCHEMA_12)
+    for (schema, name, log) in LEDGERS
+        .into_iter()
+        .chain([SCHEMA_8])
+        .chain(SCHEMA_9)
+        .chain(SCHEMA_10)
+        .chain(SCHEMA_11)
+        .chain(SCHEMA_12)
+        .chain(SCHEMA_13)
     {
         let (dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
@@ -171,12 +186,12 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 
 #[test]
 #[ignore = "slow"]
-fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_to_12() {
+fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_to_13() {
     let columns = |db: &str| {
         let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
         BTreeSet::from_iter(ask(db, sql).lines().map(String::from))
     };
-    for schema in [10, 11, 12] {
+    for schema in [10, 11, 12, 13] {
         let (dir, migrated) = released(schema, "real-2.0.5-s1");
         let promised = columns(&migrated);
         assert!(promised.len() > 300);
@@ -203,6 +218,38 @@ fn schema_11_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
 #[ignore = "slow"]
 fn schema_12_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
     assert_keeps_acts_and_ids(12);
+}
+
+#[test]
+#[ignore = "slow"]
+fn schema_13_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
+    assert_keeps_acts_and_ids(13);
+}
+
+#[test]
+fn the_open_errors_of_schema_13_keep_their_ids_and_starts_when_the_log_goes_on() {
+    let (_dir, db) = released(13, "recorder");
+    let assert_errors = |ended: &[&str]| {
+        let fields = r#".problems[] | "\(.object) \(.id) \(.since.index) \(.open)""#;
+        let problems = run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout;
+        for (object, id, start) in [
+            ("cart", "b25943bc6b2c", 2174),
+            ("api", "51981a74589f", 2203),
+            ("pay", "ae38fb22eaea", 2288),
+            ("invoice", "971dd6b7ad2a", 2305),
+            ("db", "f72d69398e1b", 2322),
+            ("c2", "99e8c5ebe7b6", 2440),
+            ("cache", "e517354eabac", 2444),
+        ] {
+            let expected = format!("{object} {id} {start} {}", !ended.contains(&object));
+            assert!(problems.contains(&expected), "{expected} is not among {problems}");
+        }
+    };
+    assert_errors(&[]);
+    audit(&db, &fixture("ledgers/recorder-ff5324a9/raft.tar.xz"));
+    assert_errors(&["api", "pay"]);
+    let page = run_to(0, &["doctor", "2ff971d3850c", &db]).stdout;
+    assert!(Regex::new(r"sync.*nomad/jobs/pay.*2279[\s\S]*ops.*2851").unwrap().is_match(&page), "{page}");
 }
 
 /// `fixtures/README.md` describes the recording.
@@ -273,7 +320,7 @@ fn assert_keeps_acts_and_ids(schema: i64) {
 #[test]
 #[ignore = "slow"]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
-    for schema in [4, 7, 9, 10, 11, 12] {
+    for schema in [4, 7, 9, 10, 11, 12, 13] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("oracles/real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
