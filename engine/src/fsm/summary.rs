@@ -1,4 +1,6 @@
 //! Job summaries: children by status, allocations by group (docs/nomad/fsm.md 2.4, 2.5, 2.11).
+//!
+//! A snapshot can hold any count, so the counters wrap around as the integers of Go do.
 
 use super::Txn;
 use super::id::Word;
@@ -12,7 +14,7 @@ impl Txn<'_> {
         let Some(mut children) = summary.map(|summary| summary.children.unwrap_or_default()) else { return Ok(()) };
         for (status, change, which) in [(old, -1, "old"), (new, 1, "new")] {
             match children.counter_mut(status) {
-                Some(counter) => *counter += change,
+                Some(counter) => *counter = counter.wrapping_add(change),
                 None if which == "old" && *status == "" => {}
                 None => refuse!("job summary update failed unknown {which} job status {:?}", status.as_str()),
             }
@@ -31,8 +33,8 @@ impl Txn<'_> {
         let Some(counter) = children.counter_mut(&child.status) else {
             refuse!("unknown old job status {:?}", child.status.as_str());
         };
-        *counter -= 1;
-        children.dead += 1;
+        *counter = counter.wrapping_sub(1);
+        children.dead = children.dead.wrapping_add(1);
         self.put_children(child, &child.status, &Word::DEAD, true, children);
         Ok(())
     }
@@ -83,17 +85,17 @@ impl Txn<'_> {
         let unknown = (is_unknown(alloc) || before.is_some_and(is_unknown)) && self.switch(|r| r.unknown_client_status);
         match before {
             None if alloc.client_status == "pending" => {
-                group.starting += 1;
+                group.starting = group.starting.wrapping_add(1);
                 group.queued = group.queued.map(|n| if n > 0 { n - 1 } else { n });
             }
             Some(before) if before.client_status != alloc.client_status => {
                 match alloc.client_status.as_str() {
-                    "running" => group.running += 1,
-                    "pending" => group.starting += 1,
-                    "complete" => group.complete += 1,
-                    "failed" => group.failed += 1,
-                    "lost" => group.lost += 1,
-                    "unknown" if unknown => group.unknown += 1,
+                    "running" => group.running = group.running.wrapping_add(1),
+                    "pending" => group.starting = group.starting.wrapping_add(1),
+                    "complete" => group.complete = group.complete.wrapping_add(1),
+                    "failed" => group.failed = group.failed.wrapping_add(1),
+                    "lost" => group.lost = group.lost.wrapping_add(1),
+                    "unknown" if unknown => group.unknown = group.unknown.wrapping_add(1),
                     _ => {}
                 }
                 // Since #4949 these never go below zero. Complete and failed only grow.

@@ -86,8 +86,8 @@ fn path(log: &LogView, chart: &Chart, lane: usize) -> String {
         let (x, now) = (x(change.index), value(change, lane));
         // Writing to a String cannot fail.
         let _ = match (last, now) {
-            (None, Some(now)) => write!(d, "M{x} 0V{}", -now),
-            (Some(before), Some(now)) if before != now => write!(d, "H{x}V{}", -now),
+            (None, Some(now)) => write!(d, "M{x} 0V{}", now.saturating_neg()),
+            (Some(before), Some(now)) if before != now => write!(d, "H{x}V{}", now.saturating_neg()),
             (Some(_), None) => write!(d, "H{x}V0"),
             _ => Ok(()),
         };
@@ -112,13 +112,13 @@ struct Lane {
 impl Lane {
     /// Room above and below the steps, in counts.
     fn pad(&self) -> f64 {
-        (self.high - self.low) as f64 * 0.1
+        self.high.abs_diff(self.low) as f64 * 0.1
     }
 
     /// The distance of a count from the picture's top, in pixels.
     fn y(&self, count: i64) -> f64 {
         let pad = self.pad();
-        let share = (self.high as f64 + pad - count as f64) / ((self.high - self.low) as f64 + 2.0 * pad);
+        let share = (self.high as f64 + pad - count as f64) / (self.high.abs_diff(self.low) as f64 + 2.0 * pad);
         f64::from(self.top) + share * f64::from(self.height)
     }
 }
@@ -241,7 +241,7 @@ fn steps(log: &LogView, number: usize, chart: &Chart, lane: &Lane, view: &ChartV
     let x = from.0.saturating_sub(log.range.0.0);
     let (top, pad) = (lane.high as f64 + lane.pad(), lane.pad());
     let span = to.0.saturating_sub(from.0) + 1;
-    let window = format!("{x} {:.3} {span} {:.3}", -top, (lane.high - lane.low) as f64 + 2.0 * pad);
+    let window = format!("{x} {:.3} {span} {:.3}", -top, lane.high.abs_diff(lane.low) as f64 + 2.0 * pad);
     let falls_below = chart.changes.iter().any(|change| value(change, lane.number).is_some_and(|n| n < 0));
     let path = format!("#{}", path_id(number, lane.number));
     html! {

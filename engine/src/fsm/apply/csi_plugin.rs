@@ -109,7 +109,7 @@ impl Txn<'_> {
                 let expected = if job.system {
                     let Some(numbers) = summary.group(&group.name) else { continue };
                     // Queued is unknown after a reconcile.
-                    numbers.running + numbers.queued.unwrap_or(0) + numbers.starting
+                    numbers.running.wrapping_add(numbers.queued.unwrap_or(0)).wrapping_add(numbers.starting)
                 } else {
                     group.count
                 };
