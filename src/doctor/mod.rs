@@ -418,7 +418,10 @@ impl Subscriber for Doctor<'_> {
         self.tracker.touched.extend(outdated);
         self.episodes.note_placements(&entry);
         let touched = targets::touched(&entry, &mut self.tracker);
-        let agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
+        let mut agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
+        if self.standings.is_some() {
+            agenda.also_count(targets::parents_with_other_runs(&entry));
+        }
         let occasion = match entry.message {
             Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
             Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,

@@ -65,7 +65,7 @@ impl TrackedJob {
     }
 }
 
-fn is_live(job: &Job) -> bool {
+pub(super) fn is_live(job: &Job) -> bool {
     job.status != "dead"
 }
 
@@ -136,9 +136,16 @@ impl HealthRecord {
         recounted.dedup();
         recounted.iter().filter_map(|key| state.job(key)).for_each(|job| self.compare(job, state));
         for row in &jobs {
-            let [was_live, is_live] = [row.before, row.after].map(|job| job.is_some_and(|job| is_live(job)));
-            if let Some(job) = row.after.or(row.before).filter(|_| was_live != is_live) {
-                self.child_changed(job, is_live, state);
+            let [before, after] = [row.before, row.after].map(|job| job.filter(|job| is_live(job)));
+            // A new version of a live child can have another parent, or none.
+            if before.map(|job| (&job.parent_id, job.is_parent())) != after.map(|job| (&job.parent_id, job.is_parent()))
+            {
+                if let Some(child) = before {
+                    self.child_changed(child, false, state);
+                }
+                if let Some(child) = after {
+                    self.child_changed(child, true, state);
+                }
                 may_have_ended.push(row.key);
             }
             if row.after.is_some_and(|job| is_finished_run(job)) && self.job(row.key).unplaced.is_none() {

@@ -149,6 +149,11 @@ impl std::fmt::Display for FailedTaskFacts {
     }
 }
 
+/// Returns the parent of a job that exists and has not ended. A child loses its parent if somebody submits it again.
+pub fn parent_while_live(job: Option<&Arc<Job>>) -> Option<JobKey> {
+    job.filter(|job| super::jobs::is_live(job))?.parent()
+}
+
 impl HealthRecord {
     /// How a batch job has ended. `None` while it may still run, and if its allocations were collected.
     pub fn run_end(&self, job: &Job, state: &State) -> Option<RunEnd> {

@@ -1,5 +1,6 @@
 //! What the checks look at, and when.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -9,6 +10,7 @@ use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::runs::parent_while_live;
 use crate::replay::Replayed;
 use crate::types::JobKey;
 
@@ -70,6 +72,12 @@ pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
         .chain(others)
         .chain([CheckTarget::Scheduler, CheckTarget::Servers])
         .collect()
+}
+
+/// Returns the parents that gained or lost a run under way. A dispatch changes no diagnosis, but it changes that number.
+pub(crate) fn parents_with_other_runs(entry: &Replayed<'_>) -> BTreeSet<JobKey> {
+    let parents = entry.net.jobs.iter().map(|row| [row.before, row.after].map(parent_while_live));
+    parents.filter(|[before, after]| before != after).flatten().flatten().collect()
 }
 
 /// Those whose diagnosis an entry can have changed; a job once for each of its rows.

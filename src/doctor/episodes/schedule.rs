@@ -34,7 +34,18 @@ struct Postponement {
 #[derive(Default)]
 pub(crate) struct Agenda {
     pub due: Vec<CheckTarget>,
+    /// These jobs get their counts and their standing updated, but no check runs on them now.
     pub postponed: Vec<JobKey>,
+}
+
+impl Agenda {
+    pub fn also_count(&mut self, jobs: BTreeSet<JobKey>) {
+        for job in jobs {
+            if !self.postponed.contains(&job) && !self.due.contains(&CheckTarget::Job(job.clone())) {
+                self.postponed.push(job);
+            }
+        }
+    }
 }
 
 impl Schedule {

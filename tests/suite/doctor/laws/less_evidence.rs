@@ -32,7 +32,7 @@ fn backups(recording: &Recording) -> Vec<PathBuf> {
 }
 
 /// Reads a log with its backups, and keeps the snapshots that a replay can reach from an earlier state.
-fn with_later_snapshots(recording: &Recording) -> Playback {
+pub(super) fn with_later_snapshots(recording: &Recording) -> Playback {
     let mut replay = open(recording.path, Purpose::History).unwrap();
     let base = replay.base.index().0;
     let mut log = Playback::default();

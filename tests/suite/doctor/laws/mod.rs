@@ -3,6 +3,7 @@
 //! `RAFTSCOPE_RECORDINGS=DIR` tries every recording in a folder, and `RAFTSCOPE_PROGRAM=PATH` judges another build.
 //! Only `predictions` uses the library instead of the program, because it asks thousands of times.
 
+mod current_numbers;
 mod hindsight;
 mod innocent_acts;
 mod less_evidence;

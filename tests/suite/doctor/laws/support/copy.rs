@@ -37,6 +37,10 @@ impl LogCopy {
         LogCopy { _dir: dir, path, name: format!("{}/{variant}", recording.name), kept: OnceCell::new() }
     }
 
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
     pub fn ask(&self, until: Option<u64>) -> Answer {
         self.try_ask(until).unwrap_or_else(|| panic!("no answer from {}", self.command()))
     }
