@@ -217,8 +217,8 @@ impl Subscriber for Tracks {
         let net = entry.net;
         let change = |child, counts| CountChange { index, entry: name.clone(), child, counts };
         for row in &net.summaries {
-            let child = entry.step.moves.iter().rev().find(|count| &count.parent == row.key);
-            let child = child.map(|count| count.child.id.clone());
+            let moves = entry.step.moves.iter().filter(|count| &count.parent == row.key);
+            let child = moves.max_by_key(|count| count.is_below_zero()).map(|count| count.child.id.clone());
             let counts = row.after.and_then(|summary| summary.children).map(|children| children.as_array());
             self.note_parent(row.key, change(child, counts), entry.state);
         }

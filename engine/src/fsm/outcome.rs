@@ -126,6 +126,15 @@ pub struct CountMove {
     pub after: Children,
 }
 
+impl CountMove {
+    /// Returns true if the counter that went down is below zero after this move.
+    #[doc(hidden)]
+    pub fn is_below_zero(&self) -> bool {
+        let mut after = self.after;
+        after.counter_mut(&self.old).is_some_and(|count| *count < 0)
+    }
+}
+
 /// What one entry did.
 #[derive(Clone, Debug)]
 pub struct FsmStep {

@@ -26,6 +26,7 @@ mod follow;
 mod replayed;
 mod row;
 pub mod salvage;
+mod status;
 mod unattributed;
 
 use replayed::ListedLog;
@@ -247,7 +248,7 @@ impl<'p> Pass<'p> {
                 return;
             }
         }
-        let row = self.decoder.row(record, types, facts, salvaged);
+        let row = self.decoder.row(record, types, facts, replayed, salvaged);
         self.damaged |= row.error.is_some();
         if row.is_enterprise && !std::mem::replace(&mut self.has_enterprise, true) {
             self.reporter
@@ -270,13 +271,18 @@ impl<'p> Pass<'p> {
         } else if !is_complete && filter.depends_on_other_jobs(&facts, self.last) {
             self.unattributed.add(record.index, is_match);
         }
+        if !is_match {
+            return None;
+        }
         // A job that an entry changes without naming it is shown only if nothing else explains the match.
         if !filter.needs_jobs() || facts.jobs.iter().take(named_jobs).any(|job| filter.asks_for(job)) {
             facts.jobs.truncate(named_jobs);
         }
         // The table labels an entry with its first job.
-        facts.jobs.sort_by_key(|job| !filter.asks_for(job));
-        is_match.then_some(facts)
+        facts.jobs.sort_by_cached_key(|job| {
+            (!filter.asks_for(job), !replayed.is_some_and(|entry| status::makes_count_negative(job, entry)))
+        });
+        Some(facts)
     }
 
     /// Warns of entries that are lost after the last one, where the listing was to come to it.

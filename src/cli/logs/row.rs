@@ -10,6 +10,7 @@ use raftscope::evidence::{Log, LogType, Record};
 use raftscope::filter::{Facts, JobFact, carried};
 use raftscope::questions::info::{is_enterprise_entry, type_label};
 use raftscope::render::{Cell, Field, JsonRow, Tone};
+use raftscope::replay::Replayed;
 use raftscope::replay::clock::EntryTime;
 use raftscope::types::{Index, Term};
 use serde::Serialize;
@@ -136,6 +137,7 @@ impl RowDecoder {
         record: &Record<'_>,
         types: &MessageTypes,
         facts: Option<Facts<'_>>,
+        replayed: Option<&Replayed<'_>>,
         salvaged: Option<SalvageMark>,
     ) -> LogRow {
         let command = record.data.first().filter(|_| record.kind == LogType::Command);
@@ -155,7 +157,8 @@ impl RowDecoder {
         };
         let facts = self.for_table.then(|| facts.unwrap_or_else(|| carried::facts(record).0));
         let jobs = facts.as_ref().map(|facts| facts.jobs.as_slice()).unwrap_or_default();
-        let status = status_of_first(jobs);
+        let change = jobs.first().zip(replayed).and_then(|(job, entry)| super::status::change(job, entry));
+        let status = change.or_else(|| status_of_first(jobs).map(|status| format!("\"{status}\"")));
         LogRow {
             log_type: record.kind,
             term: record.term,
@@ -169,7 +172,7 @@ impl RowDecoder {
             error,
             size: record.data.len(),
             job: named(jobs),
-            status: status.map(|status| format!("\"{status}\"")).unwrap_or_default(),
+            status: status.unwrap_or_default(),
             carries: facts.as_ref().map(carried_ids).unwrap_or_default(),
             salvaged,
         }
