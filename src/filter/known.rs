@@ -207,6 +207,9 @@ fn facts_of(state: &State) -> Facts<'_> {
     // Evaluations and allocations can outlive their job.
     let owners = state.evals().map(|row| &row.job).chain(state.allocs().map(|row| &row.job_key));
     facts.jobs.extend(owners.filter(|job| state.job(job).is_none()).map(JobFact::of));
+    // A printed state can have the summaries without their jobs, and any of those may be a parent.
+    let counted = state.summaries().map(|(job, _)| job).filter(|job| state.job(job).is_none());
+    facts.jobs.extend(counted.map(|job| JobFact { parent: Some((&*job.id).into()), ..JobFact::of(job) }));
     facts.jobs.extend(
         state
             .rows(TableName::Namespaces)

@@ -104,6 +104,10 @@ impl<'t> Search<'t> {
 
     fn state(&mut self, state: &State, bodies: &LogBodies<'_>) -> Result<(), Error> {
         state.jobs().for_each(|job| self.job(&job.key.namespace, &job.key.id));
+        // A printed state can have the summaries without their jobs.
+        for (job, _) in state.summaries().filter(|(job, _)| state.job(job).is_none()) {
+            self.job(&job.namespace, &job.id);
+        }
         state.allocs().for_each(|alloc| self.id(&alloc.id.to_string(), Subject::Alloc));
         state.evals().for_each(|eval| self.id(&eval.id.to_string(), Subject::Eval));
         state.deployments().for_each(|deployment| self.id(&deployment.id.to_string(), Subject::Deployment));
