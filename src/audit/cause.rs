@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::children::{is_child_of, slot};
 use super::finding::{Cause, Rule};
 use super::mechanism::Mechanism;
+use super::negative::child_name;
 use super::remedy::REPAIRED;
 use super::removal::ParentRemoval;
 use super::restore;
@@ -89,6 +90,8 @@ pub(super) struct Suspect<'e> {
     pub(super) parent: &'e JobKey,
     pub(super) entry: &'e Replayed<'e>,
     pub(super) at: &'e EntryRef,
+    /// The sender, if the entry registered a parent again that had been removed.
+    pub(super) registrant: Option<&'e TokenOwner>,
 }
 
 impl Suspect<'_> {
@@ -103,8 +106,8 @@ impl Suspect<'_> {
         let mut found = Vec::new();
         let is_new = |row: &NetRow<'_, JobKey, Summary>| row.before.is_none_or(|s| s.children.is_none());
         if self.entry.net.summaries.iter().any(|row| row.key == self.parent && is_new(row)) {
-            let cause =
-                removal.map_or_else(|| unexplained(self.at), |removal| removal.cause(self.parent, self.at.index));
+            let has_live_children = before[0] > 0 || before[1] > 0;
+            let cause = removal.map_or_else(|| unexplained(self.at), |removal| removal.cause(self, has_live_children));
             found.push(Contribution { cause, delta: before.map(|n| -n) });
         }
         if matches!(self.entry.message, Some(Ok(Message::ReconcileJobSummaries(_)))) {
@@ -169,7 +172,7 @@ impl Suspect<'_> {
                 let detail = format!(
                     "Entry {} registered the child {} again without its ParentID. The parent keeps counting it as {}. {why}",
                     self.at.index,
-                    self.short(row.key),
+                    child_name(self.parent, &row.key.id),
                     before.status
                 );
                 of(Rule::LostParent, self.at, Some(row.key), detail)
@@ -183,13 +186,8 @@ impl Suspect<'_> {
         }
     }
 
-    /// The child's ID without that of its parent in front.
-    fn short<'k>(&self, child: &'k JobKey) -> &'k str {
-        child.id.strip_prefix(&*self.parent.id).and_then(|rest| rest.strip_prefix('/')).unwrap_or(&child.id)
-    }
-
     fn new_child(&self, key: &JobKey, register: &JobRegister<'_>, delta: [i64; 3]) -> Cause {
-        let (index, name) = (self.at.index, self.short(key));
+        let (index, name) = (self.at.index, child_name(self.parent, &key.id));
         let carried = register.job.as_ref().map(|job| &*job.status).unwrap_or_default();
         let kept = self.entry.rules.new_job_status_kept;
         let (rule, detail) = if kept && slot(carried).is_some_and(|slot| delta[slot] < 0) {
@@ -212,7 +210,7 @@ impl Suspect<'_> {
 
     /// An existing child got another status, and its parent's counters stayed.
     fn silent_change(&self, key: &JobKey, from: &Word, to: &Word, registered: bool) -> Cause {
-        let (index, name, net) = (self.at.index, self.short(key), &self.entry.net);
+        let (index, name, net) = (self.at.index, child_name(self.parent, &key.id), &self.entry.net);
         let made_now = net.evals.iter().filter(|e| e.before.is_none() && e.after.is_some_and(|e| e.job == *key));
         let collected = self.entry.state.evals_of(key).count() == made_now.count();
         let unfixed = format!("No version up to {} fixes this.", Version::NEWEST);
@@ -244,4 +242,12 @@ impl Cause {
 /// The sentence that names the sender of an entry, with a space before it.
 pub(super) fn sent_with(index: Index, TokenOwner { accessor, name }: &TokenOwner) -> String {
     format!(" Entry {index} was sent with the ACL token {name:?} (accessor {accessor}).")
+}
+
+/// Returns the subject of a clause, such as `entry 42, sent by alice,`.
+pub(super) fn entry_with_sender(index: Index, sender: Option<&str>) -> String {
+    match sender {
+        Some(sender) => format!("entry {index}, sent by {sender},"),
+        None => format!("entry {index}"),
+    }
 }

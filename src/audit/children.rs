@@ -10,9 +10,9 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::cause::{self, Contribution, Suspect};
-use super::finding::{Cause, Counter, Finding, FindingKind};
+use super::finding::{Cause, Counter, Finding, FindingKind, Severity};
 use super::removal::ParentRemoval;
-use super::{Detector, FindingList, Lasting, clues};
+use super::{Detector, FindingList, Lasting, clues, negative, removal};
 use crate::fsm::row::{Job, Summary};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
@@ -36,13 +36,15 @@ struct Parent {
     recount: Counts,
     removal: Option<ParentRemoval>,
     offsets: Counts,
+    /// The number of dead children that are older than the summary, which need never have counted them.
+    older_dead: i64,
     /// What took each offset below zero, while it is there.
     below_zero: [Option<Arc<Cause>>; 3],
 }
 
 /// The position of a status in [`Counts`].
 pub(super) fn slot(status: &str) -> Option<usize> {
-    ["pending", "running", "dead"].iter().position(|known| *known == status)
+    Counter::ALL.iter().position(|counter| counter.status() == status)
 }
 
 pub(super) fn is_child_of(job: &Job, parent: &JobKey) -> bool {
@@ -53,7 +55,10 @@ impl Detector for ChildrenDetector {
     fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         for job in state.jobs() {
             if let (Some(parent), Some(slot)) = (job.parent(), slot(job.status.as_str())) {
-                self.parents.entry(parent).or_default().recount[slot] += 1;
+                let is_older = state.job(&parent).is_some_and(|parent| job.indexes.create < parent.indexes.create);
+                let parent = self.parents.entry(parent).or_default();
+                parent.recount[slot] += 1;
+                parent.older_dead += i64::from(is_older && job.status == "dead");
             }
         }
         for (key, summary) in state.summaries() {
@@ -75,7 +80,7 @@ impl Detector for ChildrenDetector {
                 }
             }
             let cause = Arc::new(cause);
-            self.judge(&key, [0, 1, 2].map(|_| Some(cause.clone())), at, findings);
+            self.judge(&key, [0, 1, 2].map(|_| Some(cause.clone())), at, findings, |_, _| None);
         }
     }
 
@@ -129,12 +134,23 @@ impl ChildrenDetector {
                 _ => {}
             }
         }
-        let mut causes = explain(key, parent, before, entry, at);
+        let is_recreated = parent.removal.is_some() && parent.stored.is_some();
+        let mut registrant = None;
+        if is_recreated {
+            parent.older_dead = before[2];
+            registrant = findings.senders.of(entry).flatten();
+        }
+        let registration = is_recreated.then(|| removal::registration_clause(at.index, registrant));
+        let mut causes = explain(&Suspect { parent: key, entry, at, registrant }, parent, before);
         // Only the entry at hand can still be asked for its sender.
         for cause in causes.iter_mut().flatten().filter(|cause| cause.at == *at) {
             findings.senders.of(entry).flatten().into_iter().for_each(|owner| cause.sent_by(owner));
         }
-        self.judge(key, causes.map(|cause| cause.map(Arc::new)), at, findings);
+        let detail = |counter, finding: &Finding| match finding.kind {
+            FindingKind::Negative => negative::clause(key, counter, finding.value?, entry),
+            _ => registration.clone(),
+        };
+        self.judge(key, causes.map(|cause| cause.map(Arc::new)), at, findings, detail);
         let Some(parent) = self.parents.get_mut(key) else { return };
         if parent.stored.is_some() || parent.recount == [0; 3] {
             parent.removal = None;
@@ -144,10 +160,19 @@ impl ChildrenDetector {
         }
     }
 
-    /// Opens, updates and closes the findings of one parent. `causes` are those of offsets that moved.
-    fn judge(&mut self, key: &JobKey, causes: [Option<Arc<Cause>>; 3], at: &EntryRef, findings: &mut FindingList) {
+    /// Opens, updates and closes the findings of one parent. `causes` are those of offsets that moved, and `detail`
+    /// says what the entry did to open a finding.
+    fn judge(
+        &mut self,
+        key: &JobKey,
+        causes: [Option<Arc<Cause>>; 3],
+        at: &EntryRef,
+        findings: &mut FindingList,
+        detail: impl Fn(Counter, &Finding) -> Option<String>,
+    ) {
         let Some(parent) = self.parents.get_mut(key) else { return };
         let offsets = parent.new_offsets();
+        let severity = if parent.lacks_only_older_dead() { Severity::Warning } else { Severity::Error };
         for ((i, counter), cause) in Counter::ALL.iter().enumerate().zip(causes) {
             let (stored, recount, offset) = (parent.stored.map_or(0, |s| s[i]), parent.recount[i], offsets[i]);
             if offset >= 0 {
@@ -155,9 +180,10 @@ impl ChildrenDetector {
             } else if parent.offsets[i] >= 0 {
                 parent.below_zero[i].clone_from(&cause);
             }
-            let finding = |kind, cause: &Option<Arc<Cause>>| Finding {
-                cause: Some(cause.as_deref().cloned().unwrap_or_else(|| cause::unexplained(at))),
-                ..Finding::of_count(kind, at, counter.name(), stored, recount).about_parent(key)
+            let finding = |kind, cause: &Option<Arc<Cause>>| {
+                let cause = Some(cause.as_deref().cloned().unwrap_or_else(|| cause::unexplained(at)));
+                let finding = Finding::of_count(kind, at, counter.name(), stored, recount).about_parent(key);
+                Finding { cause, severity, detail: detail(*counter, &finding), ..finding }
             };
             // Dead is cumulative: more than counted is normal (docs/nomad/fsm.md 2.7).
             let drifts = if *counter == Counter::Dead { offset < 0 } else { offset != 0 };
@@ -165,7 +191,13 @@ impl ChildrenDetector {
             let drift = || finding(FindingKind::Drift, &cause);
             if let Some(finding) = self.lasting.update(lasting, drifts, at, findings, drift) {
                 finding.recounted(stored, recount, drifts);
-                if let Some(cause) = cause.as_deref().filter(|_| drifts && offset.abs() > parent.offsets[i].abs()) {
+                if drifts {
+                    finding.severity = severity;
+                }
+                if drifts
+                    && offset.unsigned_abs() > parent.offsets[i].unsigned_abs()
+                    && let Some(cause) = &cause
+                {
                     finding.worsen(cause, at.index);
                 }
             }
@@ -182,23 +214,32 @@ impl ChildrenDetector {
 impl Parent {
     /// Stored minus counted; no offset where nothing is stored.
     fn new_offsets(&self) -> Counts {
-        self.stored.map_or([0; 3], |stored| [0, 1, 2].map(|i| stored[i] - self.recount[i]))
+        self.stored.map_or([0; 3], |stored| [0, 1, 2].map(|i| stored[i].saturating_sub(self.recount[i])))
+    }
+
+    /// Returns true if the only error is that Dead lacks children from before the parent's removal. That is harmless,
+    /// because Nomad subtracts nothing when it collects a dead child.
+    fn lacks_only_older_dead(&self) -> bool {
+        let [pending, running, dead] = self.new_offsets();
+        let is_negative = self.stored.is_some_and(|[.., dead]| dead < 0);
+        pending == 0 && running == 0 && dead >= -self.older_dead && !is_negative
     }
 }
 
 /// For each offset that the entry moved, the part of the entry that moved it that way. `before` is our own count before
 /// the entry.
-fn explain(key: &JobKey, parent: &Parent, before: Counts, entry: &Replayed<'_>, at: &EntryRef) -> [Option<Cause>; 3] {
+fn explain(suspect: &Suspect<'_>, parent: &Parent, before: Counts) -> [Option<Cause>; 3] {
     let now = parent.new_offsets();
-    let moved = [0, 1, 2].map(|i| now[i] - parent.offsets[i]);
+    let moved = [0, 1, 2].map(|i| now[i].saturating_sub(parent.offsets[i]));
     // More dead than there are is normal: purged children stay counted.
     if parent.stored.is_none() || (moved[0] == 0 && moved[1] == 0 && (moved[2] >= 0 || now[2] >= 0)) {
         return [None, None, None];
     }
-    let contributions = Suspect { parent: key, entry, at }.contributions(parent.removal.as_ref(), before, now);
+    let contributions = suspect.contributions(parent.removal.as_ref(), before, now);
     [0, 1, 2].map(|i| {
         let fits = |c: &&Contribution| c.delta[i].signum() == moved[i].signum();
-        let cause = || contributions.iter().find(fits).map_or_else(|| cause::unexplained(at), |c| c.cause.clone());
+        let cause =
+            || contributions.iter().find(fits).map_or_else(|| cause::unexplained(suspect.at), |c| c.cause.clone());
         (moved[i] != 0).then(cause)
     })
 }

@@ -3,7 +3,7 @@
 //! A snapshot can prove that something happened to a parent, but not that its counts were right apart from that. A clue
 //! is therefore only a likely reason, and is given only if it moves the counts in the direction of their error.
 
-use super::removal::NEW_COUNTERS;
+use super::removal::consequence;
 use crate::acts::parent_by_name;
 use crate::fsm::state::State;
 use crate::types::JobKey;
@@ -14,7 +14,7 @@ pub(super) fn of_parent(parent: &JobKey, offsets: [i64; 3], state: &State) -> Ve
     let [pending, running, dead] = offsets;
     let mut clues = Vec::new();
     if pending < 0 || running < 0 || dead < 0 {
-        clues.extend(older_children(parent, state));
+        clues.extend(older_children(parent, pending < 0 || running < 0, state));
     }
     if pending > 0 || running > 0 {
         clues.extend(detached_children(parent, state));
@@ -22,7 +22,7 @@ pub(super) fn of_parent(parent: &JobKey, offsets: [i64; 3], state: &State) -> Ve
     clues
 }
 
-fn older_children(parent: &JobKey, state: &State) -> Option<String> {
+fn older_children(parent: &JobKey, had_live_children: bool, state: &State) -> Option<String> {
     let registered = state.job(parent)?.indexes.create;
     let older = match state.children(parent).filter(|child| child.indexes.create < registered).count() {
         0 => return None,
@@ -31,7 +31,8 @@ fn older_children(parent: &JobKey, state: &State) -> Option<String> {
     };
     Some(format!(
         "A likely reason is that the job was purged or garbage-collected while it had children: {older} older than the \
-         job, which entry {registered} registered again. {NEW_COUNTERS}"
+         job, which entry {registered} registered again. {}",
+        consequence(had_live_children)
     ))
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule, Until};
+use super::groups::named_counts;
 use super::mechanism::Mechanism;
 use super::remedy::Remedy;
 use super::restore;
@@ -42,7 +43,8 @@ pub struct Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct WrongCount {
     pub now: i64,
-    /// For Dead the least that is right: Nomad goes on counting children that were purged.
+    /// For Dead the least that is right: Nomad goes on counting children that were purged. It is also only the
+    /// least for a negative counter that could not be recounted.
     pub should_be: i64,
     /// The lowest value if it was too low, else the highest.
     pub worst: i64,
@@ -109,6 +111,7 @@ pub struct FaultCause {
 /// The job whose counts a finding is about; `None` if it is about anything else.
 pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
     let name = match finding.kind {
+        FindingKind::Negative if finding.group.is_some() => &finding.job,
         FindingKind::Negative | FindingKind::Drift => &finding.parent,
         FindingKind::GroupDrift => &finding.job,
         _ => return None,
@@ -117,11 +120,11 @@ pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
 }
 
 /// The job whose counts a finding is about. Also returns `None` if the finding is still open but nobody can see the
-/// counts, because the job is gone or is no longer a parent.
+/// counts, because the job is gone or is no longer a parent. A count below zero is a fault even then.
 fn counted_job(finding: &Finding, state: &State) -> Option<JobKey> {
     let key = job_of(finding)?;
     let is_seen = || state.job(&key).is_some_and(|job| finding.kind == FindingKind::GroupDrift || job.is_parent());
-    (finding.until != Some(Until::Never) || is_seen()).then_some(key)
+    (finding.until != Some(Until::Never) || finding.kind == FindingKind::Negative || is_seen()).then_some(key)
 }
 
 /// Joins findings of one job that overlap or touch. Those that are not about counts are left over. Both are in order of
@@ -208,6 +211,20 @@ impl Fault {
         }
     }
 
+    /// Returns true if nobody needs to act, because Dead only lacks the children that had ended before the job was removed
+    /// and registered again. If the fault is still open, what has healed does not count.
+    #[doc(hidden)]
+    pub fn is_harmless(&self) -> bool {
+        let is_current = |finding: &&Finding| !self.wrong_now || finding.until == Some(Until::Never);
+        !self.findings.is_empty() && self.findings.iter().filter(is_current).all(Finding::is_harmless)
+    }
+
+    /// Returns true if `should_be` of this counter is only a lower bound.
+    pub(crate) fn has_only_bound(&self, group: Option<&str>, counter: &str) -> bool {
+        let mut own = self.findings.iter().filter(|f| f.counter == Some(counter) && f.group.as_deref() == group);
+        counter == Counter::Dead.name() || own.all(|finding| finding.kind == FindingKind::Negative)
+    }
+
     /// For each counter that went below zero later than the fault began, the first finding that says so. Other children
     /// can keep a count that is too low at zero or above for a long time.
     pub fn later_negatives(&self) -> impl Iterator<Item = &Finding> {
@@ -232,10 +249,8 @@ impl Fault {
 fn stored(key: &JobKey, finding: &Finding, state: &State) -> i64 {
     let Some(summary) = state.summary(key) else { return 0 };
     match (&finding.group, finding.counter) {
-        (Some(group), counter) => summary.group(group).map_or(0, |group| match counter {
-            Some("Running") => group.running,
-            Some("Starting") => group.starting,
-            _ => group.unknown,
+        (Some(group), counter) => summary.group(group).map_or(0, |group| {
+            named_counts(group).into_iter().find(|(name, _)| Some(*name) == counter).map_or(0, |(_, count)| count)
         }),
         (None, counter) => {
             let slot = Counter::ALL.iter().position(|known| Some(known.name()) == counter);

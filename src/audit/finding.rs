@@ -53,7 +53,7 @@ macro_rules! named_enum {
 
 named_enum! {
     FindingKind {
-        /// A parent's children counter is below zero.
+        /// A counter of a job's summary is below zero.
         Negative = "negative",
         /// A parent's children counter differs from the children there are.
         Drift = "drift",
@@ -103,6 +103,17 @@ named_enum! { Severity { Note = "note", Warning = "warning", Error = "error", } 
 named_enum! {
     /// A counter of a parent's children.
     Counter { Pending = "Pending", Running = "Running", Dead = "Dead", }
+}
+
+impl Counter {
+    /// The status of the children that this counter counts.
+    pub(super) fn status(self) -> &'static str {
+        match self {
+            Counter::Pending => "pending",
+            Counter::Running => "running",
+            Counter::Dead => "dead",
+        }
+    }
 }
 
 named_enum! {
@@ -217,6 +228,7 @@ pub struct Finding {
     /// The last lost entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_index: Option<Index>,
+    /// A clause for people. For a wrong count, it says what the entry with the symptom did.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -260,7 +272,7 @@ impl Finding {
         match kind {
             FindingKind::Negative => Finding { value: Some(stored), min_value: Some(stored), ..finding },
             _ => {
-                let drift = Some(stored - recount);
+                let drift = Some(stored.saturating_sub(recount));
                 Finding { value: drift, stored: Some(stored), recount: Some(recount), final_value: drift, ..finding }
             }
         }
@@ -270,9 +282,14 @@ impl Finding {
     pub(super) fn recounted(&mut self, stored: i64, recount: i64, is_wrong: bool) {
         match self.kind {
             FindingKind::Negative => self.min_value = self.min_value.min(Some(stored)),
-            _ => self.final_value = Some(if is_wrong { stored - recount } else { 0 }),
+            _ => self.final_value = Some(if is_wrong { stored.saturating_sub(recount) } else { 0 }),
         }
         self.count.iter_mut().filter(|_| is_wrong).for_each(|count| count.becomes(stored, recount));
+    }
+
+    /// Returns true for a total that only lacks the children which had ended before their parent was registered again.
+    pub(super) fn is_harmless(&self) -> bool {
+        self.kind == FindingKind::Drift && self.severity < Severity::Error
     }
 
     pub fn about_parent(self, parent: &JobKey) -> Self {

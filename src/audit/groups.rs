@@ -1,5 +1,5 @@
 //! Task group counters that differ from the allocations there are. Nomad keeps group counters from going below zero
-//! (nomad#4949), so only a recount finds a wrong one.
+//! (nomad#4949), so it mostly takes a recount to find a wrong one. A counter that is below zero anyway needs none.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -25,6 +25,7 @@ pub(super) struct GroupDetector {
     /// with the same CreateIndex counts them.
     recounts: HashMap<(JobKey, Arc<str>, Index), [i64; 3], RandomState>,
     lasting: Lasting<(JobKey, Arc<str>, &'static str)>,
+    negatives: Lasting<(JobKey, Arc<str>, &'static str)>,
     survivors: Survivors,
 }
 
@@ -35,6 +36,19 @@ fn slot(alloc: &Alloc) -> Option<usize> {
 
 fn stored(group: &GroupSummary) -> [i64; 3] {
     [group.running, group.starting, group.unknown]
+}
+
+/// Returns every counter of a group with its name. An unknown Queued counts as zero.
+pub(super) fn named_counts(group: &GroupSummary) -> [(&'static str, i64); 7] {
+    [
+        ("Queued", group.queued.unwrap_or_default()),
+        ("Starting", group.starting),
+        ("Running", group.running),
+        ("Failed", group.failed),
+        ("Complete", group.complete),
+        ("Lost", group.lost),
+        ("Unknown", group.unknown),
+    ]
 }
 
 /// One counter of a task group.
@@ -99,9 +113,21 @@ impl GroupDetector {
         let create = summary.map_or(Index(0), |s| s.indexes.create);
         for (name, group) in groups {
             let recounts = self.recounts.get(&(key.clone(), name.clone(), create)).copied().unwrap_or_default();
+            for (counter, stored) in named_counts(group) {
+                let least = COUNTERS.iter().position(|known| *known == counter).map_or(0, |slot| recounts[slot]);
+                let finding = || Finding {
+                    cause: explain(&GroupCounter { job: key, group: name, name: counter }, 0),
+                    group: Some(name.clone()),
+                    ..Finding::of_count(FindingKind::Negative, at, counter, stored, least).about_job(key)
+                };
+                let lasting = || (key.clone(), name.clone(), counter);
+                if let Some(finding) = self.negatives.update(lasting, stored < 0, at, findings, finding) {
+                    finding.recounted(stored, least, stored < 0);
+                }
+            }
             let counters = COUNTERS.into_iter().zip(stored(group).into_iter().zip(recounts));
             for (counter, (stored, recount)) in counters.take(if unknown { 3 } else { 2 }) {
-                let error = stored - recount;
+                let error = stored.saturating_sub(recount);
                 let cause = |change| explain(&GroupCounter { job: key, group: name, name: counter }, change);
                 let finding = || Finding {
                     cause: cause(error),
@@ -110,7 +136,7 @@ impl GroupDetector {
                 };
                 let (lasting, drifts) = (|| (key.clone(), name.clone(), counter), error != 0);
                 if let Some(finding) = self.lasting.update(lasting, drifts, at, findings, finding) {
-                    let change = error - finding.final_value.unwrap_or_default();
+                    let change = error.saturating_sub(finding.final_value.unwrap_or_default());
                     finding.recounted(stored, recount, drifts);
                     if drifts
                         && change.signum() == error.signum()
@@ -122,7 +148,9 @@ impl GroupDetector {
             }
         }
         // A group that left the summary cannot be wrong any more.
-        self.lasting.close(at, findings, |(job, group, _)| job == key && groups.iter().all(|(name, _)| name != group));
+        for lasting in [&mut self.lasting, &mut self.negatives] {
+            lasting.close(at, findings, |(job, group, _)| job == key && groups.iter().all(|(name, _)| name != group));
+        }
     }
 }
 
@@ -132,7 +160,9 @@ impl Detector for GroupDetector {
         let was_right = findings.has_mismatch(at);
         let cause = cause::base(at, was_right, state);
         let explain = |counter: &GroupCounter<'_>, error: i64| {
-            survivors::suspect(counter, -error, state, &cause).filter(|_| !was_right).or_else(|| Some(cause.clone()))
+            survivors::suspect(counter, error.saturating_neg(), state, &cause)
+                .filter(|_| !was_right)
+                .or_else(|| Some(cause.clone()))
         };
         // Snapshots from before 1.3 have no Unknown and no such allocation either.
         state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings, explain));
@@ -161,7 +191,7 @@ impl Detector for GroupDetector {
         let mut survivors = std::mem::take(&mut self.survivors);
         for key in jobs {
             self.judge(key, entry.state, entry.rules.unknown_client_status, at, findings, |counter, change| {
-                counter.collected(entry, at).or_else(|| survivors.explain(counter, -change, entry, at))
+                counter.collected(entry, at).or_else(|| survivors.explain(counter, change.saturating_neg(), entry, at))
             });
         }
         survivors.entry(entry, at, &findings.senders);

@@ -11,6 +11,8 @@
 pub mod fault;
 pub mod finding;
 pub mod mechanism;
+#[doc(hidden)]
+pub mod negative;
 pub(crate) mod prose;
 pub mod prove;
 pub mod remedy;
@@ -24,6 +26,7 @@ pub mod words;
 mod cause;
 mod children;
 mod clues;
+mod commitment;
 mod entries;
 mod groups;
 mod jobs;
@@ -46,9 +49,11 @@ use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
-use fault::{Fault, FaultEnd};
+use commitment::CommitSigns;
+use fault::{Fault, FaultEnd, WrongCount};
 use finding::{Finding, FindingKind, Until};
 use lasting::{FindingList, Lasting, close};
+use remedy::RemedyForecast;
 
 /// Watches a replay for one kind of fault, or a few that belong together.
 trait Detector {
@@ -84,6 +89,8 @@ pub struct Audit<'b> {
     pub time: Option<EntryTime>,
     /// The last entry that is known to be committed.
     pub proven: Index,
+    commit_signs: CommitSigns,
+    forecast: RemedyForecast,
     /// Finds restarts that left fewer allocations running.
     pub restarts: Option<(Collector, Amount)>,
     /// A restore that no entry has followed yet.
@@ -121,6 +128,8 @@ impl<'b> Audit<'b> {
         Audit {
             time: base.and_then(|snapshot| clock::taken_at(snapshot.info())),
             proven: replay.proven,
+            commit_signs: CommitSigns::of(replay),
+            forecast: RemedyForecast::new(replay.chosen.rules.version),
             restarts: min_running.map(|least| (Collector::default(), least)),
             ..Audit::new(types).naming_senders(bodies)
         }
@@ -149,6 +158,8 @@ impl<'b> Audit<'b> {
 
     fn start(&mut self, state: &State, at: &EntryRef) {
         self.findings.senders.base(state);
+        self.commit_signs.skip_to(at.index);
+        self.forecast.forget_jobs();
         for detector in &mut self.detectors {
             detector.base(state, at, &mut self.findings);
         }
@@ -165,7 +176,9 @@ impl<'b> Audit<'b> {
         };
         let mut findings: Vec<Finding> = self.findings.list.values().filter(is_count).cloned().collect();
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
-        observer(self.last, &fault::join(findings, state).0);
+        let (mut faults, _) = fault::join(findings, state);
+        self.forecast.advise(&mut faults, state);
+        observer(self.last, &faults);
     }
 
     pub fn finish(mut self, state: &State) -> Audited {
@@ -206,19 +219,24 @@ impl<'b> Audit<'b> {
             let restarts = collector.finish(Some(*amount)).restarts;
             findings.extend(restarts.iter().filter_map(|restart| restarts::finding(restart, &self.types)));
         }
-        findings.retain(|finding| is_supported(finding, state));
+        findings.retain(|finding| finding.kind == FindingKind::Negative || is_supported(finding, state));
+        // A count below zero is wrong without a recount, but the right count is then unknown.
+        for finding in findings.iter_mut().filter(|finding| !is_supported(finding, state)) {
+            finding.count = finding.count.map(|count| WrongCount { should_be: 0, ..count });
+        }
         findings.iter_mut().for_each(|finding| finding.committed = self.committed(&finding.at));
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
         let parents = state.jobs().filter(|job| job.is_parent() && CHILD_COUNTS.can_judge(&job.key, state.coverage()));
         let parents = parents.map(|job| job.key.clone());
         let parents: BTreeSet<JobKey> = findings.iter().filter_map(Finding::parent_key).chain(parents).collect();
-        let (faults, findings) = fault::join(findings, state);
+        let (mut faults, findings) = fault::join(findings, state);
+        self.forecast.advise(&mut faults, state);
         Audited { faults, findings, parents: parents.into_iter().collect(), ..self.audited.clone() }
     }
 
     /// `None` for entries that the replay has not reached.
     pub fn committed(&self, at: &EntryRef) -> Option<Committed> {
-        (at.index <= self.last).then(|| Committed::of(at.index, self.proven, self.last))
+        (at.index <= self.last).then(|| self.commit_signs.judge(at.index, self.proven, self.last))
     }
 }
 
@@ -266,6 +284,10 @@ impl Subscriber for Audit<'_> {
         let term_start = self.term_start;
         if let Some(proven) = committed::proves(record, entry.message, || Some(term_start)) {
             self.proven = self.proven.max(proven);
+        }
+        self.commit_signs.entry(record);
+        if self.forecast.is_outdated_by(&entry) {
+            self.findings.revision += 1;
         }
         self.findings.senders.entry(&entry);
         self.audited.entries += 1;
@@ -337,6 +359,7 @@ impl Subscriber for Audit<'_> {
 fn is_supported(finding: &Finding, state: &State) -> bool {
     let Some(coverage) = state.coverage() else { return true };
     let topic = match finding.kind {
+        FindingKind::Negative if finding.group.is_some() => &GROUP_COUNTS,
         FindingKind::Negative | FindingKind::Drift | FindingKind::Orphan => &CHILD_COUNTS,
         FindingKind::GroupDrift => &GROUP_COUNTS,
         // These findings rest only on rows that are there.

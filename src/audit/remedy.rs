@@ -1,18 +1,21 @@
 //! Would `nomad system reconcile summaries` repair the counts? The entry that it writes is replayed after the last one.
 
-use std::collections::BTreeSet;
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::Audit;
 use super::fault::Fault;
-use super::finding::Rule;
+use super::finding::{Finding, Rule};
 use crate::coverage::topics::CHILD_COUNTS;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{LogType, Record};
 use crate::fsm::Fsm;
-use crate::replay::{Subscriber, apply};
+use crate::fsm::row::Job;
+use crate::fsm::state::State;
+use crate::replay::{Replayed, Subscriber, apply};
 use crate::types::{Index, JobKey, Term, Version};
 
 pub(super) const RECONCILE: &str = "nomad system reconcile summaries";
@@ -69,7 +72,11 @@ pub(super) fn find(faults: &mut [Fault], live: &Fsm, at: (Index, Term)) {
     audit.base(fsm.state(), at.0, at.1);
     reconcile(fsm, at, &mut audit);
     let after = audit.finish(fsm.state()).faults;
-    let wrong = || after.iter().filter(|fault| fault.wrong_now);
+    // The audit checks Unknown in any state that it starts from, although rules before Nomad 1.3 lack that counter.
+    let is_wrong = |finding: &Finding| {
+        finding.end().is_none() && (finding.counter != Some("Unknown") || live.rules().unknown_client_status)
+    };
+    let wrong = || after.iter().filter(|fault| fault.findings.iter().any(is_wrong));
     let is_worse = |after: &Fault| {
         let before = faults.iter().find(|fault| fault.wrong_now && fault.key() == after.key());
         before.is_none_or(|before| deviation(after) > deviation(before))
@@ -97,6 +104,71 @@ pub(super) fn find(faults: &mut [Fault], live: &Fsm, at: (Index, Term)) {
     }
 }
 
+/// Predicts the result of the trial in [`find`], which is too slow for a recorder to run after every entry.
+///
+/// A reconcile recounts every job, and goes wrong only if parents in different namespaces share an ID. If any do, the
+/// result depends on which children are alive at that moment, and the forecast gives no remedy.
+#[derive(Default)]
+pub(super) struct RemedyForecast {
+    /// The version of the rules. There is no forecast without it.
+    version: Option<Version>,
+    has_namesakes: OnceCell<bool>,
+}
+
+impl RemedyForecast {
+    pub fn new(version: Version) -> Self {
+        RemedyForecast { version: Some(version), ..RemedyForecast::default() }
+    }
+
+    pub fn forget_jobs(&mut self) {
+        self.has_namesakes.take();
+    }
+
+    /// Returns true if the entry added or removed a parent after a forecast was made, and then forgets that forecast.
+    pub fn is_outdated_by(&mut self, entry: &Replayed<'_>) -> bool {
+        let is_parent = |job: Option<&Arc<Job>>| job.is_some_and(|job| job.is_parent());
+        entry.net.jobs.iter().any(|row| is_parent(row.before) != is_parent(row.after))
+            && self.has_namesakes.take().is_some()
+    }
+
+    pub fn advise(&self, faults: &mut [Fault], state: &State) {
+        let (Some(version), None) = (self.version, state.coverage()) else { return };
+        for fault in faults.iter_mut().filter(|fault| fault.wrong_now && state.job(&fault.key()).is_some()) {
+            if *self.has_namesakes.get_or_init(|| has_namesakes(state)) {
+                return;
+            }
+            fault.remedy = Some(Remedy {
+                command: RECONCILE,
+                checked: RemedyCheck::Repairs,
+                upgrade_first: upgrade(fault, version).map(|version| version.to_string()),
+                breaks: Vec::new(),
+                namesakes: BTreeSet::new(),
+            });
+        }
+    }
+}
+
+/// Returns true if several namespaces have a parent with the same ID, or children that such a parent has left behind.
+fn has_namesakes(state: &State) -> bool {
+    let mut namespaces: HashMap<&str, &str> = HashMap::new();
+    state.jobs().any(|job| {
+        let namespace = &*job.key.namespace;
+        let own_id = if job.is_parent() { &*job.key.id } else { "" };
+        let mut ids = [own_id, &*job.parent_id].into_iter().filter(|id| !id.is_empty());
+        ids.any(|id| *namespaces.entry(id).or_insert(namespace) != namespace)
+    })
+}
+
+impl Fault {
+    /// Decides again whether the remedy needs an upgrade first, after a ledger has added older causes.
+    pub(crate) fn reconsider_upgrade(&mut self, version: Version) {
+        let upgrade = upgrade(self, version);
+        if let Some(remedy) = &mut self.remedy {
+            remedy.upgrade_first = upgrade.map(|version| version.to_string());
+        }
+    }
+}
+
 /// The first release that does not break the count again, if servers of `version` do.
 pub(super) fn upgrade(fault: &Fault, version: Version) -> Option<Version> {
     let comes_back = |rule| matches!(rule, Rule::RegisterWithStatus | Rule::DoublePending);
@@ -106,5 +178,5 @@ pub(super) fn upgrade(fault: &Fault, version: Version) -> Option<Version> {
 
 /// By how much the children counters are wrong.
 fn deviation(fault: &Fault) -> u64 {
-    fault.counters.values().map(|count| count.now.abs_diff(count.should_be)).sum()
+    fault.counters.values().map(|count| count.now.abs_diff(count.should_be)).fold(0, u64::saturating_add)
 }

@@ -2,16 +2,28 @@
 //!
 //! A purge removes a parent at once. Garbage collection removes a stopped parent, even if its children still run.
 
-use super::cause;
+use super::cause::{self, Suspect};
 use super::finding::{Cause, Rule};
 use crate::acts::senders::{Senders, TokenOwner};
 use crate::entry::message_type::short;
 use crate::fsm::row::Job;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
-use crate::types::{Index, JobKey};
+use crate::types::Index;
 
-pub(super) const NEW_COUNTERS: &str = "The new counters started at zero, and each old child that ends subtracts one.";
+/// Says what the new summary does to the counts. `had_live_children` is true if a child had not ended by then.
+pub(super) fn consequence(had_live_children: bool) -> &'static str {
+    if had_live_children {
+        "The new counters started at zero, and each old child that ends subtracts one."
+    } else {
+        "The new counters started at zero, so Dead lacks the old children, which had all ended."
+    }
+}
+
+/// Says who brought a parent back. The clause follows one about the parent's removal.
+pub(super) fn registration_clause(index: Index, sender: Option<&TokenOwner>) -> String {
+    format!("{} registered the job again", cause::entry_with_sender(index, sender.map(TokenOwner::shown)))
+}
 
 /// The way in which a parent with children left the state.
 pub(super) enum ParentRemoval {
@@ -47,10 +59,13 @@ impl ParentRemoval {
         ParentRemoval::Collected { at: at.clone(), stop: parent.stop.then(stop) }
     }
 
-    /// The cause of the wrong counts, after the entry `registered` has brought the parent back.
-    pub fn cause(&self, parent: &JobKey, registered: Index) -> Cause {
-        let sequel = format!("and entry {registered} registered it again. {NEW_COUNTERS} All Nomad versions do this.");
-        match self {
+    /// The cause of the wrong counts, after the entry `registration` has brought the parent back.
+    pub fn cause(&self, registration: &Suspect<'_>, has_live_children: bool) -> Cause {
+        let parent = registration.parent;
+        let registered = registration.at.index;
+        let consequence = consequence(has_live_children);
+        let sequel = format!("and entry {registered} registered it again. {consequence} All Nomad versions do this.");
+        let mut cause = match self {
             ParentRemoval::BeforeSnapshot(at) => {
                 let detail = format!(
                     "The job was purged or garbage-collected before the snapshot at entry {}, which still has its \
@@ -78,6 +93,10 @@ impl ParentRemoval {
                 }
                 cause::of(Rule::ParentRecreated, at, Some(parent), detail)
             }
+        };
+        if let Some(owner) = registration.registrant.filter(|owner| !owner.name.is_empty()) {
+            cause.detail += &cause::sent_with(registered, owner);
         }
+        cause
     }
 }

@@ -172,7 +172,7 @@ pub struct AuditReport {
     /// The indexes in the range at which a backup was restored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub restores: Vec<Index>,
-    /// First those that last to the end; both parts in order of index.
+    /// First those that last to the end, with the harmless ones after the others. Each part is in order of index.
     pub faults: Vec<Fault>,
     /// Those about anything else, in order of index.
     pub findings: Vec<Finding>,
@@ -227,7 +227,8 @@ impl FailOn {
         if self.least_severity().is_some() {
             return fault.findings.iter().any(|finding| self.fails(finding));
         }
-        !fault.known && (fault.wrong_now || self == FailOn::Ever)
+        let was_ever_harmful = || !fault.is_harmless() || !fault.findings.iter().all(Finding::is_harmless);
+        !fault.known && if self == FailOn::Ever { was_ever_harmful() } else { fault.wrong_now && !fault.is_harmless() }
     }
 
     /// Whether a finding that is no part of a fault makes the verdict `findings`.
@@ -288,7 +289,7 @@ impl AuditPlan<'_> {
         let wrong_outside_filter: Vec<JobKey> =
             hidden.filter(|fault| fault.wrong_now).map(|fault| fault.key()).collect();
         findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, replay)));
-        faults.sort_by_key(|fault| !fault.wrong_now);
+        faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
         let has_match = self.filter.is_empty()
             || !faults.is_empty()
             || findings.iter().any(|finding| self.wants(finding, replay))
@@ -410,6 +411,12 @@ impl AuditReport {
         }
         self.has_baseline = true;
         self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
+    }
+
+    /// Returns true if counts are wrong now, but none of them needs a repair.
+    pub(crate) fn has_only_harmless_faults(&self) -> bool {
+        let harmless = self.faults.iter().filter(|fault| fault.wrong_now && fault.is_harmless());
+        self.wrong_now > 0 && harmless.count() == self.wrong_now
     }
 
     /// False once the list was shortened: a job without a listed fault may then have one.

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use super::cause::entry_with_sender;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Cause, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
@@ -19,6 +20,11 @@ use crate::words::{capitalized, times};
 
 pub(crate) const ALL_RIGHT: &str = "Every count is right.";
 
+pub(crate) const RECONCILE_SIDE_EFFECT: &str =
+    "The command also lowers Dead of every parent job to the dead children that still exist.";
+
+const HARMLESS: &str = "This is harmless and needs no repair. It ends when Nomad garbage-collects the old children.";
+
 /// What somebody who sees a wrong count wants to know, in that order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultWords {
@@ -35,8 +41,9 @@ impl FaultWords {
     pub fn of(fault: &Fault, like: Option<&str>) -> Self {
         let (headline, since) = (headline(fault), since(fault).to_string());
         if let Some(like) = like {
-            let same = if fault.wrong_now { "cause and the repair are" } else { "cause is" };
-            let explanation = vec![format!("{} The {same} the same as for {like}.", in_short(fault))];
+            let same = if fault.wrong_now && !fault.is_harmless() { "cause and the repair are" } else { "cause is" };
+            let mut explanation = vec![format!("{} The {same} the same as for {like}.", in_short(fault))];
+            explanation.extend(first_negatives(fault));
             return FaultWords { headline, since, explanation, remedy: Vec::new() };
         }
         let mut explanation: Vec<String> = fault.causes.iter().flat_map(|cause| of_cause(cause, fault)).collect();
@@ -44,7 +51,15 @@ impl FaultWords {
             let index = fault.since.at.index;
             explanation.push(format!("{} `raftscope why {index}` shows what entry {index} changed.", in_short(fault)));
         }
-        FaultWords { headline, since, explanation, remedy: remedy(fault) }
+        explanation.extend(first_negatives(fault));
+        if fault.findings.iter().all(|finding| finding.kind == FindingKind::Negative) {
+            explanation.push("A count below zero is wrong even without a recount.".to_owned());
+        }
+        let mut remedy = remedy(fault);
+        if !remedy.is_empty() && !fault.is_harmless() {
+            remedy.extend(doubt(fault));
+        }
+        FaultWords { headline, since, explanation, remedy }
     }
 
     pub fn text(&self) -> String {
@@ -73,7 +88,7 @@ pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault
 
 fn has_same_causes(one: &Fault, other: &Fault) -> bool {
     let kind = |cause: &FaultCause| (cause.first.mechanism(), is_collection(&cause.first.at));
-    one.causes.iter().map(kind).eq(other.causes.iter().map(kind))
+    one.is_harmless() == other.is_harmless() && one.causes.iter().map(kind).eq(other.causes.iter().map(kind))
 }
 
 /// True if the fault's explanation can stand for those of other jobs. Two unknown causes need not be the same.
@@ -93,19 +108,19 @@ pub fn job_name(job: &JobKey) -> String {
     if &*job.namespace == "default" { job.id.to_string() } else { job.to_string() }
 }
 
-fn headline(fault: &Fault) -> String {
+pub(crate) fn headline(fault: &Fault) -> String {
     format!("{}: {}", job_name(&fault.key()), wrong_counts(fault))
 }
 
 /// `Running is -18, should be 0`.
 pub(crate) fn wrong_counts(fault: &Fault) -> String {
     let (is, should_be) = if fault.wrong_now { ("is", "should be") } else { ("was", "should have been") };
-    let counters = fault.counters.iter().map(|(name, count)| ((*name).to_owned(), count));
-    let in_group = |group| move |(name, count)| (format!("{name} in group {group}"), count);
-    let groups = fault.groups.iter().flat_map(|(group, counts)| counts.iter().map(in_group(group)));
-    let wrong = counters.chain(groups).filter(|(_, count): &(String, &WrongCount)| count.now != count.should_be);
-    let words = wrong.map(|(name, WrongCount { now, should_be: due, .. })| {
-        let least = if name == "Dead" { "at least " } else { "" };
+    let counters = fault.counters.iter().map(|counter| (None, counter));
+    let groups = fault.groups.iter().flat_map(|(group, counts)| counts.iter().map(|counter| (Some(&**group), counter)));
+    let wrong = counters.chain(groups).filter(|(_, (_, count))| count.now != count.should_be);
+    let words = wrong.map(|(group, (counter, WrongCount { now, should_be: due, .. }))| {
+        let least = if fault.has_only_bound(group, counter) { "at least " } else { "" };
+        let name = group.map_or_else(|| (*counter).to_owned(), |group| format!("{counter} in group {group}"));
         format!("{name} {is} {now}, {should_be} {least}{due}")
     });
     words.collect::<Vec<_>>().join("; ")
@@ -183,24 +198,39 @@ fn stretch(fault: &Fault) -> Prose {
     format!("{}entries {} to {}{undated}", times.unwrap_or_default(), named(&fault.since.at), named(&until.at)).into()
 }
 
+/// Returns a sentence for the first entry that took each counter below zero, with the children and their statuses.
+pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
+    let mut seen = HashSet::new();
+    let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.detail.is_some());
+    negatives.filter(|finding| seen.insert(finding.counter)).filter_map(negative_sentence).collect()
+}
+
+/// Returns `None` unless the finding is a negative count whose entry is known.
+#[doc(hidden)]
+pub fn negative_sentence(finding: &Finding) -> Option<String> {
+    let (FindingKind::Negative, Some(clause)) = (finding.kind, &finding.detail) else { return None };
+    Some(format!("{}.", capitalized(clause)))
+}
+
 /// What the guilty entry did, and who sent it.
 fn in_short(fault: &Fault) -> String {
     let Some(cause) = fault.causes.first() else { return "No known bug explains it.".into() };
     // Only the whole explanation has the stop behind a collection, and the accessor that identifies a sender's token.
     let needs_explanation = cause.first.by.is_some() || is_collection(&cause.first.at);
-    match entry_clause(&cause.first) {
+    match entry_clause(&cause.first, fault) {
         Some(clause) if !needs_explanation => format!("{}.{}", capitalized(&clause), again(cause)),
         _ => format!("{}{}", cause.explanation, again(cause)),
     }
 }
 
-/// What the guilty entry did, without the sender. Returns `None` if the mechanism is unknown.
-pub(crate) fn entry_clause(cause: &Cause) -> Option<String> {
-    let index = cause.at.index;
+/// What the guilty entry did, with the sender of each act. Returns `None` if the mechanism is unknown.
+pub(crate) fn entry_clause(cause: &Cause, fault: &Fault) -> Option<String> {
+    let entry = entry_with_sender(cause.at.index, cause.by.as_deref());
     let job = cause.job.as_deref().unwrap_or_default();
     let child = job.rsplit('/').next().unwrap_or(job);
     let Mechanism::Rule(rule) = cause.mechanism() else {
-        return Some(format!("after entry {index}, an allocation that had survived a purge went uncounted"));
+        let comma = if cause.by.is_some() { "" } else { "," };
+        return Some(format!("after {entry}{comma} an allocation that had survived a purge went uncounted"));
     };
     let deed = match rule {
         Rule::Base | Rule::Unexplained => return None,
@@ -211,7 +241,10 @@ pub(crate) fn entry_clause(cause: &Cause) -> Option<String> {
         Rule::DoublePending => format!("registered the child {child} together with its evaluation"),
         Rule::ParentRecreated => {
             let removed = if is_collection(&cause.at) { "garbage-collected" } else { "purged" };
-            format!("{removed} the job while it had children, and the job was then registered again")
+            let mut drifts = fault.findings.iter().filter(|finding| finding.kind == FindingKind::Drift);
+            let registration = drifts.find_map(|finding| finding.detail.as_deref());
+            let registration = registration.unwrap_or("a later entry registered the job again");
+            format!("{removed} the job while it had children, and {registration}")
         }
         Rule::StatusWithoutCount => format!("changed the status of the child {child}, but not the parent's counters"),
         Rule::ChildReregistered => {
@@ -223,7 +256,7 @@ pub(crate) fn entry_clause(cause: &Cause) -> Option<String> {
         Rule::LostParent => format!("registered the child {child} again without its ParentID"),
         Rule::CollectedWhileCounted => "collected allocations that the summary still counted".to_owned(),
     };
-    Some(format!("entry {index} {deed}"))
+    Some(format!("{entry} {deed}"))
 }
 
 fn again(cause: &FaultCause) -> String {
@@ -282,7 +315,11 @@ fn list(names: impl IntoIterator<Item = impl ToString>, and: &str) -> String {
     }
 }
 
-fn remedy(fault: &Fault) -> Vec<String> {
+/// Says what to do about a fault. The list is empty if it has healed, or if no remedy could be checked.
+pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
+    if fault.wrong_now && fault.is_harmless() {
+        return vec![HARMLESS.to_owned()];
+    }
     let Some(Remedy { command, checked, upgrade_first: upgrade, breaks, namesakes }) = &fault.remedy else {
         return Vec::new();
     };
@@ -312,10 +349,7 @@ fn remedy(fault: &Fault) -> Vec<String> {
                 ),
                 None => format!("To repair: run `{command}`."),
             };
-            vec![
-                first,
-                "The command also lowers Dead of every parent job to the dead children that still exist.".into(),
-            ]
+            vec![first, RECONCILE_SIDE_EFFECT.into()]
         }
     };
     match upgrade {
@@ -329,15 +363,19 @@ fn remedy(fault: &Fault) -> Vec<String> {
         }
         None => {}
     }
-    words.extend(doubt(fault));
     words
 }
 
 /// Returns the hint that takes the place of the remedy if the evidence lacks jobs that the remedy could harm.
 #[doc(hidden)]
 pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
-    let lacks_remedy = report.faults.iter().any(|fault| fault.wrong_now && fault.remedy.is_none());
-    if !lacks_remedy || report.evidence.partial_source().is_none() {
+    report.evidence.partial_source()?;
+    report.faults.iter().find_map(unverified_remedy_of)
+}
+
+/// Returns `None` if the fault needs no repair, or if its remedy was checked.
+pub(crate) fn unverified_remedy_of(fault: &Fault) -> Option<String> {
+    if !fault.wrong_now || fault.is_harmless() || fault.remedy.is_some() {
         return None;
     }
     Some(format!(
@@ -349,7 +387,9 @@ pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
 
 /// What was wrong, when, and why, in one line.
 pub fn summary(fault: &Fault) -> String {
-    format!("{}, {}. {}", headline(fault), since(fault), in_short(fault))
+    let mut sentences = vec![in_short(fault)];
+    sentences.extend(first_negatives(fault));
+    format!("{}, {}. {}", headline(fault), since(fault), sentences.join(" "))
 }
 
 /// The heading under which findings about anything else than counts are listed.
@@ -408,14 +448,15 @@ pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
 pub(crate) fn answer(report: &AuditReport, all_right: &str) -> String {
     let when =
         report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
+    let harmless = if report.has_only_harmless_faults() { ", which is harmless" } else { "" };
     match report.wrong_now {
         _ if report.nothing_checked.is_some() => "Nothing was checked.".into(),
         0 if !report.wrong_outside_filter.is_empty() => "No wrong count matches the filter.".into(),
         0 if report.complete => all_right.into(),
         0 if report.evidence.partial_source().is_some() => "No wrong count was found.".into(),
         0 => "No count is wrong in the entries that could be read.".into(),
-        1 => format!("1 job is counted wrong {when}."),
-        n => format!("{} jobs are counted wrong {when}.", number(n)),
+        1 => format!("1 job is counted wrong {when}{harmless}."),
+        n => format!("{} jobs are counted wrong {when}{harmless}.", number(n)),
     }
 }
 

@@ -25,7 +25,7 @@ use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
-use crate::types::{Index, Term};
+use crate::types::{Index, Term, Version};
 
 const ENTRIES_PER_HANDOVER: usize = 2048;
 
@@ -65,6 +65,7 @@ pub struct Recorder<'b> {
     entries_since_handover: usize,
     /// The last entry of the replay, unless the log grows.
     last_entry: Index,
+    nomad_version: Version,
 }
 
 impl<'b> Recorder<'b> {
@@ -111,6 +112,7 @@ impl<'b> Recorder<'b> {
             entries_per_handover: ENTRIES_PER_HANDOVER,
             entries_since_handover: 0,
             last_entry: replay.range.1,
+            nomad_version: replay.chosen.rules.version,
         })
     }
 
@@ -259,6 +261,7 @@ impl<'b> Recorder<'b> {
         }
         if let Some(audited) = audited {
             self.writer.write_findings(audited, audited_from);
+            audited.faults.iter_mut().for_each(|fault| fault.reconsider_upgrade(self.nomad_version));
             self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
         }
         problems.extend_from_slice(&self.wrong_counts);

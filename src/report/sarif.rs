@@ -32,7 +32,11 @@ impl<'r> Alert<'r> {
     fn of_fault(fault: &'r Fault) -> Self {
         Alert {
             rule: (WRONG_COUNT, 0),
-            level: if fault.wrong_now { "error" } else { "note" },
+            level: match (fault.wrong_now, fault.is_harmless()) {
+                (true, false) => "error",
+                (true, true) => "warning",
+                (false, _) => "note",
+            },
             text: FaultWords::of(fault, None).text(),
             namespace: Some(&fault.namespace),
             subject: Some(&fault.parent),

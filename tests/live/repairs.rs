@@ -27,9 +27,11 @@ fn every_kind_of_repair_works_as_printed() {
     let agent = &Agent::start_with(VERSION, SETTINGS);
     faults::prepare(agent);
     let _edge = agent.add_client(faults::DRAINED_NODE, "");
-    // The scheduler's settings would get in the way of the other faults.
-    let is_setting = |kind: &RepairKind| matches!(kind, RepairKind::ResumeScheduler | RepairKind::AcceptRegistrations);
-    let (settings, others): (Vec<_>, Vec<_>) = RepairKind::ALL.iter().copied().partition(is_setting);
+    // The scheduler's settings and a reconcile would get in the way of the other faults.
+    let is_global = |kind: &RepairKind| {
+        matches!(kind, RepairKind::ResumeScheduler | RepairKind::AcceptRegistrations | RepairKind::Reconcile)
+    };
+    let (global, others): (Vec<_>, Vec<_>) = RepairKind::ALL.iter().copied().partition(is_global);
     thread::scope(|scope| {
         for kind in others {
             for fault in faults::repaired_by(kind) {
@@ -37,7 +39,7 @@ fn every_kind_of_repair_works_as_printed() {
             }
         }
     });
-    for kind in settings {
+    for kind in global {
         faults::repaired_by(kind).iter().for_each(|fault| suffer_and_repair(agent, kind, fault));
     }
     let mut last = Value::Null;

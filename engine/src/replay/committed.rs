@@ -23,7 +23,7 @@ const DOUBTFUL_TAIL: u64 = 64;
 pub enum Committed {
     /// A later entry refers to it as applied, or a snapshot or a majority of servers holds it.
     Proven,
-    /// Far enough from the end of the log.
+    /// The entry is far enough from the end of the log, or an audit has seen that the cluster's only voter wrote it.
     Inferred,
     /// Near the end of the log.
     Unknown,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::AuditReport;
+use raftscope::audit::words;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
 use raftscope::feed::FindingFeed;
@@ -137,9 +138,19 @@ impl<'o> FindingLines<'o> {
             let new: Vec<&Finding> = report.all_findings().into_iter().filter(|finding| is_new(finding)).collect();
             return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, new) };
         }
-        let new: Vec<&Fault> =
-            report.faults.iter().filter(|fault| fault.findings.first().is_some_and(&mut is_new)).collect();
-        let mut text = baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
+        let mut new: Vec<&Fault> = Vec::new();
+        let mut updates = String::new();
+        for fault in &report.faults {
+            let negatives = Vec::from_iter(fault.later_negatives().filter(|finding| is_new(finding)));
+            if fault.findings.first().is_some_and(&mut is_new) {
+                new.push(fault);
+                continue;
+            }
+            for sentence in negatives.into_iter().filter_map(words::negative_sentence) {
+                text::line(&mut updates, 0, &format!("{}: {sentence}", words::job_name(&fault.key())), &output.style);
+            }
+        }
+        let mut text = updates + &baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
         text::others(&mut text, report.findings.iter().filter(|finding| is_new(finding)), true, &output.style);
         if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
     }

@@ -7,6 +7,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
 use raftscope::audit::summary::SummaryTracker;
 use raftscope::coverage::CoverageLimits;
@@ -220,9 +221,9 @@ impl AuditCommand {
                 }
                 output.ready_text(&text::report(document, fail_on, self.all, &output.style))
             }
-            Format::Json => output.document(document),
-            Format::Ndjson if !self.all => output.records(COLUMNS, &keys::finding_rows(report)),
-            Format::Ndjson | Format::Csv => output.records(COLUMNS, report.all_findings()),
+            Format::Json => output.document(&document.with_children()?),
+            Format::Ndjson => output.records(COLUMNS, &keys::finding_rows(document, !self.all)),
+            Format::Csv => output.records(COLUMNS, report.all_findings()),
             Format::Sarif => output.document(&sarif::log_with_limits(report, limits, fail_on, self.all)),
             Format::Junit => {
                 let mut out = output.stdout();
@@ -260,7 +261,12 @@ impl AuditCommand {
             Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
             _ => None,
         };
-        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), tracker.as_mut(), ledger_reporter)?;
+        let mut negatives = NegativeTracker::default();
+        let mut trackers: Vec<&mut dyn Subscriber> = vec![&mut negatives];
+        if let Some(tracker) = &mut tracker {
+            trackers.push(tracker);
+        }
+        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
         self.apply_baseline(&mut report);
         let coverage = CoverageLimits::of_audit(replay.state(), self.query.rows.filter.scope());
@@ -275,7 +281,7 @@ impl AuditCommand {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        Ok(AuditDocument { coverage, job_summary, preview, ..report.into() })
+        Ok(AuditDocument { coverage, job_summary, preview, negatives, ..report.into() })
     }
 }
 
@@ -290,14 +296,12 @@ pub(super) fn audit_replay(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,
     options: AuditOptions<'_>,
-    tracker: Option<&mut SummaryTracker>,
+    trackers: &mut [&mut dyn Subscriber],
     reporter: &Reporter,
 ) -> Result<AuditReport, Error> {
     let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
         let mut all: Vec<&mut dyn Subscriber> = own.iter_mut().map(|one| &mut **one as &mut dyn Subscriber).collect();
-        if let Some(tracker) = tracker {
-            all.push(tracker);
-        }
+        all.extend(trackers.iter_mut().map(|one| &mut **one as &mut dyn Subscriber));
         reporter.run(replay, &mut all)
     };
     record::audit(plan, replay, options, run, reporter)

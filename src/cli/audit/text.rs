@@ -82,7 +82,11 @@ pub fn limits(limits: Option<&CoverageLimits>, style: &Style) -> String {
 pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, style: &Style) -> String {
     let mut text = String::new();
     for (fault, words) in words::of_all(faults) {
-        let (sign, tone) = if fault.wrong_now { ("✗", Tone::Bad) } else { ("healed:", Tone::Dim) };
+        let (sign, tone) = match (fault.wrong_now, fault.is_harmless()) {
+            (true, false) => ("✗", Tone::Bad),
+            (true, true) => ("!", Tone::Doubtful),
+            (false, _) => ("healed:", Tone::Dim),
+        };
         let mut first = String::new();
         line(&mut first, 2, &format!("{sign} {}", words.headline), style);
         text.push_str(&table::painted(sign, tone, style.color));

@@ -46,12 +46,15 @@ impl FrontPage {
             let next: String = next.iter().map(|command| format!("  raftscope {command} {path}\n")).collect();
             self.output.ready_text(&format!("\nNext:\n{next}"))?;
         }
-        // As for a log, only a wrong count makes the exit code 1.
-        Ok(match found.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT) {
-            true => Exit::Findings,
-            false if found.complete || self.query.replay.allow_incomplete => Exit::Success,
-            false => Exit::Incomplete,
-        })
+        // As for a log, only a wrong count that does harm makes the exit code 1.
+        Ok(
+            match found.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT && problem.is_open_error())
+            {
+                true => Exit::Findings,
+                false if found.complete || self.query.replay.allow_incomplete => Exit::Success,
+                false => Exit::Incomplete,
+            },
+        )
     }
 
     fn print_last_acts(&self, ledger: &LedgerFile, last: u64) -> Result<(), Error> {

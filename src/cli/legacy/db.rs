@@ -35,7 +35,13 @@ impl LedgerFlag {
             return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
         }
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &query.rows.filter, types: &query.rows.types };
-        audit::audit_replay(&plan, &mut replay, AuditOptions { db: Some(db), ..Default::default() }, None, reporter)?;
+        audit::audit_replay(
+            &plan,
+            &mut replay,
+            AuditOptions { db: Some(db), ..Default::default() },
+            &mut [],
+            reporter,
+        )?;
         replay.rewind()?;
         Ok(Some(replay))
     }

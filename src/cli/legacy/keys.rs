@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use raftscope::audit::finding::Finding;
+use raftscope::audit::negative::{NegativeTracker, SubtractedChild};
 use raftscope::audit::report::AuditReport;
 use raftscope::audit::summary::ExplainedSummary;
 use raftscope::audit::words;
@@ -13,6 +14,7 @@ use raftscope::evidence::Log;
 use raftscope::history::why::Explanation;
 use raftscope::types::Index;
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::baseline::Fingerprint;
 use super::preview::ReconcilePreview;
@@ -30,12 +32,38 @@ pub struct AuditDocument {
     pub job_summary: Option<ExplainedSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<ReconcilePreview>,
+    #[serde(skip)]
+    pub negatives: NegativeTracker,
+}
+
+impl AuditDocument {
+    /// Returns the document with the `children` of each negative count, for which a [`Finding`] has no field.
+    pub fn with_children(&self) -> Result<Value, Error> {
+        let mut document = serde_json::to_value(self).map_err(|error| Error::Internal(error.to_string()))?;
+        for (i, fault) in self.report.faults.iter().enumerate() {
+            for (j, finding) in fault.findings.iter().enumerate() {
+                if let Some(children) = self.negatives.children_of(finding)
+                    && let Some(Value::Object(row)) = document.pointer_mut(&format!("/faults/{i}/findings/{j}"))
+                {
+                    row.insert("children".to_owned(), json!(children));
+                }
+            }
+        }
+        Ok(document)
+    }
 }
 
 impl From<AuditReport> for AuditDocument {
     fn from(report: AuditReport) -> Self {
         let hint = words::unverified_remedy(&report);
-        AuditDocument { report, coverage: None, hint, job_summary: None, preview: None }
+        AuditDocument {
+            report,
+            coverage: None,
+            hint,
+            job_summary: None,
+            preview: None,
+            negatives: NegativeTracker::default(),
+        }
     }
 }
 
@@ -46,16 +74,24 @@ pub struct FindingRow<'f> {
     /// On the first finding of a kind, job and counter: how many more follow.
     #[serde(skip_serializing_if = "Option::is_none")]
     more: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    children: Option<&'f [SubtractedChild]>,
 }
 
-pub fn finding_rows(report: &AuditReport) -> Vec<FindingRow<'_>> {
-    let findings = report.all_findings();
+/// The rows have `more` only if `counts_later` is true.
+pub fn finding_rows(document: &AuditDocument, counts_later: bool) -> Vec<FindingRow<'_>> {
+    let findings = document.report.all_findings();
     let mut later = BTreeMap::new();
     for finding in &findings {
         later.entry(Fingerprint::of(finding)).and_modify(|more| *more += 1).or_insert(0usize);
     }
-    later.retain(|_, more| *more > 0);
-    findings.into_iter().map(|finding| FindingRow { finding, more: later.remove(&Fingerprint::of(finding)) }).collect()
+    later.retain(|_, more| counts_later && *more > 0);
+    let rows = findings.into_iter().map(|finding| FindingRow {
+        finding,
+        more: later.remove(&Fingerprint::of(finding)),
+        children: document.negatives.children_of(finding),
+    });
+    rows.collect()
 }
 
 #[derive(Serialize)]

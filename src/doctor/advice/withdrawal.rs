@@ -50,8 +50,11 @@ pub fn cross_check(problems: &mut [Problem]) {
 }
 
 /// The runs of a parent are jobs of their own, but are listed under its name. The oldest problem keeps its repair.
+/// The repair of a wrong count changes no job, so it competes with no other.
 fn keep_one_for_each_job(problems: &mut [Problem]) {
-    let is_repaired = |problem: &&mut Problem| problem.object_kind == ProblemObject::Job && problem.repair.is_some();
+    let is_repaired = |problem: &&mut Problem| {
+        problem.object_kind == ProblemObject::Job && problem.check != Problem::WRONG_COUNT && problem.repair.is_some()
+    };
     let mut repaired = Vec::from_iter(problems.iter_mut().filter(is_repaired));
     repaired.sort_by(|a, b| (a.since.index, &a.id).cmp(&(b.since.index, &b.id)));
     let mut chosen = HashMap::default();

@@ -16,6 +16,8 @@ pub(super) enum LossLevel {
     /// Any other error of something that worked.
     Degraded,
     NeverWorked,
+    /// A summary misleads its readers, but no work is lost.
+    WrongCount,
     Warning,
 }
 
@@ -33,6 +35,7 @@ impl LossLevel {
         match problem.severity {
             ProblemSeverity::Warning => LossLevel::Warning,
             ProblemSeverity::Error if problem.object_kind == ProblemObject::Servers => LossLevel::Quorum,
+            ProblemSeverity::Error if problem.check == Problem::WRONG_COUNT => LossLevel::WrongCount,
             ProblemSeverity::Error if problem.never_worked => LossLevel::NeverWorked,
             ProblemSeverity::Error if problem.outage => LossLevel::Down,
             ProblemSeverity::Error => LossLevel::Degraded,
@@ -68,4 +71,18 @@ fn missing_allocations(problem: &Problem) -> i64 {
     }
     let supply = problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
     supply.map_or(0, |supply| supply.wanted.saturating_sub(supply.running)).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fsm::table::RowKey;
+    use crate::health::Mark;
+
+    #[test]
+    fn a_wrong_count_ranks_below_a_job_that_has_never_worked() {
+        let problem = |check| Problem::new(check, ProblemObject::Job, &RowKey::new("default", "web"), Mark::default());
+        let down = Problem { never_worked: true, outage: true, ..problem("crash_loop") };
+        assert!(LossLevel::of(&down) < LossLevel::of(&problem(Problem::WRONG_COUNT)));
+    }
 }

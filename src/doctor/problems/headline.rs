@@ -73,6 +73,10 @@ impl Problem {
             Some(facts) => self.account_of_facts(facts, Audience::Person { today }),
             None => self.account_of_sentence(),
         };
+        if !self.explanation.is_empty() {
+            let start = account.reason.map(|reason| reason + ". ").unwrap_or_default();
+            account.reason = Some(start + self.explanation.trim_end_matches('.'));
+        }
         // The mark keeps an ended problem that is worded in the present tense from reading as open.
         if !self.open && !self.links.is_in_past_tense && self.check != Problem::WRONG_COUNT {
             account.headline.subject.insert_str(0, "[resolved] ");

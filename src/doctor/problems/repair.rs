@@ -73,4 +73,5 @@ repair_kinds! {
     AcceptRegistrations,
     Redeploy,
     Resubmit,
+    Reconcile,
 }

@@ -2,42 +2,68 @@
 
 use super::links::ProblemLinks;
 use super::problem::Problem;
+use super::repair::{ProblemRepair, RepairKind};
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::mechanism::Mechanism;
-use crate::audit::words::{FaultWords, entry_clause};
+use crate::audit::remedy::{Remedy, RemedyCheck};
+use crate::audit::words::{self, entry_clause};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::support::commands::NextCommand;
-use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 
 pub fn problem(fault: &Fault) -> Problem {
-    let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first)?)));
+    let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first, fault)?)));
     let cause = known.map(|(cause, clause)| {
         let by = cause.first.by.as_deref().map(str::to_owned);
-        let sender = by.as_ref().map(|by| format!(", sent by {by}")).unwrap_or_default();
         let at = Mark { index: cause.first.at.index, time: cause.time.map(|at| at.time), or_earlier: false };
         // If the audit has not seen the purge, it names the entry that made the count wrong in its place.
         let lacks_purge = cause.first.mechanism() == Mechanism::SurvivedPurge && at.index >= fault.since.at.index;
         let evidence = if lacks_purge { CauseEvidence::UnseenActs } else { CauseEvidence::SetState };
-        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender) }.judged_by(evidence)
+        ProblemCause { by, ..ProblemCause::of_text(at, clause) }.judged_by(evidence)
     });
+    // Without a guilty entry, the audit's explanation says what the evidence lacks, and gives any likely reason.
+    let mut sentences = Vec::new();
+    if let (None, Some(first)) = (&cause, fault.causes.first()) {
+        sentences.push(first.explanation.clone());
+    }
+    sentences.extend(words::first_negatives(fault));
+    let repair = repair(fault);
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     let job = RowKey::new(fault.namespace.to_string(), fault.parent.to_string());
     Problem {
         open: fault.wrong_now,
+        severity: if fault.is_harmless() { ProblemSeverity::Warning } else { ProblemSeverity::Error },
         namespace: Some(fault.namespace.to_string()),
         until: fault.until.as_ref().map(|until| match until {
             FaultEnd::Entry(entry) => mark(entry),
             FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
         }),
-        text: FaultWords::of(fault, None).headline,
+        text: words::headline(fault),
+        explanation: sentences.join(" "),
+        hints: if repair.is_some() { Vec::new() } else { Vec::from_iter(hint(fault)) },
+        repair,
         cause,
         next: next.line(),
         links: ProblemLinks { next: Some(next), ..ProblemLinks::default() },
         ..Problem::new(Problem::WRONG_COUNT, ProblemObject::Job, &job, mark(&fault.since))
     }
+}
+
+/// The audit's remedy is a repair if it is needed, works, and can be run at once.
+fn repair(fault: &Fault) -> Option<ProblemRepair> {
+    let Some(Remedy { command, checked: RemedyCheck::Repairs, upgrade_first: None, .. }) = fault.remedy else {
+        return None;
+    };
+    let note = Some(words::RECONCILE_SIDE_EFFECT.to_owned());
+    (!fault.is_harmless()).then(|| ProblemRepair { kind: RepairKind::Reconcile, command: command.to_owned(), note })
+}
+
+fn hint(fault: &Fault) -> Option<String> {
+    let sentences = words::remedy(fault);
+    if sentences.is_empty() { words::unverified_remedy_of(fault) } else { Some(sentences.join(" ")) }
 }
 
 fn mark(entry: &DatedEntry) -> Mark {

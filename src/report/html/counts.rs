@@ -83,16 +83,18 @@ fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet
                     }
                 }
                 @let counts = wrong_counts(fault);
-                td data-label="Now" { @for (name, count) in &counts {
+                td data-label="Now" { @for ShownCount { name, count, .. } in &counts {
                     div.bad[fault.wrong_now] { (visible(name)) @if !fault.wrong_now { " was" } " " (signed(count.now)) }
                 } }
-                td data-label="Should be" { @for (name, count) in &counts {
-                    div { @if name == "Dead" { "at least " } (signed(count.should_be)) }
+                td data-label="Should be" { @for ShownCount { count, has_only_bound, .. } in &counts {
+                    div { @if *has_only_bound { "at least " } (signed(count.should_be)) }
                 } }
                 td data-label="Since" { (sentence(&words::period(fault), explained)) }
                 td data-label="Why" { (reason(fault)) }
                 td data-label="State" {
-                    @if fault.wrong_now { strong.bad { "✗ wrong now" } } @else { span.good { "✓ healed" } }
+                    @if !fault.wrong_now { span.good { "✓ healed" } }
+                    @else if fault.is_harmless() { "harmless" }
+                    @else { strong.bad { "✗ wrong now" } }
                     @if *more > 0 { div.quiet { (more) " more below" } }
                 }
             } } }
@@ -100,13 +102,24 @@ fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet
     }
 }
 
+struct ShownCount {
+    name: String,
+    count: WrongCount,
+    /// The right count may be higher than `should_be`.
+    has_only_bound: bool,
+}
+
 /// The counters of children and of task groups that were wrong to the end of a fault.
-fn wrong_counts(fault: &Fault) -> Vec<(String, WrongCount)> {
-    let of_group = |(group, counts): (&_, &std::collections::BTreeMap<&'static str, WrongCount>)| {
-        counts.iter().map(|(name, count)| (format!("{group}: {name}"), *count)).collect::<Vec<_>>()
-    };
-    let counters = fault.counters.iter().map(|(name, count)| ((*name).to_owned(), *count));
-    counters.chain(fault.groups.iter().flat_map(of_group)).filter(|(_, count)| count.now != count.should_be).collect()
+fn wrong_counts(fault: &Fault) -> Vec<ShownCount> {
+    let groups = fault.groups.iter().map(|(group, counts)| (Some(&**group), counts));
+    let mut shown = Vec::new();
+    for (group, counts) in [(None, &fault.counters)].into_iter().chain(groups) {
+        for (&counter, &count) in counts.iter().filter(|(_, count)| count.now != count.should_be) {
+            let name = group.map_or_else(|| counter.to_owned(), |group| format!("{group}: {counter}"));
+            shown.push(ShownCount { name, count, has_only_bound: fault.has_only_bound(group, counter) });
+        }
+    }
+    shown
 }
 
 /// The cause in a few words.
@@ -179,7 +192,7 @@ fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) 
     };
     html! {
         @if fault.wrong_now {
-            article.card.error { h4 { (visible(title)) } (text) }
+            article.card.error[!fault.is_harmless()] { h4 { (visible(title)) } (text) }
         } @else {
             details.card open[is_only] { summary { span.good { "✓ healed" } " " (visible(title)) } (text) }
         }

@@ -24,6 +24,7 @@ pub fn of_audit(page: &ReportPage) -> Markup {
     let outlook = match (report.wrong_now, report.complete) {
         (0, true) if report.wrong_outside_filter.is_empty() => Outlook::Good,
         (0, _) => Outlook::Unknown,
+        _ if report.has_only_harmless_faults() => Outlook::Warning,
         _ => Outlook::Error,
     };
     let ends = page.log.times.first().zip(page.log.times.last());

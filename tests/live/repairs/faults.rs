@@ -45,6 +45,14 @@ pub fn repaired_by(kind: RepairKind) -> &'static [Fault] {
         RepairKind::ResumeDeployment => const { &[fault("shop", "paused", pause_its_deployment)] },
         RepairKind::PromoteDeployment => const { &[fault("shop", "canary", deploy_a_canary)] },
         RepairKind::ResumeScheduler => const { &[fault("default", "waiting", pause_the_scheduler)] },
+        RepairKind::Reconcile => {
+            const {
+                &[Fault {
+                    has_recovered: |job| job.get("/summary")["Children"]["Running"] == 0,
+                    ..fault("shop", "import", purge_it_during_a_run)
+                }]
+            }
+        }
         RepairKind::AcceptRegistrations => {
             const {
                 &[Fault {
@@ -170,6 +178,24 @@ fn deploy_a_crash(job: &TestJob<'_>) {
     let mut broken = job.spec("exit 3");
     broken["TaskGroups"][0]["RestartPolicy"] = json!({"Attempts": 100, "Delay": 2 * SECOND, "Mode": "delay"});
     job.submit(&broken);
+}
+
+fn purge_it_during_a_run(job: &TestJob<'_>) {
+    let mut spec = job.spec(SLEEP);
+    spec["Type"] = json!("batch");
+    spec["ParameterizedJob"] = json!({});
+    spec["TaskGroups"][0]["Update"] = Value::Null;
+    job.submit(&spec);
+    let dispatch = format!("job/{}/dispatch?namespace={}", job.id, job.namespace);
+    let child = job.agent.send("POST", &dispatch, &json!({})).unwrap();
+    wait_until("the child runs", || job.get("/summary")["Children"]["Running"] == 1);
+    let purge = |id: &str| {
+        job.agent.send("DELETE", &format!("job/{id}?purge=true&namespace={}", job.namespace), &Value::Null).unwrap();
+    };
+    purge(job.id);
+    job.submit(&spec);
+    purge(text(&child, "DispatchedJobID"));
+    wait_until("the count is negative", || job.get("/summary")["Children"]["Running"] == -1);
 }
 
 fn drain_its_node(job: &TestJob<'_>) {
