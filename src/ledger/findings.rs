@@ -65,8 +65,8 @@ const FINDINGS: Lasting = Lasting {
           f ->> '$.cause.detail'",
     subject: &["kind", "namespace", "parent", "job", "task_group", "counter"],
     later: [
-        "until_idx, until_entry, lasts, final_value, min_value",
-        "new.until_idx, new.until_entry, new.lasts, new.final_value, min(old.min_value, new.min_value)",
+        "until_idx, until_entry, lasts, severity, final_value, min_value",
+        "new.until_idx, new.until_entry, new.lasts, new.severity, new.final_value, min(old.min_value, new.min_value)",
     ],
 };
 
@@ -189,7 +189,10 @@ impl Lasting {
 /// Marks what the ledger knew before this run. Its last entry was `last` then.
 pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64) -> Result<()> {
     type Subject = (String, Option<String>, Option<String>);
-    let sql = "SELECT 'fault', namespace, job FROM fault WHERE lasts = 1
+    // A harmless fault has failed no run, so it is still news if it begins to do harm.
+    let sql = "SELECT 'fault', namespace, coalesce(parent, job) FROM finding
+                WHERE lasts = 1 AND (kind IN ('negative', 'group_drift') OR (kind = 'drift' AND severity = 'error'))
+               INTERSECT SELECT 'fault', namespace, job FROM fault WHERE lasts = 1
                UNION SELECT kind, namespace, coalesce(parent, job) FROM finding WHERE lasts OR until_idx IS NULL";
     let mut known = conn.prepare(sql)?;
     let known = known.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
@@ -234,7 +237,22 @@ pub(super) fn recall(conn: &Connection, faults: &mut [Fault]) -> Result<()> {
             (fault.since, fault.leader_change) = (origin.since, origin.leader_change);
             let later = std::mem::replace(&mut fault.causes, origin.causes);
             later.into_iter().filter(|cause| cause.first.rule != Rule::Base).for_each(|cause| fault.add_cause(cause));
+            recall_details(conn, fault)?;
         }
+    }
+    Ok(())
+}
+
+/// Gives the findings that begin with a snapshot what the ledger knows of the first such entry in their fault.
+fn recall_details(conn: &Connection, fault: &mut Fault) -> Result<()> {
+    let sql = "SELECT detail FROM finding
+                WHERE (kind, namespace, parent, counter) = (?, ?, ?, ?) AND idx BETWEEN ? AND ? AND detail NOT NULL
+                ORDER BY idx LIMIT 1";
+    let first = int(fault.since.at.index.0);
+    for finding in fault.findings.iter_mut().filter(|finding| *finding.at.entry == *"snapshot") {
+        let last = int(finding.at.index.0);
+        let subject = params![finding.kind.name(), finding.namespace, finding.parent, finding.counter, first, last];
+        finding.detail = conn.value(sql, subject)?;
     }
     Ok(())
 }

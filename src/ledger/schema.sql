@@ -405,21 +405,49 @@ CREATE VIEW v_first_negative AS
 WITH settled AS (
     SELECT * FROM count_change WHERE until_idx IS NULL OR until_idx > idx
 ), counter AS (
-    SELECT idx, namespace, parent, child, 'Pending' AS counter, pending AS value FROM settled
+    SELECT idx, namespace, parent, 'Pending' AS counter, pending AS value FROM settled
     UNION ALL
-    SELECT idx, namespace, parent, child, 'Running', running FROM settled
+    SELECT idx, namespace, parent, 'Running', running FROM settled
     UNION ALL
-    SELECT idx, namespace, parent, child, 'Dead', dead FROM settled
+    SELECT idx, namespace, parent, 'Dead', dead FROM settled
 ), first AS (
-    SELECT namespace, parent, counter, value, child, min(idx) AS idx
+    SELECT namespace, parent, counter, value, min(idx) AS idx
       FROM counter WHERE value < 0 GROUP BY namespace, parent, counter
 )
-SELECT f.namespace, f.parent, f.counter, f.value, f.idx, e.term, e.type AS entry, f.child, min(c.idx) AS until_idx
+SELECT f.namespace, f.parent, f.counter, f.value, f.idx, e.term, e.type AS entry,
+       (SELECT child FROM count_row r WHERE (r.idx, r.namespace, r.parent) = (f.idx, f.namespace, f.parent)
+         GROUP BY child HAVING sum(old_status IS lower(f.counter)) > sum(new_status IS lower(f.counter))
+         ORDER BY max(id) DESC LIMIT 1) AS child,
+       min(c.idx) AS until_idx
   FROM first f
   LEFT JOIN entry e ON e.idx = f.idx
   LEFT JOIN counter c ON c.namespace = f.namespace AND c.parent = f.parent AND c.counter = f.counter
                      AND c.idx > f.idx AND coalesce(c.value, 0) >= 0
  GROUP BY f.namespace, f.parent, f.counter;
+
+-- Each time that a parent's counter went below zero, with one row for each child that the entry subtracted from it.
+-- status_before is NULL if the entry created the child, and status_after if it removed the child. counted_as is the
+-- status whose counter Nomad lowered. The child is NULL if the ledger lacks the entry.
+CREATE VIEW v_negative AS
+WITH subtracted AS MATERIALIZED (
+    SELECT f.id, r.child, lower(f.counter) AS counted_as
+      FROM finding f JOIN count_row r USING (idx, namespace, parent)
+     WHERE f.kind = 'negative' AND f.entry IS NOT 'snapshot'
+     GROUP BY f.id, r.child HAVING sum(r.old_status IS lower(f.counter)) > sum(r.new_status IS lower(f.counter))
+), status AS MATERIALIZED (
+    SELECT namespace, job, status, idx, lead(idx) OVER (PARTITION BY namespace, job ORDER BY id) AS until_idx
+      FROM job_row WHERE job IN (SELECT child FROM subtracted)
+)
+SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term, f.entry, s.child,
+       earlier.status AS status_before, later.status AS status_after, s.counted_as, f.until_idx
+  FROM finding f
+  LEFT JOIN subtracted s USING (id)
+  LEFT JOIN status earlier ON earlier.namespace = f.namespace AND earlier.job = s.child
+                          AND earlier.idx < f.idx AND (earlier.until_idx IS NULL OR earlier.until_idx >= f.idx)
+  LEFT JOIN status later ON later.namespace = f.namespace AND later.job = s.child
+                        AND later.idx <= f.idx AND (later.until_idx IS NULL OR later.until_idx > f.idx)
+ WHERE f.kind = 'negative' AND f.parent IS NOT NULL
+ ORDER BY f.idx, f.namespace, f.parent, f.counter, s.child;
 
 -- What the log is made of: one row for each kind of entry.
 CREATE VIEW v_entry_types AS

@@ -37,9 +37,21 @@ const WITH_RUNNING_COUNTS: i64 = 12;
 /// The first schema whose health of a job has its state, its unknown allocations, and corrections of the past.
 const WITH_STATES: i64 = 13;
 
+/// The first schema with the view `v_negative`, and with repairs for wrong counts.
+const WITH_NEGATIVES: i64 = 14;
+
 /// The schemas that can be read and migrated.
-pub(super) const READABLE: [i64; 8] =
-    [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES, WITH_FACTS, WITH_HEALTH, WITH_RUNNING_COUNTS, WITH_STATES];
+pub(super) const READABLE: [i64; 9] = [
+    4,
+    WITH_EVENTS,
+    WITH_ACCESSORS,
+    WITH_SOURCES,
+    WITH_FACTS,
+    WITH_HEALTH,
+    WITH_RUNNING_COUNTS,
+    WITH_STATES,
+    WITH_NEGATIVES,
+];
 
 /// The tables that only schema 4 has: caches of the replay, and what views now derive.
 const SCHEMA_4_TABLES: [&str; 5] = ["image", "answer", "job_end", "term_span", "count_change"];
