@@ -1,0 +1,174 @@
+//! A negative count names its children on every output, and a purge that does no harm raises no alarm.
+//! `fixtures/README.md` describes the recordings.
+
+use std::fs;
+
+use rusqlite::Connection;
+use serde_json::{Value, json};
+use tempfile::{TempDir, tempdir};
+
+use super::production::{report, text};
+use crate::ledger::queries::rows;
+use crate::support::commands::{check_schema, fixture, run, run_to};
+use crate::support::findings::all;
+
+const ETL: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
+const SUMMARIES: &str = "reports/status-behind-a-negative-count/summaries.json";
+const PARENTS: &str = "reports/purged-parents/raft.tar.xz";
+const BACKUP: &str = "reports/purged-parents/backup.snap";
+
+fn ledger_of(log: &str, dir: &TempDir) -> String {
+    let db = dir.path().join("ledger.db").display().to_string();
+    run_to(0, &["audit", "--exit-zero", "--db", &db, &fixture(log)]);
+    db
+}
+
+fn saved(print: &Value, dir: &TempDir) -> String {
+    let path = dir.path().join("print.json");
+    fs::write(&path, print.to_string()).unwrap();
+    path.display().to_string()
+}
+
+fn negative_of(job: &str, log: &str) -> Value {
+    all(&report(1, &[job, &fixture(log)])).into_iter().find(|finding| finding["kind"] == "negative").unwrap()
+}
+
+#[test]
+fn every_output_names_the_child_and_both_statuses() {
+    let dir = tempdir().unwrap();
+    let (log, db) = (fixture(ETL), ledger_of(ETL, &dir));
+    for output in [
+        text(1, &["audit", &log]),
+        text(1, &["doctor", "etl", &log]),
+        text(1, &["doctor", "etl", &db]),
+        text(0, &["report", "-o", "-", &log]),
+        text(0, &["report", "--format", "markdown", &log]),
+    ] {
+        assert!(output.contains("c0c9ab41 went from running to dead"), "{output}");
+    }
+    let listed = text(0, &["logs", "--filter", "parent=etl", "--filter", "index=48", &log]);
+    assert!(listed.contains("c0c9ab41 running → dead"), "{listed}");
+    let sql = "SELECT idx, term, substr(child, -8), status_before, status_after FROM v_negative WHERE parent = 'etl'";
+    assert_eq!(rows(&Connection::open(db).unwrap(), sql), "48|2|c0c9ab41|running|dead\n");
+}
+
+#[test]
+fn children_can_end_together_be_stopped_while_pending_or_be_purged() {
+    for (job, expected) in [
+        ("together", vec![json!(["running", "dead"]); 3]),
+        ("queued", vec![json!(["pending", "dead"])]),
+        ("culled", vec![json!(["running", null])]),
+    ] {
+        let finding = negative_of(job, PARENTS);
+        let children = finding["children"].as_array().unwrap().iter();
+        let statuses = children.map(|child| json!([child["status_before"], child["status_after"]]));
+        assert_eq!(Vec::from_iter(statuses), expected, "{job}");
+    }
+}
+
+#[test]
+fn a_ledger_keeps_the_children_and_the_senders_when_a_later_copy_lacks_their_entries() {
+    let dir = tempdir().unwrap();
+    let db = ledger_of(PARENTS, &dir);
+    let audit = text(1, &["audit", "--db", &db, "culled", &fixture(BACKUP)]);
+    for output in [audit, text(1, &["doctor", "culled", &db])] {
+        assert!(output.contains("went from running to purged") && output.contains("pipeline"), "{output}");
+    }
+}
+
+#[test]
+fn a_count_below_zero_is_wrong_without_a_recount() {
+    for command in ["audit", "doctor"] {
+        let output = text(1, &[command, &fixture(SUMMARIES)]);
+        assert!(output.contains("etl: Running is -3, should be at least 0"), "{output}");
+    }
+    let dir = tempdir().unwrap();
+    for counter in ["Queued", "Running", "Failed"] {
+        let mut print: Value = serde_json::from_slice(&fs::read(fixture(SUMMARIES)).unwrap()).unwrap();
+        print["JobSummaries"][0]["Summary"]["api"][counter] = json!(-1);
+        let output = text(1, &["audit", "billing-api", &saved(&print, &dir)]);
+        assert!(output.contains(&format!("{counter} in group api is -1, should be at least 0")), "{output}");
+    }
+}
+
+#[test]
+fn extreme_counts_do_not_overflow() {
+    let dir = tempdir().unwrap();
+    let mut print = run_to(0, &["state", "--json", "--until", "45", &fixture(ETL)]).json();
+    for extreme in [i64::MIN, i64::MAX] {
+        for summary in print["JobSummaries"].as_array_mut().unwrap() {
+            summary["Children"] = json!({"Pending": extreme, "Running": extreme, "Dead": extreme});
+            for group in summary["Summary"].as_object_mut().unwrap().values_mut() {
+                group.as_object_mut().unwrap().values_mut().for_each(|count| *count = json!(extreme));
+            }
+        }
+        let path = saved(&print, &dir);
+        for command in [&["audit", "etl"][..], &["doctor"], &["report", "-o", "-"]] {
+            let output = run(&[command, &[&path]].concat());
+            assert!(output.stdout.contains(&format!("Running is {extreme}")), "{}: {}", output.line, output.stderr);
+        }
+    }
+}
+
+#[test]
+fn a_total_that_is_low_after_a_purge_is_harmless_on_any_evidence() {
+    let dir = tempdir().unwrap();
+    for path in [fixture(PARENTS), fixture(BACKUP)] {
+        for when in ["now", "ever", "error"] {
+            let audit = report(0, &["--fail-on", when, "done", &path]);
+            assert_eq!(json!([audit["wrong_now"], audit["faults"][0]["findings"][0]["kind"]]), json!([1, "drift"]));
+        }
+        let audit = text(0, &["audit", "done", &path]);
+        assert!(audit.contains("harmless") && !audit.contains("subtracts"), "{audit}");
+        // This job is not below zero either, but it will be when its old child ends.
+        report(1, &["latent", &path]);
+    }
+    for path in [fixture(PARENTS), fixture(BACKUP), ledger_of(PARENTS, &dir)] {
+        let problem = &run_to(0, &["doctor", "--json", "done", &path]).json()["problems"][0];
+        assert_eq!(json!([problem["severity"], problem["repair"]]), json!(["warning", null]));
+    }
+}
+
+#[test]
+fn doctor_gives_each_act_its_sender_and_has_the_repair_of_the_audit() {
+    let dir = tempdir().unwrap();
+    let fault = &report(1, &[&fixture(ETL)])["faults"][0];
+    assert!(fault["causes"][0]["explanation"].as_str().unwrap().contains("44 was sent with the ACL token \"ci\""));
+    for path in [fixture(ETL), ledger_of(ETL, &dir)] {
+        let answer = run_to(1, &["doctor", "--json", "etl", &path]).json();
+        check_schema("doctor", &answer);
+        assert_eq!(
+            answer["problems"][0]["cause"]["text"],
+            "entry 42, sent by alice, purged the job while it had children, and entry 44, sent by ci, registered the job again"
+        );
+        assert_eq!(answer["problems"][0]["repair"]["command"], fault["remedy"]["command"]);
+    }
+}
+
+#[test]
+fn without_a_log_doctor_has_the_likely_reason_of_the_audit() {
+    let fault = &report(1, &["culled", &fixture(BACKUP)])["faults"][0];
+    let problem = &run_to(1, &["doctor", "--json", "culled", &fixture(BACKUP)]).json()["problems"][0];
+    assert_eq!(problem["explanation"], fault["causes"][0]["explanation"]);
+    assert!(text(1, &["doctor", "together", &fixture(BACKUP)]).contains("3 children are older than the job"));
+}
+
+#[test]
+fn the_only_voter_and_the_entries_after_the_range_leave_no_doubt_of_a_commit() {
+    let (one_voter, three_voters) = (fixture(ETL), fixture("oracles/real-2.0.5/s1"));
+    for arguments in [&["audit", &one_voter][..], &["audit", "--until", "162", &three_voters]] {
+        let audit = text(1, arguments);
+        assert!(audit.contains("To repair") && !audit.contains("never committed"), "{audit}");
+    }
+}
+
+#[test]
+fn a_verdict_counts_the_runs_after_a_dispatch_and_after_a_purge() {
+    for (log, job) in [("reports/runs-under-way/raft.tar.xz", "resize"), (PARENTS, "busy")] {
+        let dir = tempdir().unwrap();
+        for path in [fixture(log), ledger_of(log, &dir)] {
+            let verdict = text(0, &["doctor", job, &path]);
+            assert!(verdict.contains(": 2 runs under way"), "{verdict}");
+        }
+    }
+}
