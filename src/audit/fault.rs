@@ -123,8 +123,9 @@ pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
 /// counts, because the job is gone or is no longer a parent. A count below zero is a fault even then.
 fn counted_job(finding: &Finding, state: &State) -> Option<JobKey> {
     let key = job_of(finding)?;
+    let is_negative = finding.count.is_some_and(|count| count.now < 0);
     let is_seen = || state.job(&key).is_some_and(|job| finding.kind == FindingKind::GroupDrift || job.is_parent());
-    (finding.until != Some(Until::Never) || finding.kind == FindingKind::Negative || is_seen()).then_some(key)
+    (finding.until != Some(Until::Never) || is_negative || is_seen()).then_some(key)
 }
 
 /// Joins findings of one job that overlap or touch. Those that are not about counts are left over. Both are in order of

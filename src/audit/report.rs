@@ -227,8 +227,11 @@ impl FailOn {
         if self.least_severity().is_some() {
             return fault.findings.iter().any(|finding| self.fails(finding));
         }
-        let was_ever_harmful = || !fault.is_harmless() || !fault.findings.iter().all(Finding::is_harmless);
-        !fault.known && if self == FailOn::Ever { was_ever_harmful() } else { fault.wrong_now && !fault.is_harmless() }
+        let does_harm = match self {
+            FailOn::Ever => fault.findings.iter().any(|finding| !finding.is_harmless()),
+            _ => fault.wrong_now && !fault.is_harmless(),
+        };
+        does_harm && !fault.known
     }
 
     /// Whether a finding that is no part of a fault makes the verdict `findings`.

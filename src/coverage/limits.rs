@@ -81,7 +81,7 @@ impl CoverageLimits {
     pub fn of_audit(state: &State, scope: QuestionScope<'_>) -> Option<Self> {
         let topics = match scope {
             QuestionScope::Job(key) if state.job(key).is_some_and(|job| job.is_parent()) => &[&topics::CHILD_COUNTS],
-            QuestionScope::Job(_) => &[&topics::GROUP_COUNTS],
+            QuestionScope::Job(key) if state.job(key).is_some() => &[&topics::GROUP_COUNTS],
             _ => topics::OF_AUDIT,
         };
         CoverageLimits::new(state, topics, scope)

@@ -420,7 +420,7 @@ impl Subscriber for Doctor<'_> {
         let touched = targets::touched(&entry, &mut self.tracker);
         let mut agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
         if self.standings.is_some() {
-            agenda.also_count(targets::parents_with_other_runs(&entry));
+            agenda.also_count(targets::parents_of_changed_runs(&entry));
         }
         let occasion = match entry.message {
             Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::path::Path;
 
+use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::{Audit, Audited};
 use raftscope::doctor::IncidentWatch;
@@ -40,9 +41,12 @@ impl AuditCommand {
             let recorder = ledger.take().map(|ledger| Recorder::new(ledger, &replay, &bodies, types, options.ledger));
             let mut recorder = recorder.transpose()?.map(|one| one.deferring_flushes(following.longest_turn()));
             let (mut revision, mut reported) = (None, HashSet::new());
-            while let Some(turn) =
-                following.advance_or_wait(&mut replay, &mut record::subscribers(&mut audit, recorder.as_mut()))?
-            {
+            loop {
+                // A finding is printed in the turn that replays its entry.
+                let mut negatives = NegativeTracker::default();
+                let mut subscribers = record::subscribers(&mut audit, recorder.as_mut());
+                subscribers.push(&mut negatives);
+                let Some(turn) = following.advance_or_wait(&mut replay, &mut subscribers)? else { break };
                 audit.proven = audit.proven.max(replay.proven);
                 let has_changed = turn == Turn::Grew && revision.replace(audit.revision()) != Some(audit.revision());
                 let mut audited = has_changed.then(|| audit.so_far(replay.state()));
@@ -64,7 +68,7 @@ impl AuditCommand {
                 // A report tries the remedy on a copy of the state, so only a new finding is worth one.
                 let found: HashSet<_> = audited.all_findings().iter().map(|f| (f.kind, f.at.index)).collect();
                 if !found.is_subset(&reported) {
-                    findings.print_new(&self.report_so_far(&audit, audited, &mut replay)?)?;
+                    findings.print_new(&self.report_so_far(&audit, audited, &mut replay)?, &negatives)?;
                 }
                 reported = found;
                 audit.forget_settled(replay.state());

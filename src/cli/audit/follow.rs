@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
+use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::AuditReport;
 use raftscope::audit::words;
 use raftscope::error::Error;
@@ -21,6 +22,7 @@ use crate::cli::exit::Exit;
 use crate::cli::flags::Output;
 use crate::cli::follow::{self, StopSignal};
 use crate::cli::legacy::baseline;
+use crate::cli::legacy::keys::{AuditDocument, FindingRow};
 use crate::cli::pager;
 use crate::cli::terminal::Reporter;
 
@@ -70,20 +72,20 @@ pub(super) fn run(
     paths: &[PathBuf],
     output: &Output,
     reporter: &Reporter,
-    audit: &dyn Fn(&Reporter) -> Result<AuditReport, Error>,
+    audit: &dyn Fn(&Reporter) -> Result<AuditDocument, Error>,
 ) -> Result<Exit, Error> {
     follow::check_format(output, "findings")?;
     let (mut last, mut findings) = (None::<AuditReport>, FindingLines::new(output));
     // The notes about the evidence are the same each time.
     let quiet = reporter.quieter();
     let exit = on_each_change(interval, paths, reporter, |ends| {
-        let report = audit(if last.is_some() { &quiet } else { reporter })?;
+        let AuditDocument { report, negatives, .. } = audit(if last.is_some() { &quiet } else { reporter })?;
         let before = last.as_ref().map(|last| last.evidence.cluster.clone());
         if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
             reporter.warn(format!("{}: {why}", report.evidence.path));
             findings.feed.start_over(StartCause::Replaced);
         }
-        findings.print_new(&report)?;
+        findings.print_new(&report, &negatives)?;
         if last.replace(report).is_none() {
             reporter.note("waiting for new entries; Ctrl-C ends with the summary");
         }
@@ -130,13 +132,14 @@ impl<'o> FindingLines<'o> {
     }
 
     /// Prints the findings that are new. People see faults.
-    pub fn print_new(&mut self, report: &AuditReport) -> Result<(), Error> {
+    pub fn print_new(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error> {
         let FindingLines { output, feed } = self;
         feed.forget_dropped(report);
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
-            let new: Vec<&Finding> = report.all_findings().into_iter().filter(|finding| is_new(finding)).collect();
-            return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, new) };
+            let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
+            let new = Vec::from_iter(new.map(|finding| FindingRow::new(finding, negatives)));
+            return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, &new) };
         }
         let mut new: Vec<&Fault> = Vec::new();
         let mut updates = String::new();

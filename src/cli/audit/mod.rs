@@ -86,6 +86,7 @@ pub struct AuditCommand {
     #[arg(long)]
     exit_zero: bool,
     /// Exit with 1 if a count is wrong `now`, if one was `ever` wrong, or only if a fault is `new` to the ledger of --db.
+    /// A Dead that is only low after a purge is harmless, and does not count.
     #[arg(long, value_name = "WHEN", default_value = "now", requires_if("new", "db"))]
     fail_on: FailOn,
     /// Save the results to this ledger, which is a SQLite file. An existing ledger of the same cluster is extended.
@@ -177,7 +178,7 @@ impl AuditCommand {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         if self.follow {
-            let audit = |reporter: &Reporter| self.audit(&paths, reporter, reporter).map(|document| document.report);
+            let audit = |reporter: &Reporter| self.audit(&paths, reporter, reporter);
             return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), &paths, &self.output, reporter, &audit);
         }
         let mut document = self.audit(&paths, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;

@@ -1,5 +1,6 @@
 //! The audit's report in words.
 
+use std::collections::HashSet;
 use std::fmt::Write;
 
 use raftscope::audit::fault::Fault;
@@ -24,6 +25,9 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
     let report = &document.report;
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now || all), style);
     text += &hint(report, style);
+    if all {
+        text += &repeated_negatives(report, style);
+    }
     for fault in report.faults.iter().filter(|fault| !fault.wrong_now && !all) {
         let summary = format!("healed: {}", words::summary(fault));
         text += &hanging(&visible(&summary), style.width.map(|width| width.min(LONGEST))).join("\n");
@@ -60,6 +64,22 @@ pub fn overview(report: &AuditReport, open_problems: Option<&str>, style: &Style
         None => text += &summary(report, style),
     }
     text
+}
+
+/// Lists the entries that took a counter below zero again. The explanation of a fault has only the first.
+fn repeated_negatives(report: &AuditReport, style: &Style) -> String {
+    let mut text = String::new();
+    for fault in &report.faults {
+        let mut seen = HashSet::new();
+        for finding in &fault.findings {
+            if let Some(sentence) = words::negative_sentence(finding)
+                && !seen.insert(finding.counter)
+            {
+                line(&mut text, 2, &format!("{}: {sentence}", words::job_name(&fault.key())), style);
+            }
+        }
+    }
+    if text.is_empty() { text } else { format!("Counts that went below zero again:\n{text}\n") }
 }
 
 fn hint(report: &AuditReport, style: &Style) -> String {

@@ -47,14 +47,10 @@ impl FrontPage {
             self.output.ready_text(&format!("\nNext:\n{next}"))?;
         }
         // As for a log, only a wrong count that does harm makes the exit code 1.
-        Ok(
-            match found.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT && problem.is_open_error())
-            {
-                true => Exit::Findings,
-                false if found.complete || self.query.replay.allow_incomplete => Exit::Success,
-                false => Exit::Incomplete,
-            },
-        )
+        if found.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT && problem.is_open_error()) {
+            return Ok(Exit::Findings);
+        }
+        Ok(if found.complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
     fn print_last_acts(&self, ledger: &LedgerFile, last: u64) -> Result<(), Error> {

@@ -78,6 +78,12 @@ pub struct FindingRow<'f> {
     children: Option<&'f [SubtractedChild]>,
 }
 
+impl<'f> FindingRow<'f> {
+    pub fn new(finding: &'f Finding, negatives: &'f NegativeTracker) -> Self {
+        FindingRow { finding, more: None, children: negatives.children_of(finding) }
+    }
+}
+
 /// The rows have `more` only if `counts_later` is true.
 pub fn finding_rows(document: &AuditDocument, counts_later: bool) -> Vec<FindingRow<'_>> {
     let findings = document.report.all_findings();
@@ -87,9 +93,8 @@ pub fn finding_rows(document: &AuditDocument, counts_later: bool) -> Vec<Finding
     }
     later.retain(|_, more| counts_later && *more > 0);
     let rows = findings.into_iter().map(|finding| FindingRow {
-        finding,
         more: later.remove(&Fingerprint::of(finding)),
-        children: document.negatives.children_of(finding),
+        ..FindingRow::new(finding, &document.negatives)
     });
     rows.collect()
 }

@@ -279,9 +279,10 @@ impl<'p> Pass<'p> {
             facts.jobs.truncate(named_jobs);
         }
         // The table labels an entry with its first job.
-        facts.jobs.sort_by_cached_key(|job| {
-            (!filter.asks_for(job), !replayed.is_some_and(|entry| status::makes_count_negative(job, entry)))
-        });
+        if let Some(entry) = replayed {
+            status::lead_with_subtracted(&mut facts.jobs, entry);
+        }
+        facts.jobs.sort_by_key(|job| !filter.asks_for(job));
         Some(facts)
     }
 

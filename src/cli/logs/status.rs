@@ -1,5 +1,7 @@
 //! What a replayed entry did to the statuses of the jobs that its row can name.
 
+use std::collections::BTreeSet;
+
 use raftscope::filter::JobFact;
 use raftscope::replay::Replayed;
 use raftscope::types::JobKey;
@@ -17,7 +19,12 @@ pub(super) fn change(job: &JobFact<'_>, entry: &Replayed<'_>) -> Option<String> 
     (before != after).then(|| format!("{before} → {after}"))
 }
 
-/// Returns true if the entry subtracted this child from a counter of its parent, and that took the counter below zero.
-pub(super) fn makes_count_negative(job: &JobFact<'_>, entry: &Replayed<'_>) -> bool {
-    entry.step.moves.iter().any(|step| step.is_below_zero() && is_same(job, &step.child))
+/// Puts first the children whose subtraction left a counter below zero, in order of their IDs.
+pub(super) fn lead_with_subtracted(jobs: &mut [JobFact<'_>], entry: &Replayed<'_>) {
+    let subtracted = entry.step.moves.iter().filter(|step| step.is_below_zero());
+    let subtracted = BTreeSet::from_iter(subtracted.map(|step| &*step.child.id));
+    jobs.sort_by_key(|job| {
+        let id = job.job.as_deref().and_then(|id| subtracted.get(id).copied());
+        (id.is_none(), id)
+    });
 }

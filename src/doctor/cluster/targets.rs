@@ -75,7 +75,7 @@ pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
 }
 
 /// Returns the parents that gained or lost a run under way. A dispatch changes no diagnosis, but it changes that number.
-pub(crate) fn parents_with_other_runs(entry: &Replayed<'_>) -> BTreeSet<JobKey> {
+pub(crate) fn parents_of_changed_runs(entry: &Replayed<'_>) -> BTreeSet<JobKey> {
     let parents = entry.net.jobs.iter().map(|row| [row.before, row.after].map(parent_while_live));
     parents.filter(|[before, after]| before != after).flatten().flatten().collect()
 }

@@ -39,12 +39,13 @@ pub(crate) struct Agenda {
 }
 
 impl Agenda {
-    pub fn also_count(&mut self, jobs: BTreeSet<JobKey>) {
-        for job in jobs {
-            if !self.postponed.contains(&job) && !self.due.contains(&CheckTarget::Job(job.clone())) {
-                self.postponed.push(job);
-            }
-        }
+    /// Both lists must be in order, as [`Schedule::agenda`] returns them.
+    pub fn also_count(&mut self, mut jobs: BTreeSet<JobKey>) {
+        jobs.retain(|job| {
+            self.postponed.binary_search(job).is_err()
+                && self.due.binary_search(&CheckTarget::Job(job.clone())).is_err()
+        });
+        self.postponed.extend(jobs);
     }
 }
 

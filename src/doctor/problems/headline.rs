@@ -73,9 +73,9 @@ impl Problem {
             Some(facts) => self.account_of_facts(facts, Audience::Person { today }),
             None => self.account_of_sentence(),
         };
-        if !self.explanation.is_empty() {
+        if !self.count_explanation.is_empty() {
             let start = account.reason.map(|reason| reason + ". ").unwrap_or_default();
-            account.reason = Some(start + self.explanation.trim_end_matches('.'));
+            account.reason = Some(start + self.count_explanation.trim_end_matches('.'));
         }
         // The mark keeps an ended problem that is worded in the present tense from reading as open.
         if !self.open && !self.links.is_in_past_tense && self.check != Problem::WRONG_COUNT {

@@ -121,6 +121,9 @@ impl Problem {
 
     /// Keeps the problem's ID and start, and takes all else from what a later replay says of it.
     pub(crate) fn continued(&self, later: &Problem) -> Problem {
+        if self.check == Problem::WRONG_COUNT {
+            return super::wrong_count::continued(self, later);
+        }
         let handover = CauseHandover {
             stored: &self.explanation(),
             found: &later.explanation(),

@@ -58,8 +58,8 @@ pub struct Problem {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// The sentences of the audit that add to the cause of a wrong count. Other problems have none.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) explanation: String,
+    #[serde(rename = "explanation", default, skip_serializing_if = "String::is_empty")]
+    pub(crate) count_explanation: String,
     /// What a failing task has printed, or what a failing check has answered, if somebody has asked a cluster for that.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]
@@ -174,7 +174,7 @@ impl Problem {
             seconds: None,
             outage: false,
             text: String::new(),
-            explanation: String::new(),
+            count_explanation: String::new(),
             output: Vec::new(),
             cause: None,
             never_worked: false,

@@ -29,6 +29,8 @@ pub fn problem(fault: &Fault) -> Problem {
     if let (None, Some(first)) = (&cause, fault.causes.first()) {
         sentences.push(first.explanation.clone());
     }
+    let later_causes = fault.causes.iter().skip(1).filter_map(|cause| entry_clause(&cause.first, fault));
+    sentences.extend(later_causes.map(|clause| format!("In addition, {clause}.")));
     sentences.extend(words::first_negatives(fault));
     let repair = repair(fault);
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
@@ -42,7 +44,7 @@ pub fn problem(fault: &Fault) -> Problem {
             FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
         }),
         text: words::headline(fault),
-        explanation: sentences.join(" "),
+        count_explanation: sentences.join(" "),
         hints: if repair.is_some() { Vec::new() } else { Vec::from_iter(hint(fault)) },
         repair,
         cause,
@@ -50,6 +52,18 @@ pub fn problem(fault: &Fault) -> Problem {
         links: ProblemLinks { next: Some(next), ..ProblemLinks::default() },
         ..Problem::new(Problem::WRONG_COUNT, ProblemObject::Job, &job, mark(&fault.since))
     }
+}
+
+/// Continues a known wrong count. The later replay words it, unless that replay has not seen its cause.
+pub(super) fn continued(known: &Problem, later: &Problem) -> Problem {
+    let mut problem = Problem { since: known.since, id: known.id.clone(), ..later.clone() };
+    if let Some(cause) = &known.cause
+        && later.cause.as_ref().is_none_or(|found| found.index > cause.index)
+    {
+        problem.cause = Some(cause.clone());
+        problem.count_explanation.clone_from(&known.count_explanation);
+    }
+    problem
 }
 
 /// The audit's remedy is a repair if it is needed, works, and can be run at once.

@@ -92,7 +92,7 @@ impl<'p> CauseAttribution<'p> {
     /// Returns true if the act is the problem itself, and adds neither a sender nor an earlier time. The missed heartbeat
     /// of a dead node is an example. The explanation of a wrong count already says that its cause is unknown.
     pub(crate) fn restates(&self, problem: &Problem) -> bool {
-        let Some(cause) = self.act() else { return self.is_unknown() && !problem.explanation.is_empty() };
+        let Some(cause) = self.act() else { return self.is_unknown() && !problem.count_explanation.is_empty() };
         let (Some(act), Some(check)) = (&cause.act, CheckId::named(&problem.check)) else { return false };
         let is_the_symptom = matches!(
             (check, &act.change),

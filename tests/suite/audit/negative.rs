@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
 use super::production::{report, text};
+use crate::ledger::file::released;
 use crate::ledger::queries::rows;
 use crate::support::commands::{check_schema, fixture, run, run_to};
 use crate::support::findings::all;
@@ -74,6 +75,20 @@ fn a_ledger_keeps_the_children_and_the_senders_when_a_later_copy_lacks_their_ent
     for output in [audit, text(1, &["doctor", "culled", &db])] {
         assert!(output.contains("went from running to purged") && output.contains("pipeline"), "{output}");
     }
+}
+
+#[test]
+fn a_ledger_of_an_earlier_release_gets_the_new_explanation_as_it_grows() {
+    let (_dir, db) = released(13, "real-2.0.5-s1-until-180");
+    run_to(1, &["audit", "--until", "200", "--db", &db, &fixture("oracles/real-2.0.5/s1")]);
+    let doctor = text(1, &["doctor", "etl", &db]);
+    assert!(doctor.contains("had children, and entry 162") && doctor.contains("Repair: nomad system"), "{doctor}");
+}
+
+#[test]
+fn all_adds_the_entries_that_took_a_counter_below_zero_again() {
+    let audit = text(1, &["audit", "--all", "--until", "1620", &fixture("horizontal_hey")]);
+    assert!(audit.contains("again: horizontal_hey: Entry 1614 (term 3) took Running to -1"), "{audit}");
 }
 
 #[test]
