@@ -20,6 +20,7 @@ pub mod run;
 pub mod sampled_shares;
 pub mod scrape;
 pub mod served_ui;
+pub mod story;
 pub mod suggestions;
 pub mod synth;
 pub mod table_judge;
