@@ -24,6 +24,7 @@ mod reasoning;
 mod reasons;
 mod repairs;
 mod runs;
+mod scenarios;
 mod settings;
 mod severity;
 mod stops;

@@ -1,0 +1,233 @@
+//! Compares a scenario's claims with `doctor`, and fails a scenario that leaves one of its three parts out.
+
+use jiff::ToSpan;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::support::story::Story;
+
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    Warning,
+    Error,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct Problem {
+    check: String,
+    pub object: String,
+    open: bool,
+    severity: Severity,
+    text: String,
+    cause: Option<Cause>,
+    #[serde(default)]
+    stages: Vec<Stage>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Cause {
+    text: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Stage {
+    check: String,
+}
+
+impl Problem {
+    pub fn all_in(report: &Value) -> Vec<Problem> {
+        Vec::deserialize(&report["problems"]).unwrap()
+    }
+
+    fn involves(&self, check: &str) -> bool {
+        self.check == check || self.stages.iter().any(|stage| stage.check == check)
+    }
+}
+
+/// Something that `doctor` can examine.
+pub trait Cluster {
+    fn problems(&self) -> Vec<Problem>;
+
+    /// Returns the problems once any shortfall has lasted long enough to be listed, if this cluster's time can pass.
+    fn later_problems(&self) -> Option<Vec<Problem>>;
+
+    fn has(&self, object: &str) -> bool;
+}
+
+impl Cluster for Story {
+    fn problems(&self) -> Vec<Problem> {
+        let output = self.ask(&["doctor", "--all", "--json"]);
+        let report = output.json();
+        assert!(report["complete"] == true && output.stderr.is_empty(), "the log is not sound: {}", output.stderr);
+        Problem::all_in(&report)
+    }
+
+    fn later_problems(&self) -> Option<Vec<Problem>> {
+        Some(self.clone().wait(2.minutes()).problems())
+    }
+
+    fn has(&self, object: &str) -> bool {
+        self.has_object(object)
+    }
+}
+
+/// What a scenario has shown of its check so far.
+#[derive(Default)]
+pub struct Scenario {
+    check: &'static str,
+    /// The problem that [`Scenario::fires`] has found.
+    problem: Option<Problem>,
+    has_stated_cause: bool,
+    has_ended: bool,
+    has_look_alike: bool,
+}
+
+impl Scenario {
+    pub fn play(check: &'static str, steps: fn(&mut Scenario)) {
+        let mut scenario = Scenario { check, ..Scenario::default() };
+        steps(&mut scenario);
+        assert!(scenario.problem.is_some(), "the scenario must call `fires`");
+        assert!(scenario.has_stated_cause, "the scenario must call `blames` or `blames_nobody`");
+        assert!(scenario.has_ended, "the scenario must call `ends`");
+        assert!(scenario.has_look_alike, "the scenario must call `spares`");
+    }
+
+    /// Asserts that the check leads an open problem of the object, whose text contains `words`.
+    #[track_caller]
+    pub fn fires(&mut self, cluster: &impl Cluster, object: &str, severity: Severity, words: &str) -> &mut Self {
+        assert!(self.problem.is_none(), "a scenario follows only one problem");
+        let mut problems = of_object(cluster.problems(), object);
+        let Some(position) = problems.iter().position(|problem| problem.open && problem.check == self.check) else {
+            panic!("the check does not fire for {object}: {problems:#?}");
+        };
+        let problem = problems.swap_remove(position);
+        assert_eq!(problem.severity, severity, "{problem:#?}");
+        assert_contains(&problem.text, words);
+        if let Some(later) = cluster.later_problems() {
+            self.assert_explains_any_shortfall(of_object(later, object));
+        }
+        self.problem = Some(problem);
+        self
+    }
+
+    /// Asserts that the problem has a cause, whose text contains `words`.
+    #[track_caller]
+    pub fn blames(&mut self, words: &str) {
+        assert_contains(&self.problem().cause.as_ref().expect("the problem has no cause").text, words);
+        self.has_stated_cause = true;
+    }
+
+    #[track_caller]
+    pub fn blames_nobody(&mut self) {
+        assert!(self.problem().cause.is_none(), "the problem has a cause: {:#?}", self.problem());
+        self.has_stated_cause = true;
+    }
+
+    /// Asserts that the check has never fired for an object that exists. `difference` says why it must not.
+    #[track_caller]
+    pub fn spares(&mut self, cluster: &impl Cluster, object: &str, difference: &str) {
+        assert!(cluster.has(object), "the look-alike {object} does not exist");
+        let found = self.found_in(cluster, object);
+        assert!(found.is_empty(), "the check fires for {object}, although {difference}: {found:#?}");
+        self.has_look_alike = true;
+    }
+
+    /// Asserts that the problem is listed as ended, with `words` in the past tense.
+    #[track_caller]
+    pub fn ends(&mut self, story: &Story, words: &str) {
+        let found = self.found_in(story, &self.problem().object);
+        let [Problem { open: false, text, .. }] = &found[..] else { panic!("the problem does not end: {found:#?}") };
+        assert_contains(text, words);
+        let is_present = words.split(' ').any(|word| ["is", "are", "has", "have", "does", "cannot"].contains(&word));
+        assert!(!is_present, "{words:?} is not in the past tense");
+        self.has_ended = true;
+    }
+
+    /// Takes the place of [`Scenario::ends`] for a running cluster, which does not list a problem that has ended.
+    #[cfg(feature = "live")]
+    #[track_caller]
+    pub fn disappears(&mut self, cluster: &crate::live_cluster::server::PlayedCluster) {
+        let found = self.found_in(cluster, &self.problem().object);
+        assert!(found.is_empty(), "the problem does not end: {found:#?}");
+        self.has_ended = true;
+    }
+
+    #[track_caller]
+    fn problem(&self) -> &Problem {
+        self.problem.as_ref().expect("the check has not fired yet")
+    }
+
+    fn found_in(&self, cluster: &impl Cluster, object: &str) -> Vec<Problem> {
+        let mut problems = of_object(cluster.problems(), object);
+        problems.retain(|problem| problem.involves(self.check));
+        problems
+    }
+
+    /// A check that lacks its role leaves the job's shortfall to a second, vague problem.
+    #[track_caller]
+    fn assert_explains_any_shortfall(&self, mut problems: Vec<Problem>) {
+        problems.retain(|problem| problem.open);
+        let (own, others): (Vec<_>, Vec<_>) = problems.iter().partition(|problem| problem.involves(self.check));
+        let is_unexplained = others.iter().any(|problem| problem.check == "too_few_running");
+        assert!(own.is_empty() || !is_unexplained, "the check may need the role `ExplainsShortfall`: {problems:#?}");
+    }
+}
+
+fn of_object(mut problems: Vec<Problem>, object: &str) -> Vec<Problem> {
+    problems.retain(|problem| problem.object == object);
+    problems
+}
+
+#[track_caller]
+fn assert_contains(text: &str, words: &str) {
+    assert!(!words.is_empty() && text.contains(words), "expected {words:?} in {text:?}");
+}
+
+mod tests {
+    use super::*;
+
+    const CHECK: &str = "node_ineligible";
+
+    fn fire(check: &mut Scenario) -> Story {
+        let mut story = Story::new();
+        check.fires(story.make_ineligible("ash"), "ash", Severity::Warning, "is ineligible").blames("marked");
+        story
+    }
+
+    #[test]
+    #[should_panic = "must call `fires`"]
+    fn an_empty_scenario_fails() {
+        Scenario::play(CHECK, |_| {});
+    }
+
+    #[test]
+    #[should_panic = "must call `ends`"]
+    fn a_scenario_needs_an_end() {
+        Scenario::play(CHECK, |check| drop(fire(check)));
+    }
+
+    #[test]
+    #[should_panic = "must call `spares`"]
+    fn a_scenario_needs_a_look_alike() {
+        Scenario::play(CHECK, |check| {
+            let mut story = fire(check);
+            check.ends(story.make_eligible("ash"), "was ineligible");
+        });
+    }
+
+    #[test]
+    #[should_panic = "does not end"]
+    fn a_moment_before_the_problem_is_not_its_end() {
+        Scenario::play(CHECK, |check| {
+            fire(check);
+            check.ends(&Story::new(), "was ineligible");
+        });
+    }
+
+    #[test]
+    #[should_panic = "does not exist"]
+    fn a_look_alike_must_exist() {
+        Scenario::play(CHECK, |check| check.spares(&Story::new(), "cedar", "it is eligible"));
+    }
+}

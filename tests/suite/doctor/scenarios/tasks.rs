@@ -1,0 +1,110 @@
+//! Tasks that fail, restart or do not start.
+
+use super::*;
+
+pub fn crash_loop(check: &mut Scenario) {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    let api = story.run(&service("api"));
+    let web = story.deploy(web, &service("web").command("/bin/web-2"));
+    story.start(web).wait(2.seconds()).crash_and_restart(web).wait(2.seconds()).crash(web);
+    story.crash(api);
+    check.fires(&story, "web", Error, "is crash-looping").blames("web was updated");
+    check.spares(&story, "api", "it has crashed only once");
+
+    story.wait(15.seconds()).start(web).wait(10.minutes());
+    check.ends(&story, "was crash-looping");
+}
+
+pub fn task_failed(check: &mut Scenario) {
+    let mut story = Story::new();
+    let export = story.run(&batch("export"));
+    let import = story.run(&batch("import"));
+    story.fail(export).succeed(import);
+    check.fires(&story, "export", Error, "ended with exit code 1, and is not restarted").blames_nobody();
+    check.spares(&story, "import", "it exited with 0");
+
+    let export = story.run(&batch("export").command("/bin/export-2"));
+    story.succeed(export);
+    check.ends(&story, "was not restarted");
+}
+
+pub fn cannot_start(check: &mut Scenario) {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    let api = story.run(&service("api"));
+    let web = story.deploy(web, &service("web").command("/bin/wbe"));
+    story.fail_to_start(web, "failed to launch command with executor: file /bin/wbe not found").crash(api);
+    check.fires(&story, "web", Warning, "fails: task main did not start").blames("web was updated");
+    check.spares(&story, "api", "it started before it failed");
+
+    let web = story.deploy(web, &service("web").command("/bin/web"));
+    story.start(web).wait(1.minute());
+    check.ends(&story, "failed: task main did not start");
+}
+
+pub fn template_waiting(check: &mut Scenario) {
+    let mut story = Story::new();
+    let template = r#"{{ with nomadVar "nomad/jobs/web" }}{{ .port }}{{ end }}"#;
+    let web = story.submit(&service("web").template(template)).place("web", "ash");
+    let api = story.submit(&service("api")).place("api", "ash");
+    story.wait_for_variable(web, "nomad/jobs/web").download_artifact(api).wait(1.minute());
+    check.fires(&story, "web", Error, "is missing the variable nomad/jobs/web").blames_nobody();
+    check.spares(&story, "api", "it waits for an artifact");
+
+    story.add_root_key("key").put_variable("nomad/jobs/web", "key").start(web).wait(1.minute());
+    check.ends(&story, "was blocked");
+}
+
+pub fn reschedules_exhausted(check: &mut Scenario) {
+    let mut story = Story::new();
+    let web = story.run(&service("web").without_restarts().without_reschedules());
+    let api = story.run(&service("api").without_restarts());
+    story.fail(web).fail(api);
+    check.fires(&story, "web", Error, "its policy allows no rescheduling").blames_nobody();
+    check.spares(&story, "api", "its policy allows a replacement");
+
+    let web = story.deploy(web, &service("web"));
+    story.start(web).wait(1.minute());
+    check.ends(&story, "its policy allowed no rescheduling");
+}
+
+pub fn frequent_restarts(check: &mut Scenario) {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    let api = story.run(&service("api"));
+    for _ in 0..3 {
+        story.crash_and_restart(web).restart_on_request(api).wait(15.minutes());
+    }
+    check.fires(&story, "web", Error, "keeps restarting: task main restarted 3 times").blames_nobody();
+    check.spares(&story, "api", "somebody asked for its restarts");
+
+    story.wait(30.minutes());
+    check.ends(&story, "kept restarting");
+}
+
+pub fn still_running(check: &mut Scenario) {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    let api = story.run(&service("api"));
+    story.stop_job(web).wait(1.minute()).stop_job(api).wait(30.seconds());
+    check.fires(&story, "web", Warning, "still runs allocation").blames("web was stopped");
+    check.spares(&story, "api", "it was told to stop only 30 seconds ago");
+
+    story.shut_down(web);
+    check.ends(&story, "still ran allocation");
+}
+
+pub fn stale_service(check: &mut Scenario) {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    let api = story.run(&service("api"));
+    story.register_service(api, "api-http").stop_job(api);
+    // The registration arrives too late for the servers to remove it with its allocation.
+    story.stop_job(web).shut_down(web).register_service(web, "web-http").wait(30.seconds());
+    check.fires(&story, "web-http", Error, "still points to 192.0.2.1:8080").blames_nobody();
+    check.spares(&story, "api-http", "its allocation is still shutting down");
+
+    story.deregister_service("web-http");
+    check.ends(&story, "still pointed to");
+}
