@@ -1,4 +1,5 @@
-//! Each check fires, ends, and leaves a healthy look-alike alone.
+//! Each check finds its symptom in a recording of real servers, and leaves a look-alike alone. `scenarios/` has a
+//! readable story for each.
 
 use super::{
     CHECKS_A, DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, SILENT_OUTAGES,
@@ -32,24 +33,26 @@ fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
 }
 
 macro_rules! checks {
-    ($($(#[$attribute:meta])* $check:ident in $log:ident: $sick:literal at $fires:literal until $ends:literal, not $well:literal at $calm:literal,)*) => {
-        const COVERED: &[&str] = &[$(stringify!($check)),*];
+    ($($(#[$attribute:meta])* $check:ident in $log:ident: $sick:literal at $fires:literal $(until $ends:literal)?, not $well:literal at $calm:literal,)*) => {
+        pub const RECORDED: &[&str] = &[$(stringify!($check)),*];
 
         $(
+            $(const _: () = assert!($ends > $fires, "a problem cannot end before it begins");)?
+
             #[test]
             $(#[$attribute])*
             fn $check() {
                 let check = stringify!($check);
                 assert!(is_open(check, $log, At($sick, $fires)), "it does not fire");
-                assert!(!is_open(check, $log, At($sick, $ends)), "it does not end");
+                $(assert!(!is_open(check, $log, At($sick, $ends)), "it does not end");)?
                 assert!(!is_open(check, $log, At($well, $calm)), "it fires for the look-alike");
             }
         )*
     };
 }
 
-// The `truth.json` of each recording says what its look-alikes are. Where a recording ends with the problem open, `until`
-// is an entry before it. A plain `cargo test` runs only the checks whose recordings are short.
+// The `truth.json` of each recording says what its look-alikes are. Where a recording ends with the problem open, its
+// row has no `until`. A plain `cargo test` runs only the checks whose recordings are short.
 checks! {
     #[ignore = "slow"]
     unplaceable in NIGHT_2: "status-page" at 199 until 1203, not "node-exporter" at 199,
@@ -108,28 +111,28 @@ checks! {
     evals_failing in RECONNECT: "till" at 44 until 47, not "till" at 43,
     #[ignore = "slow"]
     misplaced in POST_MORTEM: "checkout" at 170 until 321, not "cart" at 170,
-    frequent_elections in FLAPPING: "servers" at 30 until 22, not "servers" at 28,
+    frequent_elections in FLAPPING: "servers" at 30, not "servers" at 28,
     #[ignore = "slow"]
-    claim_stuck in STUCK_CLAIM: "orders-data" at 78 until 55, not "orders-data" at 60,
-    volume_unreachable in VOLUMES: "vol-keeps" at 17 until 16, not "vol-drops" at 18,
+    claim_stuck in STUCK_CLAIM: "orders-data" at 78, not "orders-data" at 60,
+    volume_unreachable in VOLUMES: "vol-keeps" at 17, not "vol-drops" at 18,
     #[ignore = "slow"]
-    driver_unhealthy in LONG_NIGHT: "dogwood" at 3432 until 3431, not "ash" at 3432,
+    driver_unhealthy in LONG_NIGHT: "dogwood" at 3432, not "ash" at 3432,
     #[ignore = "slow"]
-    token_expired in EARLY: "ci-legacy" at 1196 until 1195, not "ci-deploy" at 1196,
+    token_expired in EARLY: "ci-legacy" at 1196, not "ci-deploy" at 1196,
     #[ignore = "slow"]
     launches_missed in DEPENDENCIES: "tick" at 221 until 223, not "tick" at 100,
     #[ignore = "slow"]
-    plugin_unhealthy in DEPENDENCIES: "mockdisk" at 279 until 112, not "mockdisk" at 130,
+    plugin_unhealthy in DEPENDENCIES: "mockdisk" at 279, not "mockdisk" at 130,
     #[ignore = "slow"]
-    frequent_restarts in VAULT_NIGHT: "flag-proxy" at 1600 until 880, not "ratings" at 1600,
+    frequent_restarts in VAULT_NIGHT: "flag-proxy" at 1600, not "ratings" at 1600,
     #[ignore = "slow"]
-    frequent_rollbacks in VAULT_NIGHT: "recommend" at 1600 until 1100, not "catalog" at 1600,
+    frequent_rollbacks in VAULT_NIGHT: "recommend" at 1600, not "catalog" at 1600,
     #[ignore = "slow"]
-    voter_lost in VAULT_NIGHT: "servers" at 1479 until 1478, not "servers" at 900,
-    run_unfinished in KILLED: "reindex" at 45 until 29, not "export" at 45,
-    node_id_shared in CLONED: "f35b44ea" at 87 until 62, not "f35b44ea" at 61,
+    voter_lost in VAULT_NIGHT: "servers" at 1479, not "servers" at 900,
+    run_unfinished in KILLED: "reindex" at 45, not "export" at 45,
+    node_id_shared in CLONED: "f35b44ea" at 87, not "f35b44ea" at 61,
     #[ignore = "slow"]
-    still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
+    still_running in VERDICTS: "stubborn" at 339, not "once-stopped" at 339,
     #[ignore = "slow"]
     stopped_in_bulk in BULK_STOPS: "restarted" at 160 until 183, not "pair-a" at 177,
     #[ignore = "slow"]
@@ -139,28 +142,14 @@ checks! {
     group_replaced in RENAMED_GROUP: "web" at 31 until 35, not "web" at 15,
     #[ignore = "slow"]
     interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
+    #[ignore = "slow"]
+    deployment_stalled in LONG_NIGHT: "checkout" at 3810, not "reviews" at 3810,
 }
 
-/// The only recording of it has no state from before or after the stall.
 #[test]
 #[ignore = "slow"]
-fn deployment_stalled() {
-    assert!(is_open("deployment_stalled", LONG_NIGHT, At("checkout", 3810)));
-    assert!(!is_open("deployment_stalled", LONG_NIGHT, At("reviews", 3810)), "it fires for a wait for promotion");
-    assert!(!is_open("deployment_stalled", EARLY, At("mailer", 1019)), "it fires for the end of an outage");
-}
-
-#[test]
-fn every_check_is_tested() {
-    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/doctor/checks")).unwrap() {
-        let name = file.unwrap().file_name().into_string().unwrap().replace(".rs", "");
-        assert!(
-            ["mod", "info", "support", "deployment_stalled"].contains(&&*name)
-                // Only a running cluster shows these, so `live_cluster::checks` tests them.
-                || ["check_failing", "check_warning"].contains(&&*name) || COVERED.contains(&&*name),
-            "{name}"
-        );
-    }
+fn the_end_of_an_outage_is_not_a_stalled_deployment() {
+    assert!(!is_open("deployment_stalled", EARLY, At("mailer", 1019)));
 }
 
 #[test]

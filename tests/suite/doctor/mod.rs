@@ -22,6 +22,7 @@ mod nights;
 mod outages;
 mod reasoning;
 mod reasons;
+mod recipe;
 mod repairs;
 mod runs;
 mod scenarios;
