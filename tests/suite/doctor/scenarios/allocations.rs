@@ -19,9 +19,9 @@ pub fn allocs_lost(check: &mut Scenario) {
     let agent = story.run(&system("agent").constraint("${node.unique.name}", "ash"));
     story.go_down("ash").mark_lost(web).mark_lost(agent);
     let web = story.replace(web, "birch");
-    story.wait(20.seconds());
+    story.wait(20.seconds()).come_back("ash");
     check.fires(&story, "web", Error, "lost 1 allocation on ash").blames("ash stopped sending heartbeats");
-    check.spares(&story, "agent", "a system job belongs only on nodes that are up");
+    check.spares(&story, "agent", "a system job gets no replacement on another node");
 
     story.start(web).wait(1.minute());
     check.ends(&story, "lost 1 allocation");

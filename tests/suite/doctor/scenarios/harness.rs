@@ -50,7 +50,9 @@ pub trait Cluster {
     fn problems(&self) -> Vec<Problem>;
 
     /// Returns the problems once any shortfall has lasted long enough to be listed, if this cluster's time can pass.
-    fn later_problems(&self) -> Option<Vec<Problem>>;
+    fn later_problems(&self) -> Vec<Problem> {
+        self.problems()
+    }
 
     fn has(&self, object: &str) -> bool;
 }
@@ -63,8 +65,8 @@ impl Cluster for Story {
         Problem::all_in(&report)
     }
 
-    fn later_problems(&self) -> Option<Vec<Problem>> {
-        Some(self.clone().wait(2.minutes()).problems())
+    fn later_problems(&self) -> Vec<Problem> {
+        self.clone().wait(2.minutes()).problems()
     }
 
     fn has(&self, object: &str) -> bool {
@@ -104,9 +106,7 @@ impl Scenario {
         let problem = problems.swap_remove(position);
         assert_eq!(problem.severity, severity, "{problem:#?}");
         assert_contains(&problem.text, words);
-        if let Some(later) = cluster.later_problems() {
-            self.assert_explains_any_shortfall(of_object(later, object));
-        }
+        self.assert_explains_any_shortfall(of_object(cluster.later_problems(), object));
         self.problem = Some(problem);
         self
     }
@@ -169,7 +169,7 @@ impl Scenario {
     fn assert_explains_any_shortfall(&self, mut problems: Vec<Problem>) {
         problems.retain(|problem| problem.open);
         let (own, others): (Vec<_>, Vec<_>) = problems.iter().partition(|problem| problem.involves(self.check));
-        let is_unexplained = others.iter().any(|problem| problem.check == "too_few_running");
+        let is_unexplained = others.iter().any(|problem| problem.involves("too_few_running"));
         assert!(own.is_empty() || !is_unexplained, "the check may need the role `ExplainsShortfall`: {problems:#?}");
     }
 }

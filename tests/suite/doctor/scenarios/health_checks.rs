@@ -11,10 +11,6 @@ impl Cluster for PlayedCluster {
         Problem::all_in(&self.run(1, "doctor --json").json())
     }
 
-    fn later_problems(&self) -> Option<Vec<Problem>> {
-        None
-    }
-
     /// The report names only the jobs with a problem, so a look-alike must have one of another check.
     fn has(&self, job: &str) -> bool {
         self.problems().iter().any(|problem| problem.object == job)
