@@ -36,7 +36,7 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 #[doc(hidden)]
-pub use acts::schedule::launches_after;
+pub use model::schedule::launches_after;
 pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;
 pub use raftscope_engine::{error, replay, rows, types};
@@ -64,6 +64,7 @@ pub mod ledger;
 pub mod live;
 #[doc(hidden)]
 pub mod metrics;
+mod model;
 mod moved;
 pub mod questions;
 pub mod record;

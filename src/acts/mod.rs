@@ -29,8 +29,6 @@ pub(crate) mod pairs;
 pub(crate) mod placement;
 mod read;
 pub(crate) mod released;
-pub(crate) mod resource;
-pub(crate) mod schedule;
 pub(crate) mod secrets;
 pub(crate) mod senders;
 pub(crate) mod storage;

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::message::message;
-use super::resource::Resource;
 use crate::entry::redact::{Redactor, holds_marker, suggests_credential};
+use crate::model::resources::Resource;
 use crate::rows::Row;
 
 /// A longer meta value can be a secret that the search for credentials misses.

@@ -12,6 +12,7 @@ pub(crate) use super::job_changes::is_same;
 use super::job_changes::{self, JobChange};
 use crate::entry::redact::CredentialVariables;
 use crate::fsm::row::Job;
+use crate::model::JobModel;
 use crate::rows::{Bodies, Row, StateRow};
 use crate::types::{Index, JobKey};
 
@@ -122,6 +123,10 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
         self.kept.row(self.rows).unwrap_or(&Row::Null)
     }
 
+    pub fn model(self) -> JobModel<'h> {
+        JobModel::of(self.row())
+    }
+
     /// Returns the version that this one replaced, if Nomad still keeps it.
     pub fn before(self) -> Option<Self> {
         let is_next = self.older.last()?.job.version.checked_add(1) == Some(self.number());
@@ -133,8 +138,8 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
         self.before().map(HistoryVersion::row)
     }
 
-    fn older_rows(self) -> impl Iterator<Item = &'h Row> {
-        self.older.iter().filter_map(move |older| older.row(self.rows))
+    fn older_models(self) -> impl Iterator<Item = JobModel<'h>> {
+        self.older.iter().filter_map(move |older| older.row(self.rows)).map(JobModel::of)
     }
 
     /// Returns `None` for a stop, and if the previous version is gone.
@@ -147,14 +152,14 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
 
     /// Returns the time of the version in Unix nanoseconds, or `None` if it can have inherited its time.
     pub fn time(self) -> Option<i64> {
-        let time = self.row().int("SubmitTime");
-        self.older_rows().all(|older| older.int("SubmitTime") < time).then_some(time)
+        let time = self.model().submit_time();
+        self.older_models().all(|older| older.submit_time() < time).then_some(time)
     }
 
     /// Returns the accessor of the token that submitted the version, if that is certain.
     pub fn submitter(self) -> Option<&'h str> {
-        let accessor = self.row().text("NomadTokenID");
-        (!accessor.is_empty() && self.source() == VersionSource::Submission).then_some(accessor)
+        let accessor = self.model().token_accessor()?;
+        (self.source() == VersionSource::Submission).then_some(accessor)
     }
 
     /// Stops, scalings, reverts and children copy a version together with its `NomadTokenID`. That field names the
@@ -165,24 +170,14 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
             return VersionSource::Stop;
         }
         // A revert can have copied a version that Nomad has dropped since, file and all.
-        if job.stop || !job.parent_id.is_empty() || self.older_rows().count() as u64 != job.version {
+        if job.stop || !job.parent_id.is_empty() || self.older_models().count() as u64 != job.version {
             return VersionSource::Unknown;
         }
-        let own = unscaled(self.row());
-        let is_original = |other: &Row| {
-            other["NomadTokenID"] == own["NomadTokenID"] && job_changes::changes(&unscaled(other), &own).is_empty()
+        let own = self.model().unscaled();
+        let is_original = |other: JobModel<'_>| {
+            other.token_accessor() == self.model().token_accessor()
+                && job_changes::changes(&other.unscaled(), &own).is_empty()
         };
-        if self.older_rows().any(is_original) { VersionSource::Unknown } else { VersionSource::Submission }
+        if self.older_models().any(is_original) { VersionSource::Unknown } else { VersionSource::Submission }
     }
-}
-
-/// Returns the row with all counts 0, which a scaling leaves the same.
-fn unscaled(job: &Row) -> Row {
-    let mut unscaled = job.clone();
-    for group in unscaled.list_mut("TaskGroups") {
-        group.set("Count", 0);
-        // Stops and starts switch the policy off and on.
-        group.set("Scaling", Row::Null);
-    }
-    unscaled
 }

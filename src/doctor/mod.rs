@@ -54,9 +54,9 @@ use crate::health::TrackedRequest;
 #[doc(hidden)]
 pub use crate::health::live_checks::LiveChecks;
 use crate::health::outages::ShortfallQueue;
-use crate::health::resources::TaskAccounting;
 use crate::health::stored::StoredValues;
 use crate::health::timeline::JobAvailability;
+use crate::model::resources::TaskAccounting;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;

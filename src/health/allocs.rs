@@ -8,12 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::counts::AllocPhase;
 use super::live_checks::{AllocChecks, CheckVerdict};
-use super::needs::{GroupNeeds, TaskStage};
 use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
-use super::thresholds::{DEFAULT_HEALTHY_DEADLINE, STEADY_RUN, UNRELATED_FAILURES};
+use super::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use super::{HealthRecord, TrackedRequest};
 use crate::acts::job_key;
 use crate::acts::tasks::{ClientMessage, TaskWait};
@@ -23,6 +22,9 @@ use crate::entry::body::task_events::AllocTasks;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Origin, Source};
 use crate::fsm::state::State;
+use crate::model::TaskStage;
+use crate::model::needs::GroupNeeds;
+use crate::model::settings::DEFAULT_HEALTHY_DEADLINE;
 use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -93,7 +95,7 @@ impl TrackedAlloc {
     /// Nomad's verdict, but gives time only to the checks that Consul has registered again and has yet to run.
     fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, moment: GraceMoment<'_>) -> bool {
         let GraceMoment { now, state, stored } = moment;
-        let needs = self.job.map(|job| stored.needs(job)).unwrap_or_default();
+        let needs = stored.needs(self.job);
         let deadline = needs.group(&row.task_group).map_or(DEFAULT_HEALTHY_DEADLINE, |group| group.healthy_deadline);
         let is_recent = |start: Mark| now.elapsed(start).is_some_and(|age| age < deadline);
         let updated =
@@ -233,7 +235,7 @@ impl TrackedAlloc {
         match row.health.and_then(|health| health.healthy) {
             Some(true) => self.failed_checks = None,
             Some(false) if self.failed_checks.is_none() && !self.has_verdict && self.unhealthy_message().is_some() => {
-                let needs = self.job.map(|job| stored.needs(job)).unwrap_or_default();
+                let needs = stored.needs(self.job);
                 let has_run_long_enough = |group: &GroupNeeds, task: &TrackedTask| {
                     let ran = task.last_start().and_then(|start| at.since(start));
                     group.stage(&task.name) != Some(TaskStage::Main)

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::allocs::TrackedAlloc;
+use super::fit::Objection;
 use super::hindsight::Doubt;
 use super::losses::{Loss, Recurrence};
-use super::needs::{GroupNeeds, Objection};
 use super::nodes::TrackedNode;
 use super::restart_history::RestartTally;
 use super::runs::FailedTaskFacts;
@@ -21,6 +21,7 @@ use super::timeline::{AllocStanding, Correction, GroupAllocs};
 use crate::acts::trouble::Trouble;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job, is_on_every_node};
+use crate::model::needs::GroupNeeds;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

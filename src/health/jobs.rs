@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::counts::JobAllocs;
 use super::evals::{EvalRate, FailedEvals, Unplaced};
-use super::needs::JobNeeds;
 use super::recount::is_finished_run;
 use super::rollouts::Rollout;
 use super::run_tally::RunTally;
@@ -16,6 +15,7 @@ use super::timeline::Timeline;
 use super::{HealthRecord, Mark};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
+use crate::model::needs::JobNeeds;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::Mark;
-use super::constraints::resolve;
-use super::resources::{NodeCapacity, ResourceAmounts};
+use super::capacity::NodeCapacity;
 use super::stored::StoredValues;
 use crate::acts::node_changes::{is_version, shown_meta};
 pub use crate::acts::node_events::{NodeTurn, NodeTurnKind};
 use crate::acts::{is_lost, message, node_events, short};
 use crate::entry::body::details::NodeDetails;
 use crate::fsm::row::Node;
+use crate::model::constraints::resolve;
+use crate::model::resources::ResourceAmounts;
 use crate::types::Index;
 
 #[derive(Serialize, Deserialize)]

@@ -9,7 +9,6 @@ use super::counts::{AllocPhase, JobAllocs};
 use super::hindsight::AllocUpdate;
 use super::live_checks::CheckVerdict;
 use super::losses::{Loss, Recurrence};
-use super::needs::{JobNeeds, TaskStage};
 use super::rollouts::Rollout;
 use super::statuses::JobType;
 use super::stored::StoredValues;
@@ -18,6 +17,8 @@ use super::{HealthRecord, Mark};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
+use crate::model::TaskStage;
+use crate::model::needs::JobNeeds;
 use crate::types::JobKey;
 
 /// Finished runs are most of a large state, and no check looks into them.

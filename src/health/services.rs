@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::HealthRecord;
 use super::Mark;
-use super::needs::JobNeeds;
 use super::thresholds::WITHDRAWN_SERVICE_MEMORY;
 use crate::fsm::table::RowKey;
+use crate::model::needs::JobNeeds;
 use crate::types::JobKey;
 
 /// The jobs that provide each service, by its namespace and name.
@@ -25,13 +25,17 @@ impl HealthRecord {
     pub(super) fn declare_services(&mut self, job: &JobKey, needs: Option<&JobNeeds>) {
         let key = |name: &str| RowKey::new(job.namespace.clone(), name);
         let old = self.job(job).needs.clone();
-        for name in old.iter().flat_map(|old| old.groups()).flat_map(|group| &group.services) {
-            let providers = self.providers.get_mut(&key(name)).into_iter().flatten();
-            providers
-                .filter(|provider| provider.job == *job)
-                .for_each(|provider| _ = provider.withdrawn.get_or_insert(self.now));
+        for name in old.iter().filter_map(|old| old.groups()).flatten().flat_map(|group| &group.services) {
+            let Some(providers) = self.providers.get_mut(&key(name)) else { continue };
+            // A version that cannot be read shows neither that it provides the service, nor that it withdraws it.
+            if needs.is_some_and(|needs| !needs.is_known()) {
+                providers.retain(|provider| provider.job != *job);
+            }
+            for provider in providers.iter_mut().filter(|provider| provider.job == *job) {
+                provider.withdrawn.get_or_insert(self.now);
+            }
         }
-        for group in needs.iter().flat_map(|needs| needs.groups()) {
+        for group in needs.iter().filter_map(|needs| needs.groups()).flatten() {
             for name in &group.services {
                 let providers = self.providers.entry(key(name)).or_default();
                 providers.retain(|provider| provider.job != *job || provider.withdrawn.is_none());

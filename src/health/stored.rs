@@ -6,15 +6,15 @@ use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::group_settings::GroupSettings;
-use super::needs::JobNeeds;
-use super::resources::{ResourceAmounts, TaskAccounting};
-use crate::entry::body::details::JobDetails;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::{Job, Origin};
 use crate::fsm::state::State;
+use crate::model::JobModel;
+use crate::model::needs::JobNeeds;
+use crate::model::resources::{ResourceAmounts, TaskAccounting};
+use crate::model::settings::{GroupSettings, RescheduleLimit, groups_without_reschedule_limit};
 use crate::rows::bodies::Body;
 use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
 use crate::types::Index;
@@ -27,7 +27,7 @@ pub struct StoredValues<'b> {
     pub accounting: TaskAccounting,
     jobs: Cache<Origin, Option<Rc<Row>>>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>>,
-    demands: Cache<(Origin, Arc<str>), ResourceAmounts>,
+    demands: Cache<(Origin, Arc<str>), Option<ResourceAmounts>>,
     settings: Cache<(Origin, Arc<str>), Option<Rc<GroupSettings>>>,
     /// For each job, the groups whose reschedule policy is unlimited.
     unlimited_groups: Cache<Origin, Rc<[String]>>,
@@ -58,6 +58,10 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
 pub struct StoredValue(Option<Body>);
 
 impl StoredValue {
+    fn reader(&self) -> Option<Reader<'_>> {
+        self.0.as_ref().map(|body| Reader::at(&body.bytes, body.offset))
+    }
+
     pub fn read<'v, T: Wire<'v> + Default>(&'v self) -> T {
         self.0.as_ref().map(|body| read_at(&body.bytes, body.offset as u64)).unwrap_or_default()
     }
@@ -105,33 +109,36 @@ impl<'b> StoredValues<'b> {
         self.variables.follow_state(state, self.bodies);
     }
 
-    /// Returns what one allocation of a group asks for.
-    pub fn demand(&self, job: Origin, group: &Arc<str>) -> ResourceAmounts {
-        self.demands.get((job, group.clone()), || self.demand_in(&self.job(job).unwrap_or_default(), group))
+    /// Returns what one allocation of a group asks for, or `None` if the job cannot be read.
+    pub fn demand(&self, job: Origin, group: &Arc<str>) -> Option<ResourceAmounts> {
+        self.demands.get((job, group.clone()), || Some(self.demand_in(&*self.job(job)?, group)))
     }
 
-    /// Returns what one allocation of a group asks for. `job` is the row of any version of its job.
+    /// Returns what one allocation of a group asks for. A version that lacks the group asks for nothing.
     pub fn demand_in(&self, job: &Row, group: &str) -> ResourceAmounts {
-        ResourceAmounts::of_group(named(job, "TaskGroups", group), self.accounting)
+        JobModel::of(job)
+            .group(group)
+            .map(|group| ResourceAmounts::of_group(group, self.accounting))
+            .unwrap_or_default()
     }
 
     /// Returns `None` if the job cannot be read, or lacks the group.
     pub fn settings(&self, job: Origin, group: &Arc<str>) -> Option<Rc<GroupSettings>> {
-        self.settings.get((job, group.clone()), || GroupSettings::of(&*self.job(job)?, group).map(Rc::new))
+        self.settings
+            .get((job, group.clone()), || GroupSettings::of(JobModel::of(&*self.job(job)?).group(group)?).map(Rc::new))
     }
 
-    /// Whether the job says that a group is rescheduled without limit. Each failed allocation raises this question.
-    pub fn reschedules_without_limit(&self, job: Origin, group: &str) -> bool {
-        let unlimited = self.unlimited_groups.get(job, || {
-            let value = self.value(job);
-            let groups = value.read::<JobDetails<'_>>().groups;
-            groups.iter().filter(|one| one.reschedule.is_unlimited).map(|one| one.name.to_string()).collect()
-        });
-        unlimited.iter().any(|name| name == group)
+    /// Returns `None` if the group is rescheduled without limit, or if the job cannot be read.
+    pub fn reschedule_limit(&self, job: Origin, group: &Arc<str>) -> Option<RescheduleLimit> {
+        let read = || self.value(job).reader().into_iter().flat_map(groups_without_reschedule_limit).collect();
+        if self.unlimited_groups.get(job, read).iter().any(|name| **name == **group) {
+            return None;
+        }
+        self.settings(job, group)?.reschedule_limit()
     }
 
-    pub fn needs(&self, job: Origin) -> Rc<JobNeeds> {
-        Rc::new(JobNeeds::of(&self.value(job).read()))
+    pub fn needs(&self, job: impl Into<Option<Origin>>) -> Rc<JobNeeds> {
+        Rc::new(self.value(job).reader().map_or(JobNeeds::UNKNOWN, JobNeeds::decode))
     }
 
     pub fn was_all_readable(&self) -> bool {
@@ -143,9 +150,4 @@ impl Bodies for StoredValues<'_> {
     fn body(&self, origin: Origin) -> Result<Body, RowError> {
         self.bodies.body(origin).inspect_err(|_| self.has_failed.set(true))
     }
-}
-
-/// The group or task of that name in a list of them; null if there is none.
-pub fn named<'r>(owner: &'r Row, list: &str, name: &str) -> &'r Row {
-    owner.list(list).iter().find(|item| item.text("Name") == name).unwrap_or(&Row::Null)
 }

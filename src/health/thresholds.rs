@@ -26,10 +26,6 @@ pub const ROUTINE_TEMPLATE_RESTARTS: SignedDuration = seconds(90);
 pub const CLOCK_TOLERANCE: SignedDuration = seconds(3);
 /// A client that has contact reports an event within this time.
 pub const TIME_TO_REPORT: SignedDuration = seconds(10);
-/// A client may take this long to notice that a check has failed for the last time, and to stop the task.
-pub const TIME_TO_ACT_ON_CHECK: SignedDuration = seconds(2);
-/// A task that has run for this long counts as steady, even if its check could only stop it later.
-pub const LONGEST_CHECK_WINDOW: SignedDuration = minutes(60);
 /// A signal explains an exit within this time.
 pub const SIGNAL_EFFECT: SignedDuration = seconds(10);
 /// The time of a task's next attempt is worth saying if it is at least this long after the failure.
@@ -105,8 +101,6 @@ pub const OVERDUE_RUN: SignedDuration = seconds(30);
 pub const SURVIVAL_WITHOUT_SERVICE: SignedDuration = minutes(5);
 /// A task that fails this long after a service was withdrawn has another reason.
 pub const WITHDRAWN_SERVICE_MEMORY: SignedDuration = minutes(60);
-/// The time that Nomad gives a new allocation to become healthy, unless its job says otherwise.
-pub const DEFAULT_HEALTHY_DEADLINE: SignedDuration = minutes(5);
 /// An effect can be reported this long before or after its cause.
 pub const REPORT_DELAY: SignedDuration = minutes(1);
 /// Nodes that go down this close together have probably failed for one reason.

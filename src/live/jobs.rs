@@ -15,6 +15,7 @@ use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
+use crate::rows::Row;
 use crate::types::JobKey;
 
 /// Of the runs of a parent that have succeeded, only this many of the newest are read. No check looks into the others.
@@ -65,7 +66,7 @@ pub(super) struct JobSpecs {
     /// The versions that some allocation has, for each job whose versions were asked for.
     pub in_use: HashMap<JobKey, BTreeMap<u64, VersionSpec>>,
     /// The current version of each periodic job.
-    pub periodic: HashMap<JobKey, Value>,
+    pub periodic: HashMap<JobKey, Row>,
 }
 
 type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedAlloc>>;
@@ -156,7 +157,7 @@ impl JobSpecs {
         let row = Value::Object(row);
         state.add(TableName::Jobs, &row)?;
         if job.periodic {
-            self.periodic.insert(job.key(), row);
+            self.periodic.insert(job.key(), Row::from(row));
         }
         Ok(())
     }

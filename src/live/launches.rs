@@ -6,17 +6,16 @@
 use std::collections::{BTreeSet, HashMap};
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::failure::LiveError;
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedJob, OfJob};
 use super::{LivePurpose, ReadPlan};
-use crate::acts::schedule::launches_after;
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
-use crate::rows::Row;
+use crate::model::JobModel;
 use crate::types::JobKey;
 
 pub(super) fn add(
@@ -43,7 +42,7 @@ pub(super) fn add(
     for job in &lists.jobs {
         let Some(spec) = specs.periodic.get(&job.key()) else { continue };
         let children = children.get(&job.key()).map_or(&[][..], Vec::as_slice);
-        match last_launch(job, spec, children, now, |child| last_changes.get(&child.key()).copied()) {
+        match last_launch(job, JobModel::of(spec), children, now, |child| last_changes.get(&child.key()).copied()) {
             Some(time) => {
                 let row = json!({"ID": job.id, "Namespace": job.namespace, "Launch": time.to_string()});
                 state.add(TableName::PeriodicLaunches, &row)?;
@@ -64,7 +63,7 @@ pub(super) fn add(
 /// `last_change` returns when an allocation of a child last changed, in nanoseconds.
 fn last_launch(
     job: &ListedJob,
-    spec: &Value,
+    spec: JobModel<'_>,
     children: &[&ListedJob],
     now: Timestamp,
     last_change: impl Fn(&ListedJob) -> Option<i64>,
@@ -72,11 +71,14 @@ fn last_launch(
     let Some(newest) = children.iter().max_by_key(|child| child.create_index) else {
         let counts = job.job_summary["Children"].as_object()?;
         let has_never_launched = counts.values().all(|count| count.as_i64() == Some(0));
-        return Timestamp::from_nanosecond(spec["SubmitTime"].as_i64().filter(|_| has_never_launched)?.into()).ok();
+        if !has_never_launched || spec.submit_time() == 0 {
+            return None;
+        }
+        return Timestamp::from_nanosecond(spec.submit_time().into()).ok();
     };
     let launched = Timestamp::from_second(newest.id.rsplit_once("/periodic-")?.1.parse().ok()?).ok()?;
-    let next = launches_after(&Row::from(spec["Periodic"].clone()), launched).next();
-    let has_blocked_others = spec["Periodic"]["ProhibitOverlap"] == true;
+    let next = spec.periodic().launches_after(launched).next();
+    let has_blocked_others = spec.periodic().prohibits_overlap();
     // A child that was still there when the next one was due can have outlived that one.
     let ended = last_change(newest)
         .filter(|_| newest.status == "dead")

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::api::{ApiPath, NamedRow, NomadApi};
 use super::failure::{LiveError, RequestFailure};
-use crate::health::constraints::is_glob_match;
+use crate::model::constraints::is_glob_match;
 
 /// A right within a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

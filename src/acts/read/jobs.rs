@@ -19,6 +19,7 @@ use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
 use crate::fsm::row::{Job, Origin};
+use crate::model::JobModel;
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 
@@ -234,7 +235,10 @@ impl ActReader<'_> {
 fn compare(edit: JobEdit, before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
     let (changes, hidden) = job_changes::changes_and_values(before, after);
     values.extend(hidden);
-    if changes.is_empty() && edit == JobEdit::Updated && before["NomadTokenID"] != after["NomadTokenID"] {
+    if changes.is_empty()
+        && edit == JobEdit::Updated
+        && JobModel::of(before).token_accessor() != JobModel::of(after).token_accessor()
+    {
         return vec![JobChange::Submitter];
     }
     changes

@@ -5,12 +5,11 @@ use jiff::{SignedDuration, Timestamp};
 use super::requests::Request;
 use super::{ActReader, jobs};
 use crate::acts::JobAction;
-use crate::acts::schedule::{is_readable, late_by, launches_after};
 use crate::entry::body::job::JobBody;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::table::TableName;
+use crate::model::JobModel;
 use crate::replay::clock::EntryTime;
-use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
 /// A launch that is submitted this soon after the second in its ID counts as scheduled, unless the leader is new. This
@@ -56,21 +55,22 @@ impl ActReader<'_> {
             return None;
         }
         let job = self.job_row(spec)?;
-        let periodic = &job["Periodic"];
-        if launches_after(periodic, Timestamp::from_second(second - 1).ok()?).next() == Some(time) {
+        let job = JobModel::of(&job);
+        let periodic = job.periodic();
+        if periodic.launches_after(Timestamp::from_second(second - 1).ok()?).next() == Some(time) {
             return (delay >= LATE).then_some(JobAction::LaunchedLate { seconds: delay.as_secs() });
         }
         if !can_catch_up {
-            return (delay.as_secs() == 0 && is_readable(periodic)).then_some(JobAction::LaunchForced);
+            return (delay.as_secs() == 0 && periodic.is_readable()).then_some(JobAction::LaunchForced);
         }
         // A new leader launches once for all that was missed. Somebody can force a launch at that time too, but then
         // nothing is missing, or an earlier run keeps the leader from launching.
-        if periodic["ProhibitOverlap"] == Row::Bool(true) && !runs_alone(parent, request) {
+        if periodic.prohibits_overlap() && !runs_alone(parent, request) {
             return None;
         }
-        let updated = Timestamp::from_nanosecond(job.int("SubmitTime").into()).ok()?;
+        let updated = Timestamp::from_nanosecond(job.submit_time().into()).ok()?;
         let previous = self.previous_launch(parent, request).map_or(updated, |previous| previous.max(updated));
-        Some(JobAction::LaunchedLate { seconds: late_by(periodic, previous, time)?.as_secs() })
+        Some(JobAction::LaunchedLate { seconds: periodic.late_by(previous, time)?.as_secs() })
     }
 
     /// `None` if the job has not been launched since the state or the log began to know it.

@@ -72,7 +72,8 @@ fn drain_message(node: CheckedNode<'_>) -> Option<String> {
 }
 
 fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
-    let (spec, needs) = (job.spec(), job.needs());
+    let Some(spec) = job.spec() else { return false };
+    let needs = job.needs();
     job.unplaced_group().is_some()
         && job.groups_below_count().all(|group| {
             let Some(needs) = needs.group(&group.name) else { return false };
@@ -80,7 +81,7 @@ fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
             let held = here.filter(|alloc| !alloc.is_terminal()).count() as i64;
             let missing = group.count - job.counts(&group.name).placed();
             needs.has_known_constraints(node.tracked)
-                && Footprint::new(job, &spec, needs).room_on(node) >= missing.saturating_add(held)
+                && Footprint::new(job, spec, needs).room_on(node) >= missing.saturating_add(held)
         })
 }
 

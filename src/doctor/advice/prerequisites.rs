@@ -22,9 +22,8 @@ use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
-use crate::rows::Row;
+use crate::model::{JobModel, TaskModel};
 
 /// Returns what the tasks that a repair starts will need.
 pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> BTreeSet<DependencyId> {
@@ -32,52 +31,37 @@ pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<
         RepairStep::ResumeScheduler | RepairStep::AcceptRegistrations => None,
         RepairStep::Revert(revert) if !revert.starts_tasks => None,
         RepairStep::Revert(revert) => job.version(revert.version).and_then(|old| job.cluster.stored.version(old)),
-        _ => Some(job.spec()),
+        _ => job.cluster.stored.job(job.row.origin),
     };
     let Some(spec) = spec else { return BTreeSet::new() };
     let mut needs = symptoms.failing_dependencies();
-    let current = job.spec();
     // A client soon deletes an image that no task uses, and a replacement can get a node that never had it.
     let may_reuse_images = matches!(step, RepairStep::Revert(revert) if !revert.replaces_working)
         && (job.row.is_parent() || job.rows().any(|alloc| !alloc.is_terminal()));
-    for group in spec.list("TaskGroups") {
-        for task in group.list("Tasks") {
-            let running = named(named(&current, "TaskGroups", group.text("Name")), "Tasks", task.text("Name"));
-            if !may_reuse_images || must_pull(task, running) {
-                needs.extend(registry_for(task));
-            }
-            needs.extend(systems_of(task));
-            let services = services_read(&spec, group.text("Name"), task.text("Name"));
-            needs.extend(services.iter().filter_map(|service| only_provider(job, service)));
+    for task in JobModel::of(&spec).tasks() {
+        let current_image = job.model().and_then(|current| current.task(task.group().name(), task.name())?.image());
+        if !may_reuse_images || task.may_pull_at_each_start() || task.image() != current_image {
+            needs.extend(registry_for(task));
         }
+        needs.extend(systems_of(task));
+        let services = services_read(&spec, task.group().name(), task.name());
+        needs.extend(services.iter().filter_map(|service| only_provider(job, service)));
     }
     needs.iter().map(Dependency::id).collect()
 }
 
-/// Returns false if a task can use the image that the nodes have pulled for the `current` version of that task.
-fn must_pull(task: &Row, current: &Row) -> bool {
-    let image = task["Config"].text("image");
-    let name = image.rsplit('/').next().unwrap_or(image);
-    // Docker's driver pulls an image again if its tag is `latest`, which is also the default.
-    let is_latest = !name.contains(':') || name.ends_with(":latest");
-    is_latest
-        || image.contains("${")
-        || task["Config"]["force_pull"] == Row::Bool(true)
-        || image != current["Config"].text("image")
-}
-
-fn registry_for(task: &Row) -> Option<Dependency> {
-    let image = task["Config"].text("image");
+fn registry_for(task: TaskModel<'_>) -> Option<Dependency> {
+    let image = task.image()?;
     // A client fills in a variable at the start of an image, so only an error can show that registry.
-    (!image.is_empty() && !image.starts_with("${")).then(|| Dependency::Registry(registry_of(image).to_owned()))
+    (!image.starts_with("${")).then(|| Dependency::Registry(registry_of(image).to_owned()))
 }
 
-fn systems_of(task: &Row) -> Vec<Dependency> {
-    let hosts = task.list("Artifacts").iter().filter_map(|artifact| host(artifact.text("GetterSource")));
+fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
+    let hosts = task.artifacts().filter_map(|artifact| host(artifact.source()));
     let mut systems = Vec::from_iter(hosts.map(|host| Dependency::FileServer(host.to_owned())));
-    let names = names_in_actions(task);
+    let names = names_in_actions(task.row());
     let calls_any = |functions: &[&str]| functions.iter().any(|function| names.contains(function));
-    if !task["Vault"].is_null() || calls_any(&["secret", "secrets", "pkiCert"]) {
+    if task.logs_in_to_vault() || calls_any(&["secret", "secrets", "pkiCert"]) {
         systems.push(Dependency::Vault);
     }
     if calls_any(&["key", "keyExists", "keyOrDefault", "ls", "tree", "service", "services", "connect"]) {

@@ -24,10 +24,12 @@ use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
 use crate::fsm::row::Job;
 use crate::health::counts::AllocPhase;
-use crate::health::resources::Resource;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
+use crate::model::JobModel;
+use crate::model::resources::Resource;
+use crate::model::settings::GroupSettings;
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -184,8 +186,7 @@ fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &VersionRecord<'_
 
 impl Comparison<'_, '_> {
     fn revert(&self, blamed: &ProblemCause) -> Revert {
-        let has_manual_canaries =
-            |group: &Row| group["Update"].int("Canary") > 0 && group["Update"]["AutoPromote"] != Row::Bool(true);
+        let mut settings = JobModel::of(self.old).groups().filter_map(GroupSettings::of);
         let is_scaled = self.job.row.groups.iter().any(|now| {
             now.scaling.as_ref().is_some_and(|policy| policy.enabled)
                 || self.good.groups.iter().any(|old| old.name == now.name && old.count != now.count)
@@ -196,7 +197,7 @@ impl Comparison<'_, '_> {
             check_index: self.job.row.job_modify_index,
             undone: changes_without_counts(self.old, &self.versions.current),
             must_keep_counts: is_scaled,
-            may_need_promotion: self.old.list("TaskGroups").iter().any(has_manual_canaries),
+            may_need_promotion: settings.any(|group| group.needs_promotion()),
             starts_tasks: self.job.is_short()
                 || self.job.row.is_parent()
                 || self.job.unsteady().iter().any(|alloc| !alloc.is_canary()),
@@ -287,7 +288,8 @@ impl Comparison<'_, '_> {
         }
         inputs.reads_nodes = true;
         let needs = job.cluster.stored.needs(self.good.origin);
-        self.good.groups.iter().zip(needs.groups()).all(|(group, needs)| {
+        let Some(needs) = needs.groups() else { return false };
+        self.good.groups.iter().zip(needs).all(|(group, needs)| {
             let wanted = job.group(&group.name).unwrap_or(group).count;
             let count = if is_unplaced { wanted } else { job.counts(&group.name).placed().max(1).min(wanted) };
             let footprint = Footprint::new(job, self.old, needs);

@@ -4,9 +4,9 @@ use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
-use crate::health::needs::GroupNeeds;
-use crate::health::resources::ResourceAmounts;
-use crate::health::stored::named;
+use crate::model::JobModel;
+use crate::model::needs::GroupNeeds;
+use crate::model::resources::ResourceAmounts;
 use crate::rows::Row;
 
 /// What one allocation of a group takes, in some version of its job.
@@ -20,10 +20,8 @@ pub struct Footprint<'f, 'e> {
 impl<'f, 'e> Footprint<'f, 'e> {
     /// `spec` and `needs` are of the same version.
     pub fn new(job: &'e CheckedJob<'e>, spec: &Row, needs: &'f GroupNeeds) -> Self {
-        let group = named(spec, "TaskGroups", &needs.name);
-        let mut constraints = spec.list("Constraints").iter().chain(group.list("Constraints"));
-        let is_one_for_each_node = constraints.any(|constraint| constraint.text("Operand") == "distinct_hosts")
-            || group.list("Networks").iter().any(|network| !network.list("ReservedPorts").is_empty());
+        let is_one_for_each_node =
+            JobModel::of(spec).group(&needs.name).is_some_and(|group| group.is_one_for_each_node());
         Footprint { job, needs, demand: job.cluster.stored.demand_in(spec, &needs.name), is_one_for_each_node }
     }
 

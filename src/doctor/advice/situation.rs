@@ -189,7 +189,8 @@ fn group_lacks_room<'e>(job: &'e CheckedJob<'e>, group: &TaskGroup) -> bool {
     let live = job.rows().filter(|alloc| alloc.task_group == group.name && !alloc.is_terminal());
     let staying = live.filter(|alloc| job.cluster.node(&alloc.node_id).is_some_and(|node| !node.takes_work())).count();
     let needed = group.count.saturating_sub(staying as i64);
-    job.needs().group(&group.name).is_some_and(|needs| !Footprint::new(job, &job.spec(), needs).fits(needed))
+    let Some(spec) = job.spec() else { return false };
+    job.needs().group(&group.name).is_some_and(|needs| !Footprint::new(job, spec, needs).fits(needed))
 }
 
 fn lacks_evaluation(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {

@@ -11,7 +11,7 @@ use crate::acts::job_changes::JobChange;
 use crate::acts::operations::Operation;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, CauseIdentity};
 use crate::health::Mark;
-use crate::health::resources::Resource;
+use crate::model::resources::Resource;
 use crate::types::Index;
 
 /// The act or event that led to a problem, or that may have.

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use super::candidate::Candidate;
 use super::evidence::CauseEvidence;
-use super::naming::texts_in;
 use crate::acts::job_changes::JobChange;
 use crate::acts::job_settings::{SettingChange, SettingEdit};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::versions::JobVersion;
-use crate::health::resources::Resource;
-use crate::health::stored::named;
+use crate::model::resources::Resource;
+use crate::model::texts::texts_in;
+use crate::model::{JobModel, TaskModel};
 use crate::rows::Row;
 
 /// These fields follow those that a symptom points at, because they decide what a task does.
@@ -77,8 +77,7 @@ impl<'f> ChangeFocus<'f> {
     }
 
     fn sort(self, changes: &mut [JobChange], job: &Row) {
-        let mut tasks = Vec::from_iter(named(job, "TaskGroups", self.group).list("Tasks"));
-        tasks.retain(|task| self.task.is_none_or(|name| task.text("Name") == name));
+        let tasks = JobModel::of(job).select_tasks(self.group, self.task);
         for change in changes.iter_mut() {
             if let JobChange::Block { settings, .. } | JobChange::Field { settings, .. } = change {
                 settings.listed.sort_by_cached_key(|setting| self.rank_of_setting(setting, &tasks));
@@ -87,16 +86,16 @@ impl<'f> ChangeFocus<'f> {
         changes.sort_by_cached_key(|change| self.rank(change, &tasks));
     }
 
-    fn rank(self, change: &JobChange, tasks: &[&Row]) -> ChangeRank {
+    fn rank(self, change: &JobChange, tasks: &[TaskModel<'_>]) -> ChangeRank {
         let rank = match change.settings().and_then(|settings| settings.listed.first()) {
             Some(setting) => self.rank_of_setting(setting, tasks),
             None => self.rank_of_path(&change.path(), tasks),
         };
-        let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.text("Name") == name);
+        let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.name() == name);
         ChangeRank { is_derived: change.is_derived(), is_elsewhere: !change.within().is_none_or(is_own), ..rank }
     }
 
-    fn rank_of_setting(self, setting: &SettingChange, tasks: &[&Row]) -> ChangeRank {
+    fn rank_of_setting(self, setting: &SettingChange, tasks: &[TaskModel<'_>]) -> ChangeRank {
         let mut rank = self.rank_of_path(&Vec::from_iter(setting.path.iter().map(|step| &*step.field)), tasks);
         let shown = match &setting.how {
             SettingEdit::Value { to, .. } => Some(to),
@@ -109,7 +108,7 @@ impl<'f> ChangeFocus<'f> {
     }
 
     /// The tasks' rows show whether an error names a value that is too secret to be in the change.
-    fn rank_of_path(self, path: &[&str], tasks: &[&Row]) -> ChangeRank {
+    fn rank_of_path(self, path: &[&str], tasks: &[TaskModel<'_>]) -> ChangeRank {
         let is_named = !path.is_empty() && texts_in(values_at(tasks, path)).iter().any(|text| self.has_subject(text));
         let position = self.fields.iter().chain(&USUAL_FIELDS).position(|field| path.contains(field));
         let field_position = position.unwrap_or(usize::MAX);
@@ -121,9 +120,9 @@ impl<'f> ChangeFocus<'f> {
     }
 }
 
-/// Follows a path of fields from each row, through every item of the lists on the way.
-fn values_at<'r>(rows: &[&'r Row], path: &[&str]) -> Vec<&'r Row> {
-    let mut values = rows.to_vec();
+/// Follows a path of fields from each task, through every item of the lists on the way.
+fn values_at<'r>(tasks: &[TaskModel<'r>], path: &[&str]) -> Vec<&'r Row> {
+    let mut values = Vec::from_iter(tasks.iter().map(|task| task.row()));
     for field in path {
         let inner = values.into_iter().flat_map(|row| match &row[*field] {
             Row::List(items) => items.as_slice(),

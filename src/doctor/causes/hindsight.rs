@@ -168,7 +168,8 @@ fn time_of_undoing<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> Option<
     }
     // The act can stand for the loss of several nodes, so all that suit the job must be back.
     let needs = job.needs();
-    let suits = |node: &TrackedNode| needs.groups().iter().any(|group| group.may_fit(node));
+    let groups = needs.groups()?;
+    let suits = |node: &TrackedNode| groups.iter().any(|group| group.may_fit(node));
     let mut last = node.tracked.last_arrival()?.at;
     for other in job.cluster.known_nodes().filter(|other| suits(other.tracked)) {
         if other.takes_work() {

@@ -1,12 +1,14 @@
 //! Compares a client's error with what changed between two versions of a job.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::evidence::CauseEvidence;
 use crate::acts::versions::is_same;
 use crate::doctor::cluster::aspects::{Aspect, EXECUTION, IDENTITY, changed_fields, task_fields};
 use crate::doctor::cluster::errors::{ClientError, ErrorKind, FailedStep, FailureReason};
-use crate::health::stored::named;
+use crate::model::JobModel;
+use crate::model::inputs::ArtifactModel;
+use crate::model::texts::texts_in;
 use crate::rows::Row;
 
 /// One group in two versions of its job.
@@ -66,20 +68,14 @@ impl TaskChange<'_> {
     }
 
     fn has_new_network_mode(&self) -> bool {
-        let [old, new] = [self.old, self.new].map(|job| {
-            let networks = named(job, "TaskGroups", self.group).list("Networks");
-            networks.first().map(|network| network.text("Mode")).filter(|mode| !["", "host"].contains(mode))
-        });
+        let [old, new] = [self.old, self.new].map(|job| JobModel::of(job).group(self.group)?.network_mode());
         new.is_some() && old != new
     }
 
     pub fn has_new_login(&self, step: FailedStep) -> bool {
         match step {
             FailedStep::Pull => self.has_changed_config("auth"),
-            FailedStep::Download => {
-                let artifacts = changed_fields(self.old, self.new, self.group, fields_of(step));
-                artifacts.iter().any(|field| artifact_logins(field.old) != artifact_logins(field.new))
-            }
+            FailedStep::Download => artifact_logins(self.old, self.group) != artifact_logins(self.new, self.group),
             FailedStep::Mount | FailedStep::NetworkPlugin | FailedStep::Render | FailedStep::Other => false,
             _ => self.has_changed(IDENTITY),
         }
@@ -95,21 +91,11 @@ impl TaskChange<'_> {
     }
 }
 
-/// Returns all that a list of artifacts can log in with: the user of each address, its query, its headers and its options.
-fn artifact_logins(artifacts: &Row) -> Vec<&str> {
-    const NOT_LOGINS: [&str; 5] = ["archive", "checksum", "depth", "filename", "ref"];
-    let Row::List(artifacts) = artifacts else { return Vec::new() };
-    let mut logins = Vec::new();
-    for artifact in artifacts.iter() {
-        let source = artifact.text("GetterSource");
-        logins.extend(source.rsplit_once('@').map(|(user, _)| user));
-        let query = source.split_once('?').into_iter().flat_map(|(_, query)| query.split('&'));
-        logins.extend(query.filter(|pair| !NOT_LOGINS.contains(&pair.split('=').next().unwrap_or_default())));
-        logins.extend(texts_in(vec![&artifact["GetterHeaders"]]));
-        let others = NOT_LOGINS.map(|key| artifact["GetterOptions"].text(key));
-        logins.extend(texts_in(vec![&artifact["GetterOptions"]]).into_iter().filter(|text| !others.contains(text)));
-    }
-    logins
+/// Returns the logins of the artifacts for each task of a group that has any.
+fn artifact_logins<'r>(job: &'r Row, group: &str) -> BTreeMap<&'r str, Vec<&'r str>> {
+    let tasks = JobModel::of(job).select_tasks(group, None).into_iter();
+    let logins = tasks.map(|task| (task.name(), Vec::from_iter(task.artifacts().flat_map(ArtifactModel::logins))));
+    logins.filter(|(_, logins)| !logins.is_empty()).collect()
 }
 
 /// Returns the name at a position of a text, unless it is only a part of another name.
@@ -155,31 +141,10 @@ pub fn reads_environment(job: &Row, group: &str, aspect: Aspect) -> bool {
 /// Returns the texts and the keys in these fields of one task, or of all tasks of the group.
 fn task_texts<'r>(job: &'r Row, group: &str, task: Option<&str>, aspect: Aspect) -> Vec<&'r str> {
     let mut values = Vec::new();
-    for own in named(job, "TaskGroups", group).list("Tasks") {
-        if task.is_none_or(|name| own.text("Name") == name) {
-            values.extend(aspect.task.iter().map(|field| &own[field]));
-        }
+    for own in JobModel::of(job).select_tasks(group, task) {
+        values.extend(aspect.task.iter().map(|field| &own.row()[field]));
     }
     texts_in(values)
-}
-
-/// Returns the texts and the keys in these values, at any depth.
-pub fn texts_in(mut values: Vec<&Row>) -> Vec<&str> {
-    let mut texts = Vec::<&str>::new();
-    while let Some(value) = values.pop() {
-        match value {
-            Row::Text(text) => texts.push(text),
-            Row::List(items) => values.extend(items.iter()),
-            Row::Object(fields) => {
-                for (key, field) in fields.iter() {
-                    texts.push(key);
-                    values.push(field);
-                }
-            }
-            Row::Null | Row::Bool(_) | Row::Number(_) => {}
-        }
-    }
-    texts
 }
 
 #[cfg(test)]

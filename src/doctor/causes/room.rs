@@ -11,8 +11,8 @@ use crate::doctor::cluster::job::{CheckedJob, first_refused_group};
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
 use crate::health::Mark;
-use crate::health::resources::Resource;
 use crate::health::thresholds::FAIL_AFTER;
+use crate::model::resources::Resource;
 use crate::types::JobKey;
 
 const MAX_HOLDERS: usize = 3;
@@ -110,7 +110,7 @@ fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedNode<'
 }
 
 fn lacks(job: &CheckedJob<'_>, group: &str, node: CheckedNode<'_>, resource: Resource) -> bool {
-    node.lacks(job.cluster.stored.demand(job.row.origin, &group.into()), resource)
+    job.cluster.stored.demand(job.row.origin, &group.into()).is_some_and(|demand| node.lacks(demand, resource))
 }
 
 /// Returns the resource that the group lacks. The scheduler records no new reason when it blocks an evaluation again, so

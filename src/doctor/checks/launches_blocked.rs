@@ -40,10 +40,13 @@ impl Check for LaunchesBlocked {
         let (_, name) = child.key.id.rsplit_once('/')?;
         let launched = Timestamp::from_second(name.strip_prefix("periodic-")?.parse().ok()?).ok()?;
         let since = Mark { time: Some(launched), ..Mark::at(child.indexes.create, 0) };
-        let spec = Some(job.spec()).filter(|spec| launches_missed::prohibits_overlap(spec))?;
+        let periodic = job.model()?.periodic();
+        if !periodic.prohibits_overlap() {
+            return None;
+        }
         let start = live_since.and_then(|at| at.time).map_or(launched, |time| time.max(launched));
         let mut due =
-            launches_missed::unmade_launches(job, &spec, start).map(move |time| Mark { time: Some(time), ..since });
+            launches_missed::unmade_launches(job, periodic, start).map(move |time| Mark { time: Some(time), ..since });
         if !cluster.has_passed(TIME_TO_LAUNCH, due.next()?) {
             return None;
         }
@@ -55,7 +58,7 @@ impl Check for LaunchesBlocked {
             // A finished run can be started again, and blocks launches only from then on.
             let since = if has_finished_before(child, cluster) { live_since.unwrap_or(since) } else { since };
             let status = if ended.is_some() { "under way".to_owned() } else { child.status.to_string() };
-            let schedule = Some(WrittenSchedule::of(&spec["Periodic"]));
+            let schedule = Some(WrittenSchedule::of(periodic));
             let symptom = LaunchesBlocked { count, run: name.to_owned(), status, schedule };
             let pause = cluster
                 .tracker

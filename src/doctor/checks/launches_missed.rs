@@ -1,9 +1,8 @@
 //! A periodic job was due, and was not launched although no earlier run was in its way.
 
 use super::*;
-use crate::acts::schedule::launches_after;
 use crate::fsm::table::TableName;
-use crate::rows::Row;
+use crate::model::schedule::PeriodicModel;
 
 pub const MOST_COUNTED: usize = 100;
 
@@ -23,12 +22,12 @@ impl Check for LaunchesMissed {
         if !job.is_scheduled() {
             return None;
         }
-        let spec = job.spec();
-        if prohibits_overlap(&spec) && job.tracked.runs().live_launch.is_some() {
+        let periodic = job.model()?.periodic();
+        if periodic.prohibits_overlap() && job.tracked.runs().live_launch.is_some() {
             return None;
         }
         let mark = |time| Mark { time: Some(time), ..cluster.by_now() };
-        let mut due = due_launches(job, &spec);
+        let mut due = due_launches(job, periodic);
         let since = Some(mark(due.next()?)).filter(|first| cluster.has_passed(TIME_TO_CATCH_UP, *first))?;
         let missed = due.take_while(move |time| cluster.has_passed(TIME_TO_LAUNCH, mark(*time)));
         found(move || {
@@ -46,21 +45,17 @@ impl Check for LaunchesMissed {
     }
 }
 
-pub fn prohibits_overlap(spec: &Row) -> bool {
-    spec["Periodic"]["ProhibitOverlap"] == Row::Bool(true)
-}
-
 /// The times of the schedule that have had no launch yet, apart from those that an earlier run blocked.
-pub fn due_launches(job: &CheckedJob<'_>, spec: &Row) -> impl Iterator<Item = Timestamp> + use<> {
-    let overlap_changed = if prohibits_overlap(spec) { job.tracked.runs().overlap_changed } else { None };
-    unmade_launches(job, spec, overlap_changed.and_then(|at| at.time).unwrap_or(Timestamp::UNIX_EPOCH))
+pub fn due_launches(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> impl Iterator<Item = Timestamp> + use<> {
+    let overlap_changed = if periodic.prohibits_overlap() { job.tracked.runs().overlap_changed } else { None };
+    unmade_launches(job, periodic, overlap_changed.and_then(|at| at.time).unwrap_or(Timestamp::UNIX_EPOCH))
 }
 
 /// The times of the schedule after the last launch, and after `earliest`. There are none if the evidence lacks that
 /// launch, or has no time for the job.
 pub fn unmade_launches(
     job: &CheckedJob<'_>,
-    spec: &Row,
+    periodic: PeriodicModel<'_>,
     earliest: Timestamp,
 ) -> impl Iterator<Item = Timestamp> + use<> {
     let state = &job.cluster.state;
@@ -75,7 +70,7 @@ pub fn unmade_launches(
         .submitted
         .time
         .map(|updated| [launched, restored].into_iter().flatten().fold(updated.max(earliest), Timestamp::max));
-    start.filter(|_| is_known).map(|start| launches_after(&spec["Periodic"], start)).into_iter().flatten()
+    start.filter(|_| is_known).map(|start| periodic.launches_after(start)).into_iter().flatten()
 }
 
 pub fn launches(count: usize) -> String {

@@ -1,7 +1,6 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::acts::schedule::launches_after;
 use crate::health::runs::{FailedRuns, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -86,10 +85,12 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
         return SymptomEffect::MostRunsFail;
     }
     if job.row.periodic.is_some() {
-        let next_launch =
-            runs.last.end.at.time.and_then(|failed| {
-                Some(launches_after(&job.spec()["Periodic"], failed).next()?.duration_since(failed))
-            });
+        let next_launch = runs
+            .last
+            .end
+            .at
+            .time
+            .and_then(|failed| Some(job.model()?.periodic().launches_after(failed).next()?.duration_since(failed)));
         // A run can take minutes to use up its attempts, so the one after a failed run counts from its first failure.
         let live = job.tracked.runs().live_launch.as_ref().and_then(|key| job.cluster.state.job(key));
         let is_failing_again = live.is_some_and(|run| {

@@ -1,7 +1,6 @@
 //! raftscope cannot tell when a periodic job is due, so it cannot tell whether launches are missing.
 
 use super::*;
-use crate::acts::schedule::is_readable;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ScheduleUnreadable;
@@ -13,7 +12,7 @@ impl Check for ScheduleUnreadable {
     );
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        if !job.is_scheduled() || is_readable(&job.spec()["Periodic"]) {
+        if !job.is_scheduled() || job.model()?.periodic().is_readable() {
             return None;
         }
         found(move || {

@@ -5,7 +5,7 @@ use super::support::waits::AllocWait;
 use super::*;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
-use crate::health::needs::Objection;
+use crate::health::fit::Objection;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -4,8 +4,8 @@ use super::support::obstacles::Obstacles;
 use super::*;
 use crate::acts::placement::{self, Obstacle, UnplacedGroup};
 use crate::doctor::cluster::errors::SchedulerFilter;
-use crate::health::needs::Objection;
-use crate::health::resources::Resource;
+use crate::health::fit::Objection;
+use crate::model::resources::Resource;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {
@@ -122,7 +122,7 @@ fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
     if is_kind_absent && !has_run_elsewhere {
         return false;
     }
-    let demand = cluster.stored.demand(job.row.origin, &group.into());
+    let Some(demand) = cluster.stored.demand(job.row.origin, &group.into()) else { return false };
     !cluster.known_nodes().any(|node| {
         needs.may_fit(node.tracked)
             && Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.tracked.capacity.of(*kind))

@@ -1,7 +1,7 @@
 //! The fields of a job that bear on each kind of symptom, and how two versions differ in them.
 
 use crate::acts::versions::is_same;
-use crate::health::stored::named;
+use crate::model::{GroupModel, JobModel, TaskModel};
 use crate::rows::Row;
 
 /// The fields of a job, of a group and of its tasks that bear on a kind of symptom.
@@ -106,12 +106,18 @@ pub struct ChangedField<'v> {
 
 /// Compares one group in two rows of a job. A task that was added or removed counts as a change of each of its fields.
 pub fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, aspect: Aspect) -> Vec<ChangedField<'v>> {
-    let [old_group, new_group] = [old, new].map(|job| named(job, "TaskGroups", group));
-    let mut parts = vec![(old, new, aspect.job), (old_group, new_group, aspect.group)];
-    let counterpart = |group: &'v Row, task: &Row| named(group, "Tasks", task.text("Name"));
-    parts.extend(new_group.list("Tasks").iter().map(|task| (counterpart(old_group, task), task, aspect.task)));
-    let removed = old_group.list("Tasks").iter().filter(|task| counterpart(new_group, task).is_null());
-    parts.extend(removed.map(|task| (task, &Row::Null, aspect.task)));
+    let [old_group, new_group] = [old, new].map(|job| JobModel::of(job).group(group));
+    let [old_row, new_row] = [old_group, new_group].map(|group| group.map_or(&Row::Null, GroupModel::row));
+    let mut parts = vec![(old, new, aspect.job), (old_row, new_row, aspect.group)];
+    for task in new_group.into_iter().flat_map(GroupModel::tasks) {
+        let before = old_group.and_then(|group| group.task(task.name()));
+        parts.push((before.map_or(&Row::Null, TaskModel::row), task.row(), aspect.task));
+    }
+    for task in old_group.into_iter().flat_map(GroupModel::tasks) {
+        if new_group.is_none_or(|group| group.task(task.name()).is_none()) {
+            parts.push((task.row(), &Row::Null, aspect.task));
+        }
+    }
     let fields = parts
         .into_iter()
         .flat_map(|(old, new, keys)| keys.iter().map(move |key| ChangedField { old: &old[key], new: &new[key] }));

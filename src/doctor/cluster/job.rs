@@ -14,12 +14,13 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::allocs::TrackedAlloc;
 use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
-use crate::health::group_settings::JobSetting::Canary;
 use crate::health::jobs::TrackedJob;
 use crate::health::live_checks::AllocChecks;
-use crate::health::needs::JobNeeds;
 use crate::health::recount::belongs_to;
 use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
+use crate::model::JobModel;
+use crate::model::needs::JobNeeds;
+use crate::model::settings::JobSetting::Canary;
 
 use crate::rows::Row;
 use crate::types::Index;
@@ -35,6 +36,7 @@ pub(crate) struct CheckedJob<'e> {
     pub is_explained: Cell<bool>,
     pub open: OpenProblems,
     pub(crate) failing: OnceCell<Vec<FailingTask<'e>>>,
+    pub(crate) spec: OnceCell<Option<Rc<Row>>>,
 }
 
 #[derive(Clone, Copy)]
@@ -94,6 +96,7 @@ impl<'e> CheckedJob<'e> {
             is_explained: Cell::new(false),
             open: OpenProblems::default(),
             failing: OnceCell::new(),
+            spec: OnceCell::new(),
         }
     }
 
@@ -126,8 +129,13 @@ impl<'e> CheckedJob<'e> {
         is_on_every_node(self.row.kind.as_str())
     }
 
-    pub fn spec(&self) -> Rc<Row> {
-        self.cluster.stored.job(self.row.origin).unwrap_or_default()
+    /// Returns the row of the job, or `None` if it cannot be read.
+    pub fn spec(&self) -> Option<&Row> {
+        self.spec.get_or_init(|| self.cluster.stored.job(self.row.origin)).as_deref()
+    }
+
+    pub fn model(&self) -> Option<JobModel<'_>> {
+        self.spec().map(JobModel::of)
     }
 
     /// The job as the allocation runs it.

@@ -9,9 +9,10 @@ use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::needs::{GroupNeeds, Objection, property_name};
+use crate::health::fit::{Objection, property_name};
 use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
 use crate::health::nodes::TrackedNode;
+use crate::model::needs::GroupNeeds;
 use crate::types::Index;
 
 /// A node that the cluster has, or had a short time ago.
@@ -188,7 +189,7 @@ pub fn change_behind(
     })?;
     let mut earlier = job.rows().filter(|alloc| alloc.node_id == *node.id && alloc.indexes.create < act.index);
     let had_fitted = earlier.any(|alloc| {
-        let then = alloc.job.as_ref().map(|version| job.cluster.stored.needs(version.origin)).unwrap_or_default();
+        let then = job.cluster.stored.needs(alloc.job.as_ref().map(|version| version.origin));
         then.group(&alloc.task_group).is_some_and(|group| group.has_constraint(&constraint.to_string()))
     });
     had_fitted.then_some(act)

@@ -7,9 +7,7 @@ use super::job::{CheckedAlloc, CheckedJob};
 use crate::acts::tasks::TaskWait;
 use crate::entry::body::details::AllocDetails;
 use crate::health::Mark;
-use crate::health::stored::named;
 use crate::health::thresholds::LONG_RETRY_DELAY;
-use crate::rows::Row;
 
 /// The next attempt to run a failed task. Its time is by the servers' clock.
 #[derive(Clone, Copy)]
@@ -139,7 +137,8 @@ impl<'e> CheckedJob<'e> {
         let name = &alloc.row.task_group;
         let group = deployment.groups.iter().find(|(own, _)| own == name);
         let deadline = group.and_then(|(_, group)| Mark::of_go_time(due.index, group.require_progress_by?).time);
-        let reverts = || named(&self.spec(), "TaskGroups", name)["Update"]["AutoRevert"] == Row::Bool(true);
+        let reverts =
+            || self.cluster.stored.settings(self.row.origin, name).is_some_and(|own| own.reverts_automatically());
         deployment.status == "running"
             && alloc.is_healthy() != Some(true)
             && deadline.zip(due.time).is_some_and(|(deadline, due)| deadline < due)
@@ -151,18 +150,11 @@ impl<'e> CheckedJob<'e> {
         if !alloc.row.followup_eval.is_empty() || alloc.row.is_server_terminal() {
             return None;
         }
-        // Most policies are unlimited, and that is much cheaper to read than the whole job with its defaults.
-        if self.cluster.stored.reschedules_without_limit(alloc.row.job.as_ref()?.origin, &alloc.row.task_group) {
-            return None;
-        }
-        let spec = self.spec_of(alloc)?;
-        let policy = &named(&spec, "TaskGroups", &alloc.row.task_group)["ReschedulePolicy"];
-        if policy["Unlimited"] == Row::Bool(true) {
-            return None;
-        }
-        let earliest = alloc.tracked.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
-        let used = self.reschedule_times(alloc).into_iter().filter_map(Mark::nanos).filter(|at| *at > earliest).count();
-        Some(policy.int("Attempts")).filter(|attempts| used as i64 >= *attempts)
+        let limit = self.cluster.stored.reschedule_limit(alloc.row.job.as_ref()?.origin, &alloc.row.task_group)?;
+        let earliest = i128::from(alloc.tracked.changed.nanos().unwrap_or(0)) - limit.interval.as_nanos();
+        let times = self.reschedule_times(alloc).into_iter().filter_map(Mark::nanos);
+        let used = times.filter(|at| i128::from(*at) > earliest).count();
+        (used as i64 >= limit.attempts).then_some(limit.attempts)
     }
 
     /// Returns true if the allocation replaces a failed one that garbage collection has removed.

@@ -2,12 +2,12 @@
 
 use super::view::{CheckedNode, ClusterView};
 use crate::fsm::row::Alloc;
-use crate::health::resources::{Resource, ResourceAmounts};
+use crate::model::resources::{Resource, ResourceAmounts};
 
 impl ClusterView<'_> {
     /// Returns what an allocation asks of its node.
     pub fn demand_of(&self, alloc: &Alloc) -> ResourceAmounts {
-        alloc.job.as_ref().map(|job| self.stored.demand(job.origin, &alloc.task_group)).unwrap_or_default()
+        alloc.job.as_ref().and_then(|job| self.stored.demand(job.origin, &alloc.task_group)).unwrap_or_default()
     }
 }
 

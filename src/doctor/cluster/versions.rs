@@ -14,8 +14,8 @@ use crate::fsm::row::Job;
 use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::needs::JobNeeds;
 use crate::health::rollouts::rollback_target;
+use crate::model::needs::JobNeeds;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
@@ -75,9 +75,10 @@ impl<'v> JobVersion<'v> {
         changed_fields(self.previous().unwrap_or(&Row::Null), self.row(), group, aspect)
     }
 
-    /// Returns what this version and the one before it need of a node.
+    /// Returns what this version and the one before it need of a node, if both are known.
     pub fn needs_before_and_after(self) -> Option<[Rc<JobNeeds>; 2]> {
-        Some([self.before()?, self].map(|version| self.cluster().stored.needs(version.job().origin)))
+        let needs = [self.before()?, self].map(|version| self.cluster().stored.needs(version.job().origin));
+        needs.iter().all(|needs| needs.is_known()).then_some(needs)
     }
 
     /// Returns the version of which this one is a copy, if the failed deployment of the previous version made it.

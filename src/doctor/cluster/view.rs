@@ -20,6 +20,7 @@ use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
 use crate::health::stored::StoredValues;
 use crate::health::{HealthRecord, Mark};
+use crate::model::JobModel;
 use crate::types::{Index, JobKey};
 
 /// What changed the state.
@@ -148,7 +149,7 @@ impl<'e> ClusterView<'e> {
     /// Reads the cluster's region from one of its jobs. The result is empty if the cluster has no jobs.
     pub fn region(&self) -> String {
         let job = self.state.untraced().jobs().next().and_then(|job| self.stored.job(job.origin));
-        job.map(|job| job.text("Region").to_owned()).unwrap_or_default()
+        job.map(|job| JobModel::of(&job).region().to_owned()).unwrap_or_default()
     }
 
     pub fn alloc(&self, id: &Id) -> Option<CheckedAlloc<'e>> {

@@ -10,6 +10,7 @@ use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, Intervention};
 use crate::health::thresholds::{FAIL_AFTER, REPORT_DELAY, TIME_TO_PLACE};
+use crate::model::JobModel;
 
 /// The search for new room looks at this many of the allocations that had to wait, beginning with the last.
 const LAST_PLACEMENTS: usize = 4;
@@ -154,14 +155,11 @@ fn on_objects_of_causes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<En
 }
 
 fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
-    let spec = job.spec();
+    let Some(spec) = job.spec() else { return Vec::new() };
     let mut candidates = Vec::new();
-    for group in spec.list("TaskGroups") {
-        let read = group
-            .list("Tasks")
-            .iter()
-            .flat_map(|task| variables_read(&job.row.key, &spec, group.text("Name"), task.text("Name")));
-        for write in read.filter_map(|key| objects::last_act(ended, &ChangedObject::Variable(key))) {
+    for task in JobModel::of(spec).tasks() {
+        let read = variables_read(&job.row.key, spec, task.group().name(), task.name());
+        for write in read.into_iter().filter_map(|key| objects::last_act(ended, &ChangedObject::Variable(key))) {
             let was_awaited = ended.has_stage(CheckId::TemplateWaiting) && write.what.change == ActChange::Created;
             let evidence = if was_awaited { EndingEvidence::MetNeed } else { EndingEvidence::BearsOnSymptom };
             candidates.push(EndingCandidate::new(write, evidence));

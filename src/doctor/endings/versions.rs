@@ -60,7 +60,7 @@ pub fn act_of(version: JobVersion<'_>, job: &JobKey, cluster: &ClusterView<'_>) 
         if act.by.is_none() {
             act.label = Some("Nomad".to_owned());
         }
-    } else if version.previous().is_some_and(|previous| previous["Stop"] == Row::Bool(true)) {
+    } else if version.before().is_some_and(|previous| previous.model().is_stopped()) {
         Arc::make_mut(&mut act.what).change = ActChange::Started;
     }
     act

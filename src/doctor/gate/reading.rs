@@ -20,11 +20,11 @@ use crate::fsm::row::Deployment;
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::live_checks::{CheckVerdict, UnreadChecks};
-use crate::health::needs::TaskStage;
 use crate::health::rollouts::rollback_target;
 use crate::health::runs::RunOutcome;
 use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::TIME_TO_PASS_CHECKS;
+use crate::model::TaskStage;
 use crate::types::JobKey;
 use crate::words::Tense;
 
@@ -48,7 +48,7 @@ impl DeployMoment {
             deployments: job.deployments().into_iter().map(deployment).collect(),
             is_rolled_back: deployment_reverted::rolled_back(job).is_some()
                 && job.tracked.rollout.resubmitted <= job.row.job_modify_index,
-            has_manual_health: job.needs().groups().iter().any(|group| group.has_manual_health),
+            has_manual_health: job.needs().groups().is_some_and(|all| all.iter().any(|group| group.has_manual_health)),
             lacks_allocs: job.unplaced_group().is_some(),
             allocs: job.allocs().map(|one| alloc(job, one)).collect(),
             problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &standing)).collect(),

@@ -8,7 +8,7 @@ mod rules;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
-use crate::health::group_settings::TaskSettings;
+use crate::model::settings::TaskSettings;
 use crate::words::joined;
 use rules::SettingRule;
 

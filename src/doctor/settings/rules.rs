@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::FailedRollout;
 use super::NomadReaction::{self, *};
-use crate::health::group_settings::JobSetting::{self, *};
-use crate::health::group_settings::TaskSettings;
 use crate::health::thresholds::{LONG_RETRY_DELAY, SHORTEST_OUTAGE};
+use crate::model::settings::JobSetting::{self, *};
+use crate::model::settings::TaskSettings;
 
 /// Declares [`SettingRule`], so that no rule can lack its condition or its words. `$job` names the settings.
 macro_rules! rules {

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 use super::NomadReaction::*;
 use super::rules::SettingRule::{self, *};
 use super::*;
-use crate::health::group_settings::GroupSettings;
+use crate::model::JobModel;
+use crate::model::settings::GroupSettings;
 use crate::rows::Row;
 
 const SECOND: i64 = 1_000_000_000;
@@ -31,7 +32,10 @@ fn decided(reaction: NomadReaction, changes: &[(&str, Value)]) -> Option<Decidin
         let path = if *path == "Type" { "/Type".to_owned() } else { format!("/TaskGroups/0/{path}") };
         *job.pointer_mut(&path).unwrap() = value.clone();
     }
-    DecidingSetting::of(reaction, &GroupSettings::of(&Row::from(job), "web").unwrap().tasks()[0])
+    DecidingSetting::of(
+        reaction,
+        &GroupSettings::of(JobModel::of(&Row::from(job)).group("web").unwrap()).unwrap().tasks()[0],
+    )
 }
 
 fn restarts(failures: i64, longest_run: i64, is_delayed: bool) -> NomadReaction {

@@ -9,8 +9,6 @@ use crate::health::statuses::JobType;
 use crate::health::thresholds::FAIL_AFTER;
 use crate::health::timeline::GroupOutage;
 
-const DEFAULT_PRIORITY: i64 = 50;
-
 /// How much of its work a job has lost, and since when. Other objects use the default, which is empty.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MeasuredHarm {
@@ -106,7 +104,7 @@ fn fails_in_most_allocs(job: &CheckedJob<'_>) -> bool {
 
 fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
     let preemptors = &job.tracked.allocs.preemptors;
-    if preemptors.is_empty() || !job.is_service() || job.spec()["Priority"].as_int()? >= DEFAULT_PRIORITY {
+    if preemptors.is_empty() || !job.is_service() || !job.model()?.has_low_priority() {
         return None;
     }
     if job.unsettled.iter().any(|alloc| alloc.row.preempted_by.is_empty() && is_unplanned_loss(job, *alloc)) {

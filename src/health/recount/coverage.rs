@@ -8,8 +8,9 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Job;
 use crate::health::HealthRecord;
 use crate::health::counts::{AllocPhase, Slot};
-use crate::health::needs::{GroupNeeds, Objection};
+use crate::health::fit::Objection;
 use crate::health::nodes::TrackedNode;
+use crate::model::needs::GroupNeeds;
 
 /// A node, and a group by its position in the job.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -39,9 +40,9 @@ struct Contender<'t> {
 impl HealthRecord {
     /// Decides again after a change of one node, or of the job's allocations on it. Returns whether to check the job.
     pub(super) fn cover(&mut self, job: &Job, node: &Id) -> bool {
-        let needs = self.job(&job.key).needs.as_ref();
+        let groups = self.job(&job.key).needs.as_ref().and_then(|needs| needs.groups());
         // With `distinct_property`, what happens on one node changes what belongs on others.
-        if needs.is_some_and(|needs| needs.groups().iter().any(|group| !group.distinct.is_empty())) {
+        if groups.is_some_and(|groups| groups.iter().any(|group| !group.distinct.is_empty())) {
             return self.cover_all(job);
         }
         self.cover_node(job, node, &HashSet::default())
@@ -60,8 +61,9 @@ impl HealthRecord {
 
     fn cover_node(&mut self, job: &Job, id: &Id, surplus: &HashSet<GroupOnNode>) -> bool {
         let Some(needs) = self.job(&job.key).needs.clone() else { return false };
+        let Some(groups) = needs.groups() else { return false };
         let mut has_changed = false;
-        for (group, needs) in needs.groups().iter().enumerate() {
+        for (group, needs) in groups.iter().enumerate() {
             let node = self.nodes.get(id).filter(|node| {
                 is_enabled(job, needs)
                     && (surplus.is_empty() || !surplus.contains(&GroupOnNode { group, node: id.clone() }))
@@ -120,7 +122,7 @@ impl HealthRecord {
     /// The places that `distinct_property` may leave empty. Where more nodes fit than it allows, Nomad chooses among
     /// them. The job then belongs where it runs and, as far as the limit has room, where it ran last.
     fn surplus(&self, job: &Job) -> HashSet<GroupOnNode> {
-        let groups = self.job(&job.key).needs.iter().flat_map(|needs| needs.groups()).enumerate();
+        let groups = self.job(&job.key).needs.iter().filter_map(|needs| needs.groups()).flatten().enumerate();
         let limited = groups.filter(|(_, needs)| !needs.distinct.is_empty());
         let mut contenders = Vec::from_iter(limited.flat_map(|(group, needs)| self.contenders(job, group, needs)));
         contenders.sort_by_key(|own| {

@@ -11,10 +11,10 @@ use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::health::counts::AllocPhase;
-use crate::health::needs::property_name;
+use crate::health::fit::property_name;
 use crate::health::nodes::NodeTurnKind;
-use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY};
+use crate::model::JobModel;
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -164,22 +164,10 @@ pub fn changed_property(
     spec: &Row,
     symptom: &TaskSymptom<'_>,
 ) -> Option<Candidate> {
-    let task = named(named(spec, "TaskGroups", symptom.group), "Tasks", symptom.task);
+    let task = JobModel::of(spec).task(symptom.group, symptom.task)?;
     let is_read = |change: &NodeChange| match change {
-        NodeChange::Value { field, .. } => mentions(task, &property_name(field)),
+        NodeChange::Value { field, .. } => task.reads_property(&property_name(field)),
         _ => false,
     };
     Some(Candidate::new(nodes::last_change(job.cluster.node(&alloc.row.node_id)?, is_read)?, CauseEvidence::ReadByTask))
-}
-
-/// Whether a task interpolates a property of its node, such as `meta.zone`.
-fn mentions(value: &Row, property: &str) -> bool {
-    match value {
-        Row::Text(text) => text.split(property).skip(1).any(|rest| rest.starts_with(['}', '"', '`'])),
-        Row::List(items) => items.iter().any(|item| mentions(item, property)),
-        Row::Object(fields) => {
-            fields.iter().any(|(key, field)| key != "Constraints" && key != "Affinities" && mentions(field, property))
-        }
-        Row::Null | Row::Bool(_) | Row::Number(_) => false,
-    }
 }

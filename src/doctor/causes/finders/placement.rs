@@ -14,8 +14,8 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, first_refused_group}
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::health::Mark;
-use crate::health::needs::GroupNeeds;
 use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
+use crate::model::needs::GroupNeeds;
 use crate::types::Index;
 
 /// Proposes the acts up to the first evaluation that could not place the job.

@@ -3,16 +3,13 @@
 //! A version is named by the scheduler's reason only if it added the very thing that is in the way. So each version is
 //! compared with the one before it, on the nodes as they are now.
 
-use std::collections::BTreeSet;
-
 use crate::acts::placement::{Obstacle, UnplacedGroup};
-use crate::acts::versions::is_same;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::causes::room::exhausted_resource;
 use crate::doctor::checks::support::unfit_node::Unfitness;
-use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE, PLACEMENT, task_fields};
+use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE, PLACEMENT};
 use crate::doctor::cluster::errors::SchedulerFilter;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::nodes;
@@ -22,10 +19,10 @@ use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
-use crate::health::needs::GroupNeeds;
 use crate::health::nodes::TrackedNode;
-use crate::health::stored::named;
 use crate::health::thresholds::TIME_TO_PLACE;
+use crate::model::needs::GroupNeeds;
+use crate::model::{GroupModel, JobModel};
 use crate::rows::Row;
 
 /// These fields decide where a group can run, and how many nodes it needs.
@@ -119,38 +116,37 @@ impl RequirementChange<'_, '_> {
         if is_other_limit { CauseEvidence::NotWorkedSince } else { CauseEvidence::OtherSubject }
     }
 
-    fn groups(&self) -> [&Row; 2] {
-        [self.previous, self.version.row()].map(|job| named(job, "TaskGroups", &self.group.name))
+    fn groups(&self) -> [Option<GroupModel<'_>>; 2] {
+        [self.previous, self.version.row()].map(|job| JobModel::of(job).group(&self.group.name))
     }
 
     /// Returns true if the version added the port, the volume, the device or the rule that an obstacle is about.
     fn has_added(&self, obstacle: &Obstacle) -> bool {
-        let [old, new] = self.groups();
+        let [old, Some(new)] = self.groups() else { return false };
+        let old_volumes = old.map(GroupModel::volume_sources).unwrap_or_default();
         if let Obstacle::PortTaken { port, .. } = obstacle {
-            return !reserves(old, *port) && reserves(new, *port);
+            let reserves = |group: GroupModel<'_>| group.static_ports().any(|own| own == *port);
+            return !old.is_some_and(reserves) && reserves(new);
         }
         match SchedulerFilter::of(obstacle) {
             Some(SchedulerFilter::Distinct) => {
-                let before = distinct_rules(self.previous, old);
-                distinct_rules(self.version.row(), new).iter().any(|rule| !before.contains(rule))
+                let before = JobModel::of(self.previous).distinct_rules(&self.group.name);
+                new.job().distinct_rules(&self.group.name).iter().any(|rule| !before.contains(rule))
             }
             Some(SchedulerFilter::Claims | SchedulerFilter::CsiVolume) => {
                 let Obstacle::Constraint { text, .. } = obstacle else { return false };
                 let is_named = |source: &&str| text.split([' ', '[']).any(|word| word == *source);
-                volume_sources(new).difference(&volume_sources(old)).any(is_named)
+                new.volume_sources().difference(&old_volumes).any(is_named)
             }
-            Some(SchedulerFilter::HostVolume) => old["Volumes"].is_empty() && !new["Volumes"].is_empty(),
-            Some(SchedulerFilter::Devices) => {
-                let resources = self.version.changed_fields(&self.group.name, task_fields(&["Resources"]));
-                resources.iter().any(|field| !is_same(&field.old["Devices"], &field.new["Devices"]))
-            }
+            Some(SchedulerFilter::HostVolume) => old_volumes.is_empty() && !new.volume_sources().is_empty(),
+            Some(SchedulerFilter::Devices) => old.map(GroupModel::devices).unwrap_or_default() != new.devices(),
             None => false,
         }
     }
 
     /// Returns true if the version raised the count, and the old count still has its allocations.
     fn has_outgrown_nodes(&self) -> bool {
-        let [old, new] = self.groups().map(|group| group.int("Count"));
+        let [old, new] = self.groups().map(|group| group.map_or(0, GroupModel::count));
         (old.max(1)..new).contains(&self.job.counts(&self.group.name).placed())
     }
 
@@ -163,7 +159,7 @@ impl RequirementChange<'_, '_> {
             nodes.iter().any(|node| after.may_fit(node)) || !self.job.cluster.state.has_all(TableName::Nodes);
         let Some(before) = before.group(&self.group.name) else {
             // A group that is new or renamed is at fault only if the groups before it would still find nodes.
-            let did_others_fit = before.groups().iter().all(|other| nodes.iter().any(|node| other.may_fit(node)));
+            let did_others_fit = before.groups()?.iter().all(|other| nodes.iter().any(|node| other.may_fit(node)));
             return Some(if did_others_fit && !has_node {
                 CauseEvidence::NamedInError
             } else {
@@ -203,25 +199,6 @@ impl RequirementChange<'_, '_> {
 
 fn objections(needs: &GroupNeeds, node: &TrackedNode) -> Vec<Unfitness> {
     needs.objections(node).map(|objection| Unfitness::of(node, objection)).collect()
-}
-
-/// Returns true if a group, or one of its tasks, asks for this static port.
-fn reserves(group: &Row, port: i64) -> bool {
-    let of_tasks = group.list("Tasks").iter().flat_map(|task| task["Resources"].list("Networks"));
-    let mut ports = group.list("Networks").iter().chain(of_tasks).flat_map(|network| network.list("ReservedPorts"));
-    ports.any(|reserved| reserved.int("Value") == port)
-}
-
-fn volume_sources(group: &Row) -> BTreeSet<&str> {
-    let Row::Object(volumes) = &group["Volumes"] else { return BTreeSet::new() };
-    volumes.iter().map(|(_, volume)| volume.text("Source")).collect()
-}
-
-fn distinct_rules<'r>(job: &'r Row, group: &'r Row) -> Vec<&'r Row> {
-    let constraints = job.list("Constraints").iter().chain(group.list("Constraints"));
-    constraints
-        .filter(|constraint| matches!(constraint.text("Operand"), "distinct_hosts" | "distinct_property"))
-        .collect()
 }
 
 /// Proposes the change of the node, and the version, by which an allocation's job has come to exclude its node.

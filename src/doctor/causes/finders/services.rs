@@ -20,9 +20,9 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::services::Provider;
-use crate::health::stored::named;
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
+use crate::model::JobModel;
 use crate::rows::Row;
 
 /// Jobs can depend on each other in a circle.
@@ -33,8 +33,8 @@ pub fn services_read(spec: &Row, group: &str, task: &str) -> Vec<String> {
     // Nomad's function can have a number and a key before the name; Consul's a tag before it, and more after it.
     const CALL: &str = r#"\bnomadService\s+(?:\d+\s+(?:\([^)]*\)|\S+)\s+)?["`]([\w.-]+)["`]|\b(?:service|connect)\s+["`](?:[\w-]+\.)?([\w-]+)["`|]"#;
     static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(CALL).ok());
-    let templates = named(named(spec, "TaskGroups", group), "Tasks", task).list("Templates");
-    let actions = templates.iter().flat_map(actions_of);
+    let Some(task) = JobModel::of(spec).task(group, task) else { return Vec::new() };
+    let actions = task.templates().iter().flat_map(actions_of);
     let calls = actions.flat_map(|action| PATTERN.iter().flat_map(|call| call.captures_iter(action)));
     // The name in a call of Nomad's function can have a tag too.
     calls.filter_map(|call| Some(call.get(1).or(call.get(2))?.as_str().rsplit('.').next()?.to_owned())).collect()

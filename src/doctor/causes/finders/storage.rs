@@ -10,7 +10,7 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::acts::ActTarget;
-use crate::health::needs::GroupNeeds;
+use crate::model::needs::GroupNeeds;
 
 /// Proposes what ended the allocation that still holds a claim.
 pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedClaim) -> Vec<Candidate> {

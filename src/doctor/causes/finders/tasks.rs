@@ -125,12 +125,14 @@ fn of_inputs<'e>(
     if symptom.error.as_ref().is_some_and(|error| error.kind.is_outside_fault()) {
         return Vec::new();
     }
-    let spec = job.spec_of(failing.alloc).unwrap_or_default();
+    let spec = job.spec_of(failing.alloc);
     let is_suspect = |change: Mark| symptom.may_follow(change, doubtful_since);
-    let property = hosts::changed_property(job, failing.alloc, &spec, symptom);
+    let property = spec.as_ref().and_then(|spec| hosts::changed_property(job, failing.alloc, spec, symptom));
     let mut candidates = Vec::from_iter(property.filter(|change| is_suspect(change.act.at())));
     // What a template renders cannot keep a driver from starting a task.
-    if !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure") {
+    if let Some(spec) = spec
+        && !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure")
+    {
         let first_attempt = failing.run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
         let ran_at_first = symptom.reloaded.is_some() && first_attempt >= FIRST_ATTEMPT;
         let writes = variables::of_task(job, &spec, symptom, is_suspect);
@@ -223,9 +225,11 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
     let updates::ProposedUpdates { mut candidates, doubtful_since } =
         updates::of_run(job.cluster, &job.row.key, &symptom, runs.first_launch);
     let last_success = Some(job.tracked.runs().last_success).filter(|index| index.0 > 0);
-    if !symptom.is_external() {
+    if !symptom.is_external()
+        && let Some(spec) = job.spec()
+    {
         let is_suspect = |write| symptom.may_follow(write, doubtful_since.or(last_success));
-        candidates.extend(variables::of_task(job, &job.spec(), &symptom, is_suspect));
+        candidates.extend(variables::of_task(job, spec, &symptom, is_suspect));
     }
     candidates
 }

@@ -17,8 +17,8 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::AllocDetails;
 use crate::fsm::id::Id;
 use crate::health::Mark;
-use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
+use crate::model::JobModel;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
@@ -41,9 +41,9 @@ enum TrackRecord {
 
 impl TaskSymptom<'_> {
     /// Returns the fields that bear on the symptom. `spec` is the row of the job.
-    fn aspect(&self, spec: &Row) -> Aspect {
+    fn aspect(&self, spec: Option<&Row>) -> Aspect {
         match self.kind {
-            TroubleKind::Start if !reads_environment(spec, self.group, START) => START,
+            TroubleKind::Start if spec.is_some_and(|spec| !reads_environment(spec, self.group, START)) => START,
             TroubleKind::Killed | TroubleKind::Unhealthy => HEALTH,
             _ => EXECUTION,
         }
@@ -63,8 +63,7 @@ impl TaskSymptom<'_> {
     }
 
     fn memory_limit(&self, job: &Row) -> i64 {
-        let resources = &named(named(job, "TaskGroups", self.group), "Tasks", self.task)["Resources"];
-        resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
+        JobModel::of(job).task(self.group, self.task).map_or(0, |task| task.memory_limit())
     }
 
     /// Returns what the error says about a version. A task that runs out of memory names its memory limit.
@@ -110,7 +109,7 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     if let Some(parent) = job.row.parent() {
         return of_run(job.cluster, &parent, symptom, job.row.indexes.create);
     }
-    let aspect = symptom.aspect(&job.spec_of(alloc).unwrap_or_default());
+    let aspect = symptom.aspect(job.spec_of(alloc).as_deref());
     let history = job.history();
     let allocs = job.all_allocs(symptom.group);
     // A change of the services or of the update strategy reaches an allocation in place.
@@ -237,7 +236,7 @@ pub fn of_run<'e>(
     launch: Index,
 ) -> ProposedUpdates {
     let history = VersionHistory::of(cluster, parent);
-    let aspect = history.current_at(launch).map_or(EXECUTION, |version| symptom.aspect(version.row()));
+    let aspect = history.current_at(launch).map_or(EXECUTION, |version| symptom.aspect(Some(version.row())));
     let mut proposed = ProposedUpdates::default();
     for version in
         history.changes(symptom.group, aspect, launch).take_while(|one| has_no_success(cluster, parent, *one))

@@ -70,8 +70,8 @@ pub fn of_task(
 
 /// Proposes the writes just before the first of these restarts that has any. A series by one sender counts once.
 pub fn of_restarts(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, task: &str, restarts: [Mark; 2]) -> Vec<Candidate> {
-    let read =
-        variables_that_restart(&job.row.key, &job.spec_of(alloc).unwrap_or_default(), &alloc.row.task_group, task);
+    let Some(spec) = job.spec_of(alloc) else { return Vec::new() };
+    let read = variables_that_restart(&job.row.key, &spec, &alloc.row.task_group, task);
     for restart in restarts {
         let mut writes =
             writes(job.cluster, &read, |write| restart.is_after(write) && restart.is_within(REPORT_DELAY, write));

@@ -9,8 +9,8 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::retries::{NoRetry, Retry};
 use crate::doctor::settings::{DecidingSetting, NomadReaction};
 use crate::fsm::row::Job;
-use crate::health::group_settings::{GroupSettings, TaskSettings};
 use crate::health::thresholds::TIME_TO_REPORT;
+use crate::model::settings::{GroupSettings, TaskSettings};
 
 impl<'e> CheckedJob<'e> {
     fn settings_of(&self, alloc: CheckedAlloc<'_>) -> Option<Rc<GroupSettings>> {

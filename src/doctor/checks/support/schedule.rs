@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::name_list::NameList;
-use crate::rows::Row;
+use crate::model::schedule::PeriodicModel;
 
 /// A specification with this many fields begins with the second, and a shorter one with the minute.
 const FIELDS_WITH_SECONDS: usize = 7;
@@ -20,13 +20,9 @@ pub(crate) struct WrittenSchedule {
 }
 
 impl WrittenSchedule {
-    pub fn of(periodic: &Row) -> Self {
-        let specs = match periodic.text("Spec") {
-            "" => NameList::of(periodic.list("Specs").iter().filter_map(|spec| Some(spec.as_text()?.to_owned()))),
-            spec => NameList::of([spec.to_owned()]),
-        };
-        let zone = periodic.text("TimeZone");
-        WrittenSchedule { specs, zone: (!["", "UTC"].contains(&zone)).then(|| zone.to_owned()) }
+    pub fn of(periodic: PeriodicModel<'_>) -> Self {
+        let specs = NameList::of(periodic.specs().into_iter().map(str::to_owned));
+        WrittenSchedule { specs, zone: periodic.zone().map(str::to_owned) }
     }
 }
 

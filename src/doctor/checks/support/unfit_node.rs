@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::needs::Objection;
+use crate::health::fit::Objection;
 use crate::health::nodes::TrackedNode;
 use crate::words::Tense;
 

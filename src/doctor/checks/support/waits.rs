@@ -10,7 +10,7 @@ use crate::acts::tasks::TaskWait;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::settings::{DecidingSetting, NomadReaction};
 use crate::health::Mark;
-use crate::health::needs::TaskStage;
+use crate::model::TaskStage;
 use crate::types::Index;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -10,8 +10,8 @@ use crate::acts::senders::Sender;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName, TableRow};
 use crate::health::Mark;
-use crate::health::constraints::is_glob_match;
 use crate::health::stored::StoredValues;
+use crate::model::constraints::is_glob_match;
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 

@@ -96,7 +96,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let trial =
         if runs.last_launch > row.job_modify_index { VersionTrial::Launched } else { VersionTrial::NotLaunched };
     let job = CheckedJob::new(cluster, row);
-    let spec = job.is_scheduled().then(|| job.spec());
+    let periodic = if job.is_scheduled() { job.model().map(|model| model.periodic()) } else { None };
     HealthStanding::Parent(Box::new(ParentStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
         live_runs: runs.live,
@@ -106,8 +106,8 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         late_by: runs.late_by,
         trial: (last_ended < row.job_modify_index).then_some(trial),
         last_success: if job.is_scheduled() { runs.succeeded_at } else { None },
-        schedule: spec.as_ref().map(|spec| WrittenSchedule::of(&spec["Periodic"])),
-        next_launch: spec.and_then(|spec| cluster.state.known(|| due_launches(&job, &spec).next())?),
+        schedule: periodic.map(WrittenSchedule::of),
+        next_launch: periodic.and_then(|periodic| cluster.state.known(|| due_launches(&job, periodic).next())?),
     }))
 }
 
@@ -196,6 +196,9 @@ fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
         };
     }
     let (needs, allocs) = (job.needs(), &job.tracked.allocs);
+    if !needs.is_known() {
+        return WorkingChecks::Unrecorded;
+    }
     let wanted = job.tracked.timeline.groups().iter().filter(|group| group.running > 0 || job.is_on_every_node());
     let groups = Vec::from_iter(wanted.filter_map(|group| needs.group(&group.name)));
     let in_consul = groups.iter().any(|group| group.checks.are_in_consul);

@@ -60,7 +60,7 @@ impl<'e> CapacitySearch<'_, 'e> {
     /// How much these allocations of a job, or of its runs, hold.
     fn held(&self, job: &Job, allocs: &[CheckedAlloc<'_>]) -> i64 {
         let stored = self.job.cluster.stored;
-        sum(allocs.iter().map(|alloc| stored.demand(job.origin, &alloc.row.task_group).of(self.resource)))
+        sum(allocs.iter().filter_map(|alloc| Some(stored.demand(job.origin, &alloc.row.task_group)?.of(self.resource))))
     }
 
     fn took_capacity(&self, act: KnownAct) -> Candidate {

@@ -17,10 +17,10 @@ use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::health::Mark;
-use crate::health::needs::GroupNeeds;
-use crate::health::resources::Resource;
-use crate::health::stored::named;
 use crate::health::thresholds::RECENT_CHANGE;
+use crate::model::JobModel;
+use crate::model::needs::GroupNeeds;
+use crate::model::resources::Resource;
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -79,7 +79,8 @@ pub fn shortage<'e>(
     nodes.sort_by_key(|node| node.id);
     let winners = displaced.iter().filter_map(|alloc| cluster.alloc(&alloc.row.preempted_by));
     let displaced = displaced.iter().copied().chain(winners).collect();
-    let asked = job.cluster.stored.demand_in(&job.spec(), &needs.name).of(resource);
+    let Some(spec) = job.spec() else { return Vec::new() };
+    let asked = job.cluster.stored.demand_in(spec, &needs.name).of(resource);
     CapacitySearch { job, needs, resource, asked, since, nodes, displaced }.candidates()
 }
 
@@ -175,7 +176,8 @@ impl<'e> CapacitySearch<'_, 'e> {
 
     /// What all allocations of a group ask for. The count of a system job is for one node.
     fn total_demand(&self, job: &Row, group: &str) -> i64 {
-        let count = if job["Stop"] == Row::Bool(true) { 0 } else { named(job, "TaskGroups", group).int("Count") };
+        let model = JobModel::of(job);
+        let count = if model.is_stopped() { 0 } else { model.group(group).map_or(0, |group| group.count()) };
         self.job.cluster.stored.demand_in(job, group).of(self.resource).saturating_mul(count)
     }
 

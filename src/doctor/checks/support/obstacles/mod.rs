@@ -13,7 +13,6 @@ use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::row::Origin;
 use crate::health::Mark;
-use crate::health::needs::GroupNeeds;
 use crate::types::Index;
 use crate::words::Tense;
 use search::ClusterSearch;
@@ -118,14 +117,22 @@ impl Obstacles {
     fn of_version<'e>(job: &'e CheckedJob<'e>, origin: Origin, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
         let cluster = job.cluster;
         let all_needs = if origin == job.row.origin { job.needs() } else { cluster.stored.needs(origin) };
-        let (spec, unknown) = (cluster.stored.job(origin).unwrap_or_default(), GroupNeeds::default());
+        let spec = cluster.stored.job(origin);
         let (mut found, mut needed, mut later_acts) = (Vec::new(), None, Vec::new());
         if job.row.job_modify_index > evaluated.index {
             later_acts.push(LaterAct::Version { number: job.row.version, entry: job.row.job_modify_index });
         }
         for group in groups {
-            let needs = all_needs.group(&group.name).unwrap_or(&unknown);
-            let search = ClusterSearch { job, needs, spec: &spec, evaluated };
+            let canary_of = (origin == job.row.origin && job.lacks_canary(&group.name)).then_some(job.row.version);
+            let name = (job.row.groups.len() > 1).then(|| group.name.clone());
+            let (Some(needs), Some(spec)) = (all_needs.group(&group.name), &spec) else {
+                // Without the group's needs, only the scheduler's own reasons are known.
+                let reasons =
+                    group.obstacles.into_iter().map(|obstacle| Reason { obstacle, detail: Detail::Nothing }).collect();
+                found.push(GroupObstacles { name, canary_of, absent: NameList::of([]), reasons, pool: String::new() });
+                continue;
+            };
+            let search = ClusterSearch { job, needs, spec, evaluated };
             later_acts.extend(search.later_acts(&group));
             needed = needed.or_else(|| search.needed(&group));
             let absent = cluster.nodes().filter(|node| {
@@ -139,8 +146,8 @@ impl Obstacles {
                     }),
                 ),
                 reasons: Reason::all(group.obstacles, &search),
-                canary_of: (origin == job.row.origin && job.lacks_canary(&group.name)).then_some(job.row.version),
-                name: (job.row.groups.len() > 1).then_some(group.name),
+                canary_of,
+                name,
                 pool: needs.pool.clone(),
             });
         }

@@ -16,9 +16,10 @@ use crate::fsm::row::Alloc;
 use crate::fsm::table::{TableName, global};
 use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
-use crate::health::needs::{GroupNeeds, Objection};
+use crate::health::fit::Objection;
 use crate::health::nodes::NodeTurnKind;
-use crate::health::resources::Resource;
+use crate::model::needs::GroupNeeds;
+use crate::model::resources::Resource;
 use crate::rows::Row;
 
 pub(super) struct ClusterSearch<'s, 'e> {

@@ -20,31 +20,65 @@ const CHANGES_JUDGED: usize = 20;
 
 /// The launches that Nomad makes after `start`, in order. An unreadable schedule has none.
 pub fn launches_after(periodic: &Row, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
-    let schedule = PeriodicSchedule::of(periodic);
-    std::iter::successors(Some(start), move |last| schedule.as_ref()?.next(*last)).skip(1)
+    PeriodicModel::of(periodic).launches_after(start)
 }
 
-/// False if one of the specifications or the time zone cannot be read exactly.
-pub(crate) fn is_readable(periodic: &Row) -> bool {
-    PeriodicSchedule::of(periodic).is_some()
+/// A typed view of the `periodic` block of a job.
+#[derive(Clone, Copy)]
+pub struct PeriodicModel<'j> {
+    row: &'j Row,
 }
 
-/// How long before `launched` the schedule was last due, if it was due after `previous`, the launch before it.
-/// `None` if the launch is on schedule. A forced launch can be off schedule too, so the caller must rule that out.
-pub(crate) fn late_by(periodic: &Row, previous: Timestamp, launched: Timestamp) -> Option<SignedDuration> {
-    let schedule = PeriodicSchedule::of(periodic)?;
-    let due_after = |second| schedule.next(Timestamp::from_second(second).ok()?).filter(|due| *due <= launched);
-    // Bisect, because a long outage can miss millions of launches. Nothing is due after `end`.
-    let mut due = due_after(previous.as_second())?.as_second();
-    let mut end = launched.as_second();
-    while due < end {
-        let middle = due + (end - due) / 2;
-        match due_after(middle) {
-            Some(later) => due = later.as_second(),
-            None => end = middle,
+impl<'j> PeriodicModel<'j> {
+    pub(super) fn of(row: &'j Row) -> Self {
+        PeriodicModel { row }
+    }
+
+    /// Returns the cron expressions as they are written.
+    pub fn specs(self) -> Vec<&'j str> {
+        match self.row.text("Spec") {
+            "" => self.row.list("Specs").iter().map(|spec| spec.as_text().unwrap_or_default()).collect(),
+            spec => vec![spec],
         }
     }
-    Some(SignedDuration::from_secs(launched.as_second() - due)).filter(SignedDuration::is_positive)
+
+    /// Returns `None` for UTC, which is the default.
+    pub fn zone(self) -> Option<&'j str> {
+        self.row["TimeZone"].as_text().filter(|zone| !["", "UTC"].contains(zone))
+    }
+
+    pub fn prohibits_overlap(self) -> bool {
+        self.row["ProhibitOverlap"] == Row::Bool(true)
+    }
+
+    /// Returns false if one of the specifications or the time zone cannot be read exactly.
+    pub fn is_readable(self) -> bool {
+        PeriodicSchedule::of(self).is_some()
+    }
+
+    /// Returns the launches in order. An unreadable schedule has none.
+    pub fn launches_after(self, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
+        let schedule = PeriodicSchedule::of(self);
+        std::iter::successors(Some(start), move |last| schedule.as_ref()?.next(*last)).skip(1)
+    }
+
+    /// How long before `launched` the schedule was last due, if it was due after `previous`, the launch before it.
+    /// `None` if the launch is on schedule. A forced launch can be off schedule too, so the caller must rule that out.
+    pub fn late_by(self, previous: Timestamp, launched: Timestamp) -> Option<SignedDuration> {
+        let schedule = PeriodicSchedule::of(self)?;
+        let due_after = |second| schedule.next(Timestamp::from_second(second).ok()?).filter(|due| *due <= launched);
+        // Bisect, because a long outage can miss millions of launches. Nothing is due after `end`.
+        let mut due = due_after(previous.as_second())?.as_second();
+        let mut end = launched.as_second();
+        while due < end {
+            let middle = due + (end - due) / 2;
+            match due_after(middle) {
+                Some(later) => due = later.as_second(),
+                None => end = middle,
+            }
+        }
+        Some(SignedDuration::from_secs(launched.as_second() - due)).filter(SignedDuration::is_positive)
+    }
 }
 
 struct PeriodicSchedule {
@@ -53,16 +87,13 @@ struct PeriodicSchedule {
 }
 
 impl PeriodicSchedule {
-    fn of(periodic: &Row) -> Option<Self> {
-        let specs = match periodic.text("Spec") {
-            "" => periodic.list("Specs").iter().map(|spec| Cron::parse(spec.as_text()?)).collect::<Option<_>>()?,
-            spec => vec![Cron::parse(spec)?],
-        };
-        let zone = match periodic.text("TimeZone") {
-            "" | "UTC" => TimeZone::UTC,
+    fn of(periodic: PeriodicModel<'_>) -> Option<Self> {
+        let specs = periodic.specs().into_iter().map(Cron::parse).collect::<Option<Vec<_>>>()?;
+        let zone = match periodic.zone() {
+            None => TimeZone::UTC,
             // These mean the leader's own zone, which is not in the log.
-            "Local" | "localtime" => return None,
-            name => TimeZone::get(name).ok().filter(is_regular)?,
+            Some("Local" | "localtime") => return None,
+            Some(name) => TimeZone::get(name).ok().filter(is_regular)?,
         };
         (!specs.is_empty()).then_some(PeriodicSchedule { specs, zone })
     }
@@ -122,7 +153,7 @@ mod tests {
             let plan: Value = serde_json::from_str(line).unwrap();
             let periodic = Row::from(plan["periodic"].clone());
             let next = launches_after(&periodic, time(plan["now"].as_str().unwrap())).next();
-            assert!(is_readable(&periodic), "{line}");
+            assert!(PeriodicModel::of(&periodic).is_readable(), "{line}");
             assert_eq!(next, plan["next"].as_str().map(time), "{line}");
         }
         assert!(recorded.lines().count() > 100);
@@ -137,7 +168,7 @@ mod tests {
 
     #[test]
     fn a_zone_whose_clocks_never_change_is_readable() {
-        assert!(is_readable(&Row::from(json!({"Spec": "@daily", "TimeZone": "Asia/Kathmandu"}))));
+        assert!(PeriodicModel::of(&Row::from(json!({"Spec": "@daily", "TimeZone": "Asia/Kathmandu"}))).is_readable());
     }
 
     #[test]
@@ -154,7 +185,7 @@ mod tests {
             json!({"Spec": "@daily", "TimeZone": "Africa/Cairo"}),
         ] {
             let periodic = Row::from(periodic);
-            assert!(!is_readable(&periodic), "{periodic:?}");
+            assert!(!PeriodicModel::of(&periodic).is_readable(), "{periodic:?}");
             assert_eq!(launches_after(&periodic, Timestamp::UNIX_EPOCH).next(), None);
         }
     }
@@ -164,7 +195,7 @@ mod tests {
         let periodic = Row::from(json!({"Spec": "*/15 * * * * * *"}));
         let late = |previous, launched| {
             let [previous, launched] = [previous, launched].map(|second| Timestamp::from_second(second).unwrap());
-            late_by(&periodic, previous, launched).map(|late| late.as_secs())
+            PeriodicModel::of(&periodic).late_by(previous, launched).map(|late| late.as_secs())
         };
         assert_eq!(late(15, 84), Some(9));
         assert_eq!(late(15, 1_500_000_001), Some(1));

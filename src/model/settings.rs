@@ -1,9 +1,17 @@
 //! The settings of a task group that decide what Nomad does when its allocations fail, move, change or stop.
+//!
+//! The servers fill in their defaults before they write a job to the log, so a row has the values that apply.
 
 use jiff::SignedDuration;
 
-use super::stored::named;
+use super::GroupModel;
+use crate::entry::body::details::JobDetails;
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
 use crate::rows::Row;
+
+/// The time that Nomad gives a new allocation to become healthy, unless its job says otherwise.
+pub const DEFAULT_HEALTHY_DEADLINE: SignedDuration = SignedDuration::from_mins(5);
 
 /// The part of a job that has a setting.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -129,18 +137,19 @@ pub struct GroupSettings {
 }
 
 impl GroupSettings {
-    /// Returns `None` unless the job has the group, and the group has a task.
-    pub fn of(job: &Row, group: &str) -> Option<Self> {
-        let group = named(job, "TaskGroups", group);
-        let tasks = Vec::from_iter(group.list("Tasks").iter().map(|task| {
+    /// Returns `None` unless the group has a task.
+    pub fn of(group: GroupModel<'_>) -> Option<Self> {
+        let tasks = Vec::from_iter(group.tasks().map(|task| {
             let values = FIELDS.iter().map(|field| match field.owner {
-                SettingOwner::Job => field.read(job),
-                SettingOwner::Group => field.read(group),
+                SettingOwner::Job => field.read(group.job().row()),
+                SettingOwner::Group => field.read(group.row()),
                 // A task without a restart policy of its own has that of its group.
-                SettingOwner::Task if field.path.len() > 1 => field.read(task).or_else(|| field.read(group)),
-                SettingOwner::Task => field.read(task),
+                SettingOwner::Task if field.path.len() > 1 => {
+                    field.read(task.row()).or_else(|| field.read(group.row()))
+                }
+                SettingOwner::Task => field.read(task.row()),
             });
-            TaskSettings { task: task.text("Name").to_owned(), values: values.collect() }
+            TaskSettings { task: task.name().to_owned(), values: values.collect() }
         }));
         (!tasks.is_empty()).then_some(GroupSettings { tasks })
     }
@@ -157,6 +166,43 @@ impl GroupSettings {
     pub fn number(&self, setting: JobSetting) -> i64 {
         self.tasks.first().map_or(0, |task| task.number(setting))
     }
+
+    fn is_on(&self, setting: JobSetting) -> bool {
+        self.tasks.first().is_some_and(|task| task.flag(setting) == Some(true))
+    }
+
+    /// Returns true if Nomad rolls the job back when its deployment fails.
+    pub fn reverts_automatically(&self) -> bool {
+        self.is_on(JobSetting::AutoRevert)
+    }
+
+    /// Returns true if an update begins with canaries that only a person can promote.
+    pub fn needs_promotion(&self) -> bool {
+        self.number(JobSetting::Canary) > 0 && !self.is_on(JobSetting::AutoPromote)
+    }
+
+    /// Returns `None` if the group is rescheduled without limit.
+    pub fn reschedule_limit(&self) -> Option<RescheduleLimit> {
+        if self.is_on(JobSetting::Unlimited) {
+            return None;
+        }
+        let interval = self.tasks.first()?.duration(JobSetting::RescheduleInterval);
+        Some(RescheduleLimit { attempts: self.number(JobSetting::RescheduleAttempts), interval })
+    }
+}
+
+/// The scheduler replaces a failed allocation at most `attempts` times within `interval`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RescheduleLimit {
+    pub attempts: i64,
+    pub interval: SignedDuration,
+}
+
+/// Returns the groups of an encoded job that are known to be rescheduled without limit. Most groups are, and this is
+/// much cheaper than reading their settings.
+pub fn groups_without_reschedule_limit(mut job: Reader<'_>) -> Vec<String> {
+    let Ok(job) = JobDetails::read(&mut job) else { return Vec::new() };
+    job.groups.iter().filter(|group| group.reschedule.is_unlimited).map(|group| group.name.to_string()).collect()
 }
 
 /// A setting that is not set reads as 0, or as no flag or word at all.

@@ -3,7 +3,12 @@
 use jiff::SignedDuration;
 
 use crate::entry::body::details::{DeclaredCheck, DeclaredService};
-use crate::health::thresholds::{LONGEST_CHECK_WINDOW, TIME_TO_ACT_ON_CHECK};
+
+/// A client may take this long to notice that a check has failed for the last time, and to stop the task.
+const TIME_TO_ACT_ON_CHECK: SignedDuration = SignedDuration::from_secs(2);
+
+/// A task that has run for this long counts as steady, even if its check could only stop it later.
+const LONGEST_CHECK_WINDOW: SignedDuration = SignedDuration::from_mins(60);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GroupChecks {

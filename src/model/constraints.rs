@@ -7,6 +7,7 @@ use std::fmt;
 
 use regex_lite::Regex;
 
+use super::JobModel;
 use crate::entry::body::details::ConstraintDetails;
 use crate::entry::redact::holds_marker;
 
@@ -24,6 +25,28 @@ pub fn is_glob_match(pattern: &str, text: &str) -> bool {
     }
     let parts: Vec<String> = pattern.split('*').map(regex_lite::escape).collect();
     Regex::new(&format!("^{}$", parts.join(".*"))).is_ok_and(|pattern| pattern.is_match(text))
+}
+
+/// A constraint that keeps allocations apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DistinctRule<'j> {
+    Hosts { value: &'j str },
+    Property { name: &'j str, allowed: &'j str },
+}
+
+impl<'j> JobModel<'j> {
+    /// Returns the rules of the job, and those of this group if the job has it.
+    pub fn distinct_rules(self, group: &str) -> Vec<DistinctRule<'j>> {
+        let of_group = self.group(group).into_iter().flat_map(|group| group.row().list("Constraints"));
+        let rules = self.row().list("Constraints").iter().chain(of_group).filter_map(|row| match row.text("Operand") {
+            "distinct_hosts" => Some(DistinctRule::Hosts { value: row.text("RTarget") }),
+            "distinct_property" => {
+                Some(DistinctRule::Property { name: row.text("LTarget"), allowed: row.text("RTarget") })
+            }
+            _ => None,
+        });
+        rules.collect()
+    }
 }
 
 /// A `distinct_property` constraint.
@@ -48,7 +71,7 @@ impl DistinctProperty {
 }
 
 /// Looks up a text such as `${meta.rack}`. Other text stands for itself.
-pub(super) fn resolve<'v>(text: &'v str, property: impl Fn(&str) -> Option<&'v str>) -> Option<&'v str> {
+pub fn resolve<'v>(text: &'v str, property: impl Fn(&str) -> Option<&'v str>) -> Option<&'v str> {
     match text.strip_prefix("${") {
         Some(name) => property(name.strip_suffix('}').unwrap_or(name)),
         None => Some(text),

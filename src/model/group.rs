@@ -1,0 +1,74 @@
+//! A typed view of a task group.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::constraints::DistinctRule;
+use super::{JobModel, TaskModel};
+use crate::rows::Row;
+
+#[derive(Clone, Copy)]
+pub struct GroupModel<'j> {
+    job: JobModel<'j>,
+    row: &'j Row,
+}
+
+impl<'j> GroupModel<'j> {
+    pub(super) fn new(job: JobModel<'j>, row: &'j Row) -> Self {
+        GroupModel { job, row }
+    }
+
+    /// Returns the row for a generic diff.
+    pub fn row(self) -> &'j Row {
+        self.row
+    }
+
+    pub fn job(self) -> JobModel<'j> {
+        self.job
+    }
+
+    pub fn name(self) -> &'j str {
+        self.row.text("Name")
+    }
+
+    /// The count of a system job is for one node.
+    pub fn count(self) -> i64 {
+        self.row.int("Count")
+    }
+
+    pub fn tasks(self) -> impl Iterator<Item = TaskModel<'j>> {
+        self.row.list("Tasks").iter().map(move |row| TaskModel::new(self, row))
+    }
+
+    pub fn task(self, name: &str) -> Option<TaskModel<'j>> {
+        self.tasks().find(|task| task.name() == name)
+    }
+
+    /// Returns `None` if the group uses the network of its host, which is the default.
+    pub fn network_mode(self) -> Option<&'j str> {
+        self.row.list("Networks").first()?["Mode"].as_text().filter(|mode| !["", "host"].contains(mode))
+    }
+
+    /// Returns the static ports that the group or one of its tasks asks for.
+    pub fn static_ports(self) -> impl Iterator<Item = i64> {
+        let of_tasks = self.tasks().flat_map(|task| task.row()["Resources"].list("Networks"));
+        let networks = self.row.list("Networks").iter().chain(of_tasks);
+        networks.flat_map(|network| network.list("ReservedPorts")).map(|port| port.int("Value"))
+    }
+
+    /// Returns the names of the host volumes and the CSI volumes that the group asks for.
+    pub fn volume_sources(self) -> BTreeSet<&'j str> {
+        self.row["Volumes"].fields().map(|(_, volume)| volume.text("Source")).collect()
+    }
+
+    /// Returns the `device` blocks of each task that has any, for a comparison with another version.
+    pub fn devices(self) -> BTreeMap<&'j str, &'j [Row]> {
+        let devices = self.tasks().map(|task| (task.name(), task.row()["Resources"].list("Devices")));
+        devices.filter(|(_, devices)| !devices.is_empty()).collect()
+    }
+
+    /// Returns true if a node can hold only one allocation of the group.
+    pub fn is_one_for_each_node(self) -> bool {
+        self.job.distinct_rules(self.name()).iter().any(|rule| matches!(rule, DistinctRule::Hosts { .. }))
+            || self.static_ports().next().is_some()
+    }
+}

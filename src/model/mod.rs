@@ -1,0 +1,28 @@
+//! The one place that knows what the fields of a job mean.
+//!
+//! The module is pure: it reads the values that it is given, and knows neither the log nor the cluster.
+//!
+//! - [`JobModel`], [`GroupModel`] and [`TaskModel`] are typed views that borrow the row of a job.
+//! - `settings.rs` has the settings that decide how Nomad reacts, and `schedule.rs` says when a periodic job is due.
+//! - `needs.rs` says what a group needs and provides. Every version of a job is asked for that, so it reads the encoded
+//!   job and builds no row. `resources.rs` adds up the room that a group takes.
+//! - `inputs.rs` says what a task fetches before it starts, and `checks.rs` which health checks a group has.
+//!
+//! A job that cannot be decoded is unknown, and not empty. It has no view, and no list of groups in its needs.
+
+pub mod checks;
+pub mod constraints;
+mod group;
+pub mod inputs;
+mod job;
+pub mod needs;
+pub mod networks;
+pub mod resources;
+pub mod schedule;
+pub mod settings;
+mod task;
+pub mod texts;
+
+pub use group::GroupModel;
+pub use job::JobModel;
+pub use task::{TaskModel, TaskStage};

@@ -1,0 +1,173 @@
+//! What a job needs of a node, whatever room it takes, and when its allocations count as started.
+
+use jiff::SignedDuration;
+
+use super::TaskStage;
+use super::checks::GroupChecks;
+use super::constraints::{Constraint, DistinctProperty, is_glob_match};
+use super::networks::NetworkNeeds;
+use super::settings::DEFAULT_HEALTHY_DEADLINE;
+use crate::entry::body::details::{GroupDetails, JobDetails, RequestedVolume};
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
+
+#[derive(Debug)]
+pub struct JobNeeds {
+    groups: Option<Vec<GroupNeeds>>,
+    /// Unix nanoseconds, or 0 if the time is unknown.
+    pub submit_time: i64,
+}
+
+#[derive(Debug)]
+pub struct GroupNeeds {
+    pub name: String,
+    pub datacenters: Vec<String>,
+    pub pool: String,
+    pub constraints: Vec<Constraint>,
+    pub distinct: Vec<DistinctProperty>,
+    pub tasks: Vec<TaskNeeds>,
+    pub networks: NetworkNeeds,
+    /// Nomad judges a group without a network by the network of the group that it happened to place before.
+    pub borrowed_networks: NetworkNeeds,
+    pub host_volumes: Vec<VolumeNeed>,
+    pub csi_volumes: Vec<VolumeNeed>,
+    /// The names of the services that it registers.
+    pub services: Vec<String>,
+    /// Nanoseconds.
+    pub min_healthy_time: i64,
+    pub healthy_deadline: SignedDuration,
+    pub has_manual_health: bool,
+    pub checks: GroupChecks,
+    /// A deployment waits for its checks, and not only for its tasks.
+    pub is_judged_by_checks: bool,
+    /// Devices and CSI volumes exclude nodes too, by rules that only Nomad knows.
+    pub has_other_needs: bool,
+}
+
+#[derive(Debug)]
+pub struct TaskNeeds {
+    pub name: String,
+    pub driver: String,
+    pub stage: TaskStage,
+}
+
+#[derive(Debug)]
+pub struct VolumeNeed {
+    pub source: String,
+    is_per_alloc: bool,
+    pub is_read_only: bool,
+}
+
+impl JobNeeds {
+    /// The needs of a job that cannot be read or decoded.
+    pub const UNKNOWN: JobNeeds = JobNeeds { groups: None, submit_time: 0 };
+
+    /// Returns true if the allocations of a group are known to work without this task.
+    pub fn works_without(&self, group: &str, task: &str) -> bool {
+        self.group(group).and_then(|group| group.stage(task)).is_some_and(|stage| !stage.is_essential())
+    }
+
+    /// The time within which a check stops a task that fails it from its start. `alloc` is a name such as `web.api[0]`.
+    pub fn restart_window(&self, alloc: &str) -> Option<SignedDuration> {
+        let (job_and_group, _) = alloc.rsplit_once('[')?;
+        let is_own =
+            |group: &&GroupNeeds| job_and_group.strip_suffix(&*group.name).is_some_and(|job| job.ends_with('.'));
+        self.groups()?.iter().filter(is_own).max_by_key(|group| group.name.len())?.checks.restart_window
+    }
+
+    pub fn decode(mut job: Reader<'_>) -> Self {
+        let Ok(job) = JobDetails::read(&mut job) else { return JobNeeds::UNKNOWN };
+        let groups = Vec::from_iter(job.groups.iter().map(|group| GroupNeeds::of(&job, group)));
+        // Nomad accepts no job without a group, so such a value is only a stub.
+        JobNeeds { groups: (!groups.is_empty()).then_some(groups), submit_time: job.submit_time }
+    }
+
+    pub fn is_known(&self) -> bool {
+        self.groups.is_some()
+    }
+
+    /// Returns `None` if the job is unknown.
+    pub fn groups(&self) -> Option<&[GroupNeeds]> {
+        self.groups.as_deref()
+    }
+
+    /// Returns `None` if the job lacks the group, or is unknown.
+    pub fn group(&self, name: &str) -> Option<&GroupNeeds> {
+        self.groups()?.iter().find(|group| group.name == name)
+    }
+}
+
+impl VolumeNeed {
+    pub fn is_met_by(&self, name: &str) -> bool {
+        name.strip_prefix(&*self.source)
+            .is_some_and(|rest| if self.is_per_alloc { rest.starts_with('[') } else { rest.is_empty() })
+    }
+}
+
+impl GroupNeeds {
+    fn of(job: &JobDetails<'_>, group: &GroupDetails<'_>) -> Self {
+        let of_tasks = group.tasks.iter().flat_map(|task| &task.constraints);
+        let services = group.services.iter().chain(group.tasks.iter().flat_map(|task| &task.services));
+        let tasks = group.tasks.iter().map(|task| TaskNeeds {
+            name: task.name.to_string(),
+            driver: task.driver.to_string(),
+            stage: TaskStage::of(&task.lifecycle.hook, task.lifecycle.is_sidecar),
+        });
+        let [host_volumes, csi_volumes] = [false, true].map(|is_csi| {
+            let volumes =
+                group.volumes.0.iter().map(|(_, volume)| volume).filter(|volume| (volume.kind == "csi") == is_csi);
+            let need = |volume: &RequestedVolume<'_>| VolumeNeed {
+                source: volume.source.to_string(),
+                is_per_alloc: volume.is_per_alloc,
+                is_read_only: volume.is_read_only,
+            };
+            let mut needs = Vec::from_iter(volumes.map(need));
+            needs.sort_by(|a, b| a.source.cmp(&b.source));
+            needs
+        });
+        let lenders = if group.networks.is_empty() { &job.groups[..] } else { &[] };
+        let for_job = job.constraints.iter().filter_map(|details| DistinctProperty::of(details, true));
+        let for_group = group.constraints.iter().filter_map(|details| DistinctProperty::of(details, false));
+        let checks = GroupChecks::of(services.clone());
+        GroupNeeds {
+            checks,
+            is_judged_by_checks: checks.exist() && group.update.health_check == "checks",
+            name: group.name.to_string(),
+            datacenters: job.datacenters.iter().map(ToString::to_string).collect(),
+            pool: job.pool.to_string(),
+            constraints: job.constraints.iter().chain(&group.constraints).chain(of_tasks).map(Constraint::of).collect(),
+            distinct: for_job.chain(for_group).collect(),
+            tasks: tasks.collect(),
+            services: services.map(|service| service.name.to_string()).collect(),
+            min_healthy_time: group.update.min_healthy_time,
+            healthy_deadline: match group.update.healthy_deadline {
+                nanos @ 1.. => SignedDuration::from_nanos(nanos),
+                _ => DEFAULT_HEALTHY_DEADLINE,
+            },
+            has_manual_health: group.update.health_check == "manual",
+            has_other_needs: !csi_volumes.is_empty() || group.tasks.iter().any(|task| task.resources.devices.0),
+            networks: NetworkNeeds::of(group.networks.iter()),
+            borrowed_networks: NetworkNeeds::of(lenders.iter().flat_map(|other| &other.networks)),
+            host_volumes,
+            csi_volumes,
+        }
+    }
+
+    /// `None` for a task of another version.
+    pub fn stage(&self, task: &str) -> Option<TaskStage> {
+        self.tasks.iter().find(|own| own.name == task).map(|task| task.stage)
+    }
+
+    pub fn has_pool(&self, pool: &str) -> bool {
+        pool.is_empty() || ["", "all", pool].contains(&&*self.pool)
+    }
+
+    pub fn has_datacenter(&self, datacenter: &str) -> bool {
+        self.datacenters.iter().any(|pattern| is_glob_match(pattern, datacenter))
+    }
+
+    /// Returns true if the group has the constraint that the scheduler writes as `text`.
+    pub fn has_constraint(&self, text: &str) -> bool {
+        self.constraints.iter().any(|constraint| constraint.to_string() == text.trim())
+    }
+}

@@ -1,0 +1,115 @@
+//! The kinds of resources, and how much of each an allocation asks for.
+
+use serde::{Deserialize, Serialize};
+
+use super::{GroupModel, TaskModel};
+use crate::rows::Row;
+use crate::types::Version;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Resource {
+    Memory,
+    Cpu,
+    Cores,
+    Disk,
+}
+
+impl Resource {
+    pub const ALL: [Resource; 4] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk];
+
+    /// Reads the name that the scheduler gives an exhausted resource.
+    pub fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "memory" => Resource::Memory,
+            "cpu" => Resource::Cpu,
+            "cores" => Resource::Cores,
+            "disk" => Resource::Disk,
+            _ => return None,
+        })
+    }
+
+    /// Returns an amount with its unit, such as `600 MB`.
+    pub fn amount(self, amount: i64) -> String {
+        let unit = match self {
+            Resource::Memory | Resource::Disk => "MB",
+            Resource::Cpu => "MHz",
+            Resource::Cores if amount == 1 => "core",
+            Resource::Cores => "cores",
+        };
+        format!("{amount} {unit}")
+    }
+
+    pub fn noun(self) -> &'static str {
+        match self {
+            Resource::Memory => "memory",
+            Resource::Cpu => "CPU",
+            Resource::Cores => "cores",
+            Resource::Disk => "disk space",
+        }
+    }
+}
+
+/// Memory and disk are in MB, and CPU is in MHz.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct ResourceAmounts {
+    pub memory: i64,
+    pub cpu: i64,
+    pub cores: i64,
+    pub disk: i64,
+}
+
+/// How the scheduler adds up the tasks of a group, which do not all run at the same time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TaskAccounting {
+    /// An allocation needs as much as its largest phase: before the main tasks, beside them, or after them.
+    #[default]
+    ByPhase,
+    /// Poststart tasks are free, and prestart sidecars also count beside the poststop tasks.
+    WithoutPoststart,
+}
+
+impl TaskAccounting {
+    /// hashicorp/nomad#24297 changed the accounting.
+    pub fn of(version: Version) -> Self {
+        if version < Version::new(1, 9, 2) { TaskAccounting::WithoutPoststart } else { TaskAccounting::ByPhase }
+    }
+
+    fn total(self, group: GroupModel<'_>, field: &str) -> i64 {
+        let sum = |is_counted: &dyn Fn(&str, bool) -> bool| {
+            let tasks = group.tasks().map(TaskModel::row).filter(|task| {
+                is_counted(task["Lifecycle"].text("Hook"), task["Lifecycle"]["Sidecar"] == Row::Bool(true))
+            });
+            tasks.map(|task| task["Resources"].int(field)).fold(0, i64::saturating_add)
+        };
+        let is_old = self == TaskAccounting::WithoutPoststart;
+        let before = sum(&|hook, _| hook == "prestart");
+        let beside = sum(&|hook, is_sidecar| match hook {
+            "prestart" => is_sidecar,
+            "poststart" => !is_old,
+            _ => hook.is_empty(),
+        });
+        let after = sum(&|hook, is_sidecar| hook == "poststop" || (is_old && hook == "prestart" && is_sidecar));
+        before.max(beside).max(after)
+    }
+}
+
+impl ResourceAmounts {
+    /// Returns what one allocation of a group asks for.
+    pub fn of_group(group: GroupModel<'_>, accounting: TaskAccounting) -> Self {
+        // Each task gets cores of its own, whenever it runs.
+        let cores =
+            group.tasks().map(TaskModel::row).map(|task| task["Resources"].int("Cores")).fold(0, i64::saturating_add);
+        let [memory, cpu] = ["MemoryMB", "CPU"].map(|field| accounting.total(group, field));
+        ResourceAmounts { memory, cpu, cores, disk: group.row()["EphemeralDisk"].int("SizeMB") }
+    }
+
+    pub fn of(self, resource: Resource) -> i64 {
+        match resource {
+            Resource::Memory => self.memory,
+            Resource::Cpu => self.cpu,
+            Resource::Cores => self.cores,
+            Resource::Disk => self.disk,
+        }
+    }
+}

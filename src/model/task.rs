@@ -1,0 +1,87 @@
+//! A typed view of a task.
+
+use super::GroupModel;
+use crate::rows::Row;
+
+#[derive(Clone, Copy)]
+pub struct TaskModel<'j> {
+    group: GroupModel<'j>,
+    row: &'j Row,
+}
+
+impl<'j> TaskModel<'j> {
+    pub(super) fn new(group: GroupModel<'j>, row: &'j Row) -> Self {
+        TaskModel { group, row }
+    }
+
+    /// Returns the row for a generic diff.
+    pub fn row(self) -> &'j Row {
+        self.row
+    }
+
+    pub fn group(self) -> GroupModel<'j> {
+        self.group
+    }
+
+    pub fn name(self) -> &'j str {
+        self.row.text("Name")
+    }
+
+    /// Returns the memory in MB above which the task is killed.
+    pub fn memory_limit(self) -> i64 {
+        let resources = &self.row["Resources"];
+        resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
+    }
+
+    pub fn templates(self) -> &'j [Row] {
+        self.row.list("Templates")
+    }
+
+    pub fn logs_in_to_vault(self) -> bool {
+        !self.row["Vault"].is_null()
+    }
+
+    /// Returns true if the task interpolates a property of its node, such as `meta.zone`.
+    pub fn reads_property(self, property: &str) -> bool {
+        mentions(self.row, property)
+    }
+}
+
+fn mentions(value: &Row, property: &str) -> bool {
+    match value {
+        Row::Text(text) => text.split(property).skip(1).any(|rest| rest.starts_with(['}', '"', '`'])),
+        Row::List(items) => items.iter().any(|item| mentions(item, property)),
+        Row::Object(fields) => {
+            fields.iter().any(|(key, field)| key != "Constraints" && key != "Affinities" && mentions(field, property))
+        }
+        Row::Null | Row::Bool(_) | Row::Number(_) => false,
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TaskStage {
+    /// The main tasks start when it has finished.
+    Prestart,
+    /// Sidecars count as main tasks.
+    Main,
+    /// It runs once, beside the main tasks.
+    Poststart,
+    Poststop,
+}
+
+impl TaskStage {
+    /// Reads the two fields of a `lifecycle` block.
+    pub(super) fn of(hook: &str, is_sidecar: bool) -> Self {
+        match hook {
+            "prestart" if !is_sidecar => TaskStage::Prestart,
+            "poststart" if !is_sidecar => TaskStage::Poststart,
+            "poststop" => TaskStage::Poststop,
+            _ => TaskStage::Main,
+        }
+    }
+
+    /// Returns true if an allocation does not work while a task of this stage waits or fails.
+    pub fn is_essential(self) -> bool {
+        matches!(self, TaskStage::Prestart | TaskStage::Main)
+    }
+}
