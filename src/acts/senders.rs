@@ -19,6 +19,7 @@ use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Job, Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
+use crate::model::statuses::NodeStatus;
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
 use crate::types::{Index, JobKey};
@@ -319,7 +320,7 @@ impl<'b> Senders<'b> {
             M::AllocClientUpdate(_) | M::NodeRegister(_) | M::ServiceUpsert(_) | M::UpsertNodeEvents(_) => {
                 Sender::Client
             }
-            M::NodeUpdateStatus(update) if ["down", "disconnected"].contains(&&*update.status) => Sender::Server,
+            M::NodeUpdateStatus(update) if NodeStatus::named(&update.status).is_lost() => Sender::Server,
             M::NodeUpdateStatus(_) => Sender::Client,
             M::EvalDelete(delete) if !delete.user_initiated => Sender::Server,
             M::ApplyPlanResults(_)

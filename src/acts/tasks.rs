@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::entry::body::task_events::{TaskEvent, TaskState};
 use crate::entry::redact::{Redactor, Secrecy, SecretCollector, secret_part_of_command};
+use crate::model::statuses::{HasStatus, TaskStatus};
 use crate::rows::Row;
 use crate::types::text::cut;
 
@@ -245,7 +246,7 @@ pub(crate) enum TaskWait {
 impl TaskWait {
     /// `None` unless the task is pending.
     pub fn of(task: &TaskState<'_>) -> Option<Self> {
-        if task.state != "pending" {
+        if task.status() != TaskStatus::Pending {
             return None;
         }
         // The client can report a passed deadline or a signal during a restart delay, which goes on all the same.
@@ -298,7 +299,8 @@ impl TaskReader {
             news.push(TaskNews { time: first.time, step: TaskStep::Missed, is_final: false });
         }
         // A task that runs has started, even if later events have pushed the start out of the list.
-        let is_start_lost = task.state == "running" && task.events.iter().all(|event| event.kind != "Started");
+        let is_start_lost =
+            task.status() == TaskStatus::Running && task.events.iter().all(|event| event.kind != "Started");
         if let Some(first) = task.events.first().filter(|_| known.is_none() && is_start_lost) {
             self.is_asked_to_end = Some(false);
             news.push(TaskNews { time: first.time, step: TaskStep::Started, is_final: false });
@@ -308,7 +310,7 @@ impl TaskReader {
             news.extend(self.step(event).map(|step| TaskNews { time: event.time, step, is_final }));
             self.last_event = Some(event.time);
         }
-        if task.state == "dead" && self.doubtful_exit.take() == Some(TaskFailure::CLEAN_EXIT) {
+        if task.status() == TaskStatus::Dead && self.doubtful_exit.take() == Some(TaskFailure::CLEAN_EXIT) {
             self.is_cleaning_up = true;
             news.extend(self.last_event.map(|time| TaskNews { time, step: TaskStep::Finished, is_final: true }));
         }

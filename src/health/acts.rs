@@ -10,6 +10,7 @@ use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobEdit, NodeAction, ObjectAction};
 use crate::fsm::id::Id;
 use crate::fsm::table::RowKey;
+use crate::model::statuses::{DeploymentStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
 /// As many as a node has events, and more than a job has versions.
@@ -206,7 +207,9 @@ fn change(action: Action) -> Option<(ActTarget, bool)> {
         ) => (ActTarget::Job(job.key), false),
         Action::Job(job, J::Purged) => (ActTarget::Job(job.key), true),
         Action::Deployment(part, D::Paused | D::Resumed | D::MarkedFailed) => (ActTarget::Deployment(part.id), false),
-        Action::Deployment(part, D::Ended { status, .. }) if status == "failed" => {
+        Action::Deployment(part, D::Ended { status, .. })
+            if DeploymentStatus::named(status.as_str()) == DeploymentStatus::Failed =>
+        {
             (ActTarget::Deployment(part.id), false)
         }
         Action::Node(node, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_) | N::PlansRejected) => {
@@ -215,7 +218,9 @@ fn change(action: Action) -> Option<(ActTarget, bool)> {
         Action::Node(node, N::Rejoined { changes, .. }) if !changes.is_empty() => {
             (ActTarget::NodeSetup(node.id), false)
         }
-        Action::Node(node, N::Status(status)) if status == "down" => (ActTarget::NodeLoss(node.id), false),
+        Action::Node(node, N::Status(status)) if NodeStatus::named(status.as_str()) == NodeStatus::Down => {
+            (ActTarget::NodeLoss(node.id), false)
+        }
         Action::Node(node, N::Purged) => (ActTarget::Node(node.id), true),
         Action::Object(object, action) => match (object.kind, action) {
             (ObjectKind::Variable, O::Created | O::Changed(_) | O::Written) => (ActTarget::Variable(object.key), false),

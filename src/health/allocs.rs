@@ -25,6 +25,7 @@ use crate::fsm::state::State;
 use crate::model::TaskStage;
 use crate::model::needs::GroupNeeds;
 use crate::model::settings::DEFAULT_HEALTHY_DEADLINE;
+use crate::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
 use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -101,7 +102,7 @@ impl TrackedAlloc {
         let updated =
             Mark::at(row.alloc_modify_index, if row.deployment_id.is_empty() { 0 } else { needs.submit_time });
         let was_healthy = state.deployments_of(&row.job_key).any(|earlier| {
-            earlier.status == "successful"
+            earlier.status() == DeploymentStatus::Successful
                 && earlier.job_version < self.version
                 && earlier.indexes.modify > row.indexes.create
         });
@@ -149,7 +150,7 @@ impl TrackedAlloc {
                 && task.good.is_none_or(|good| !good.may_have_worked())
                 && task.run.as_ref().is_none_or(|run| !run.follows_steady_run())
         };
-        let has_run = self.has_run || (self.tasks.is_empty() && row.client_status != "pending");
+        let has_run = self.has_run || (self.tasks.is_empty() && row.client_status() != ClientStatus::Pending);
         self.healthy.is_some() || (has_run && !self.tasks.iter().any(has_not_worked))
     }
 
@@ -270,7 +271,7 @@ impl HealthRecord {
     fn predecessor(&self, linked: Id, job: &JobKey, name: &str, state: Option<&State>) -> Id {
         let Some(state) = state.filter(|_| linked.is_empty()) else { return linked };
         let last = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id));
-        last.filter(|last| last.client_status == "failed").map_or(linked, |last| last.id.clone())
+        last.filter(|last| last.client_status() == ClientStatus::Failed).map_or(linked, |last| last.id.clone())
     }
 
     /// A run of failures may have begun in an allocation that was collected before the evidence begins.
@@ -293,7 +294,7 @@ impl HealthRecord {
     }
 
     fn continue_failures(&mut self, id: &Id, previous: &Id) {
-        if self.alloc(previous).status != "failed" {
+        if ClientStatus::named(self.alloc(previous).status.as_str()) != ClientStatus::Failed {
             return;
         }
         let earlier = self.alloc(previous).tasks.clone();
@@ -344,7 +345,7 @@ impl HealthRecord {
                 }
                 false => self.allocs.entry(Id::new(&body.id)).or_default(),
             };
-            if is_new || body.client_status == "unknown" {
+            if is_new || body.client_status() == ClientStatus::Disconnected {
                 tracked.set_status(&body.client_status, now);
             }
             tracked.describe(&details);
@@ -404,7 +405,7 @@ impl HealthRecord {
     pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
         // Runs whose allocations all succeeded are most of a large state, and nothing needs their tasks.
         let is_eventful = |alloc: &&Arc<Alloc>| {
-            alloc.client_status != "complete"
+            alloc.client_status() != ClientStatus::Complete
                 || alloc.is_server_terminal()
                 || state.job(&alloc.job_key).is_some_and(|job| !is_finished_run(job))
         };
@@ -420,7 +421,7 @@ impl HealthRecord {
             let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
             let slot = (&alloc.job_key, Arc::from(&*details.name));
             let unlinked = last_failed.remove(&slot).filter(|_| alloc.previous.is_empty());
-            if alloc.client_status == "failed" && alloc.job.as_ref().is_some_and(|job| !job.system) {
+            if alloc.client_status() == ClientStatus::Failed && alloc.job.as_ref().is_some_and(|job| !job.system) {
                 last_failed.insert(slot, &alloc.id);
             }
             let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));

@@ -15,13 +15,13 @@ use super::losses::{Loss, Recurrence};
 use super::nodes::TrackedNode;
 use super::restart_history::RestartTally;
 use super::runs::FailedTaskFacts;
-use super::statuses::{ClientStatus, JobType};
 use super::tasks::TrackedTask;
 use super::timeline::{AllocStanding, Correction, GroupAllocs};
 use crate::acts::trouble::Trouble;
 use crate::fsm::id::Id;
-use crate::fsm::row::{Alloc, Job, is_on_every_node};
+use crate::fsm::row::{Alloc, Job};
 use crate::model::needs::GroupNeeds;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ pub enum AllocPhase {
 impl AllocPhase {
     /// The phase as far as the row shows it. Only the allocation's tasks can tell `Waiting` from `Working`.
     pub fn of_row(row: &Alloc) -> Self {
-        match ClientStatus::of(row) {
+        match row.client_status() {
             ClientStatus::Running if row.is_server_terminal() => AllocPhase::Stopping,
             _ if row.is_terminal() => AllocPhase::Ended,
             ClientStatus::Pending => AllocPhase::Pending,
@@ -237,7 +237,7 @@ impl JobAllocs {
         let groups = self.groups.iter().zip(job.groups.iter()).filter(|_| !job.stop && !job.is_parent());
         let counts = groups.filter_map(|(group, spec)| {
             let (name, PhaseCounts { working, unknown, running, .. }) = (group.name.clone(), group.count);
-            match JobType::of(job) {
+            match job.job_type() {
                 JobType::Service => Some(GroupAllocs { name, wanted: spec.count, working, unknown, running }),
                 JobType::System => Some(self.count_nodes(group)),
                 _ => None,
@@ -288,7 +288,7 @@ impl JobAllocs {
             GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
         }));
         (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
-        self.is_on_every_node = is_on_every_node(job.kind.as_str());
+        self.is_on_every_node = job.job_type().is_on_every_node();
     }
 
     /// Moves an allocation from one phase to another. It has none before it is counted, and after it is deleted.
@@ -317,7 +317,7 @@ impl JobAllocs {
         } else {
             slot.allocs.extend(old.is_none().then(|| row.id.clone()));
             slot.placed = slot.placed.max(placed);
-            if row.client_status != "pending" || tracked.has_run {
+            if row.client_status() != ClientStatus::Pending || tracked.has_run {
                 slot.started = slot.started.max(placed);
                 self.has_started = true;
             }
@@ -326,7 +326,7 @@ impl JobAllocs {
             self.note_failure(row, tracked);
         }
         self.note_restarts(row, tracked, new);
-        let is_lost = row.client_status == "lost" || row.client_status == "unknown";
+        let is_lost = row.client_status().is_out_of_contact();
         if is_lost && !self.is_on_every_node && !self.lost_on.contains(&row.node_id) {
             self.lost_on.push(row.node_id.clone());
         }
@@ -387,8 +387,9 @@ impl JobAllocs {
     pub(super) fn is_settled(&self, row: &Alloc, tracked: &TrackedAlloc, now: Mark) -> bool {
         let Some(slot) = self.slot(row, tracked) else { return true };
         if row.is_terminal() {
-            let has_ended_badly =
-                row.client_status == "failed" || row.client_status == "lost" || !row.preempted_by.is_empty();
+            let has_ended_badly = row.client_status() == ClientStatus::Failed
+                || row.client_status() == ClientStatus::Lost
+                || !row.preempted_by.is_empty();
             return !has_ended_badly || slot.started > row.indexes.create;
         }
         let is_healthy = row.health.is_some_and(|health| health.healthy == Some(true) && !health.canary);
@@ -401,13 +402,13 @@ impl JobAllocs {
     /// Notes the differences that begin or end now.
     pub(super) fn compare(&mut self, job: &Job, now: Mark) {
         // A batch job lacks nothing once it has begun to run.
-        let is_waiting = job.status != "dead" && !self.has_started;
+        let is_waiting = job.status() != JobStatus::Dead && !self.has_started;
         for (group, wanted) in self.groups.iter_mut().zip(job.groups.iter()) {
-            let is_short = match job.kind.as_str() {
+            let is_short = match job.job_type() {
                 _ if job.stop || job.is_parent() => false,
-                "service" => group.count.working < wanted.count,
-                "system" => false,
-                _ => is_waiting && wanted.count > 0 && (job.status == "pending" || group.count.pending > 0),
+                JobType::Service => group.count.working < wanted.count,
+                JobType::System => false,
+                _ => is_waiting && wanted.count > 0 && (job.status() == JobStatus::Pending || group.count.pending > 0),
             };
             group.short_since = is_short.then(|| group.short_since.unwrap_or(now));
             match (&mut group.downtime, group.count.working) {

@@ -15,6 +15,7 @@ use crate::entry::body::eval::EvalBody;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Eval, Job};
 use crate::fsm::state::State;
+use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::types::Index;
 
 /// So many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
@@ -59,13 +60,13 @@ pub struct Flood {
 }
 
 impl TrackedJob {
-    fn note_placement(&mut self, id: Id, status: &str, at: Mark) {
+    fn note_placement(&mut self, id: Id, status: EvalStatus, at: Mark) {
         let earlier_failure =
             self.unplaced.take_if(|unplaced| unplaced.is_superseded).map(|earlier| earlier.last.index);
         let (latest, blocked) = Default::default();
         let new = Unplaced { since: at, last: at, latest, blocked, is_superseded: false, earlier_failure };
         let unplaced = self.unplaced.get_or_insert(new);
-        if status == "blocked" {
+        if status == EvalStatus::Blocked {
             unplaced.blocked = id.clone();
         }
         (unplaced.last, unplaced.latest) = (at, id);
@@ -111,17 +112,19 @@ impl TrackedJob {
 impl HealthRecord {
     pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
         let (key, now) = (|| job_key(&eval.namespace, &eval.job_id), self.now);
-        match (&*eval.status, eval.failed_groups.0) {
-            ("blocked" | "complete", true) if self.covers(&key()) => {
-                self.job_mut(&key()).note_placement(Id::new(&eval.id), &eval.status, now)
+        match (eval.status(), eval.failed_groups.0) {
+            (EvalStatus::Blocked | EvalStatus::Complete, true) if self.covers(&key()) => {
+                self.job_mut(&key()).note_placement(Id::new(&eval.id), eval.status(), now)
             }
-            ("complete", false) => self.jobs.get_mut(&key()).into_iter().for_each(|tracked| tracked.note_success()),
-            ("failed", _) => {
+            (EvalStatus::Complete, false) => {
+                self.jobs.get_mut(&key()).into_iter().for_each(|tracked| tracked.note_success())
+            }
+            (EvalStatus::Failed, _) => {
                 self.jobs.get_mut(&key()).into_iter().for_each(|job| job.note_failure(Id::new(&eval.id), now))
             }
             _ => {}
         }
-        if let Some(job) = (eval.status == "complete").then(|| self.jobs.get_mut(&key())).flatten() {
+        if let Some(job) = (eval.status() == EvalStatus::Complete).then(|| self.jobs.get_mut(&key())).flatten() {
             job.failed_evals = None;
         }
     }
@@ -130,18 +133,21 @@ impl HealthRecord {
         let mut evals: Vec<_> = state.evals_of(&job.key).filter(|e| e.indexes.create >= job.indexes.create).collect();
         evals.sort_by_key(|eval| (eval.indexes.modify, &eval.id));
         let mut tracked = TrackedJob::default();
-        for eval in evals.iter().filter(|eval| ["blocked", "complete", "failed"].contains(&eval.status.as_str())) {
+        for eval in evals
+            .iter()
+            .filter(|eval| matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete | EvalStatus::Failed))
+        {
             let value = stored.value(eval.origin);
             let body: EvalBody<'_> = value.read();
-            let at = match eval.status == "blocked" {
+            let at = match eval.status() == EvalStatus::Blocked {
                 true => Mark::at(eval.indexes.create, value.read::<EvalDetails<'_>>().create_time),
                 false => Mark::at(eval.indexes.modify, body.modify_time),
             };
-            tracked.failed_evals.take_if(|_| eval.status == "complete");
+            tracked.failed_evals.take_if(|_| eval.status() == EvalStatus::Complete);
             match body.failed_groups.0 {
-                _ if eval.status == "failed" => tracked.note_failure(eval.id.clone(), at),
-                true => tracked.note_placement(eval.id.clone(), eval.status.as_str(), at),
-                false if eval.status == "complete" => tracked.note_success(),
+                _ if eval.status() == EvalStatus::Failed => tracked.note_failure(eval.id.clone(), at),
+                true => tracked.note_placement(eval.id.clone(), eval.status(), at),
+                false if eval.status() == EvalStatus::Complete => tracked.note_success(),
                 false => {}
             }
         }

@@ -15,13 +15,13 @@ use super::Mark;
 use super::allocs::TrackedAlloc;
 use super::counts::AllocPhase;
 use super::losses::{Loss, LossKind};
-use super::statuses::ClientStatus;
 use super::tasks::{FailureRun, TrackedTask};
 use super::thresholds::{TIME_TO_REPORT, UNRELATED_FAILURES};
 use super::timeline::AllocStanding::{NotWorking, Unknown, Working};
 use super::timeline::{AllocStanding, Correction};
 use crate::acts::tasks::TaskFailure;
 use crate::fsm::row::Alloc;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 /// A later report can still change how an allocation has been counted since this moment.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -75,7 +75,7 @@ impl AllocUpdate<'_> {
     }
 
     fn is_out_of_contact(&self) -> bool {
-        ClientStatus::of(self.row).is_out_of_contact()
+        self.row.client_status().is_out_of_contact()
     }
 
     /// Returns the tasks that have failed in this allocation since a moment, by the servers' clock.
@@ -139,8 +139,7 @@ impl AllocUpdate<'_> {
             let is_dated = self.is_dated_earlier(run) && run.failure != TaskFailure::NotRestored;
             return is_dated.then_some(Correction { until: Some(run.latest), ..ran_on });
         }
-        (ClientStatus::of(self.row) == ClientStatus::Complete && self.tracked.kill_message().is_some())
-            .then_some(ran_on)
+        (self.row.client_status() == ClientStatus::Complete && self.tracked.kill_message().is_some()).then_some(ran_on)
     }
 
     /// Returns what remains in doubt after the entry. `is_corrected` is true if it has ended the `earlier` doubt.

@@ -16,6 +16,7 @@ use super::{HealthRecord, Mark};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::model::needs::JobNeeds;
+use crate::model::statuses::{HasStatus, JobStatus};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -66,7 +67,7 @@ impl TrackedJob {
 }
 
 pub(super) fn is_live(job: &Job) -> bool {
-    job.status != "dead"
+    job.status() != JobStatus::Dead
 }
 
 impl HealthRecord {

@@ -30,6 +30,25 @@ pub enum CheckStatus {
 }
 
 impl CheckStatus {
+    #[cfg(feature = "live")]
+    pub(crate) fn in_nomad(word: &str) -> Self {
+        match word {
+            "success" => CheckStatus::Passing,
+            "failure" => CheckStatus::Failure,
+            _ => CheckStatus::Pending,
+        }
+    }
+
+    #[cfg(feature = "live")]
+    pub(crate) fn in_consul(word: &str) -> Self {
+        match word {
+            "passing" => CheckStatus::Passing,
+            "warning" => CheckStatus::Warning,
+            "critical" => CheckStatus::Critical,
+            _ => CheckStatus::Pending,
+        }
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             CheckStatus::Passing => "passing",

@@ -7,11 +7,11 @@ use super::Mark;
 use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, JobAllocs};
 use super::series::EventSeries;
-use super::statuses::ClientStatus;
 use super::thresholds::REPEATED_LOSSES;
 use crate::acts::trouble::Trouble;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
@@ -41,7 +41,7 @@ pub enum LossKind {
 impl Loss {
     /// Says why an allocation no longer works.
     pub fn of(alloc: &Alloc, tracked: &TrackedAlloc) -> Self {
-        let kind = match ClientStatus::of(alloc) {
+        let kind = match alloc.client_status() {
             ClientStatus::Lost | ClientStatus::Disconnected => LossKind::LostNode,
             ClientStatus::Failed => LossKind::Failure,
             _ if !alloc.preempted_by.is_empty() => LossKind::Preemption,

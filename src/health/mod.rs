@@ -37,7 +37,6 @@ pub mod run_tally;
 pub mod runs;
 pub mod series;
 pub mod services;
-pub mod statuses;
 pub mod stored;
 pub mod tasks;
 pub mod thresholds;

@@ -9,11 +9,12 @@ use super::capacity::NodeCapacity;
 use super::stored::StoredValues;
 use crate::acts::node_changes::{is_version, shown_meta};
 pub use crate::acts::node_events::{NodeTurn, NodeTurnKind};
-use crate::acts::{is_lost, message, node_events, short};
+use crate::acts::{message, node_events, short};
 use crate::entry::body::details::NodeDetails;
 use crate::fsm::row::Node;
 use crate::model::constraints::resolve;
 use crate::model::resources::ResourceAmounts;
+use crate::model::statuses::{HasStatus, NodeEligibility, NodeStatus};
 use crate::types::Index;
 
 #[derive(Serialize, Deserialize)]
@@ -117,10 +118,12 @@ impl TrackedNode {
             name: if name.is_empty() { short(&node.id) } else { name.into() },
             datacenter: datacenter.into(),
             pool: node.node_pool.clone(),
-            takes_work: node.status == "ready" && node.eligibility != "ineligible" && node.drain.is_none(),
-            is_down: is_lost(node.status.as_str()),
+            takes_work: node.status() == NodeStatus::Ready
+                && NodeEligibility::of(node) != NodeEligibility::Ineligible
+                && node.drain.is_none(),
+            is_down: node.status().is_lost(),
             contact_regained: None,
-            is_ineligible: node.eligibility == "ineligible",
+            is_ineligible: NodeEligibility::of(node) == NodeEligibility::Ineligible,
             capacity: value.read::<NodeCapacity>().0,
             properties: NodeProperties { values: properties, is_node_removed: false },
             traits,

@@ -7,13 +7,13 @@ use std::rc::Rc;
 use jiff::SignedDuration;
 
 use super::counts::AllocPhase;
-use super::statuses::JobType;
 use super::thresholds::UNRELATED_FAILURES;
 use super::timeline::{OutageDepth, Recovery, ServiceState, ShortfallNews, Step};
 use super::{HealthRecord, Mark};
 use crate::fsm::id::Id;
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
+use crate::model::statuses::{HasJobType, JobType};
 use crate::types::{Index, JobKey};
 
 /// Carries the shortfalls of services from the record to a history.
@@ -31,7 +31,7 @@ impl HealthRecord {
         let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
         let (loss, corrections) = (allocs.loss.take(), take(&mut allocs.corrections));
         let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
-        let (groups, is_by_node) = (allocs.group_counts(job), JobType::of(job) == JobType::System);
+        let (groups, is_by_node) = (allocs.group_counts(job), job.job_type() == JobType::System);
         let mut step = Step { at: now, groups, is_by_node, loss, is_repeat, probation: SignedDuration::ZERO };
         let has_restarted = take(&mut allocs.has_restarted);
         if step.state() == ServiceState::Whole {
@@ -45,7 +45,7 @@ impl HealthRecord {
         }
         let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
         let news = tracked.timeline.advance(step, &corrections);
-        if JobType::of(job) == JobType::Service {
+        if job.job_type() == JobType::Service {
             self.announce(&job.key, news);
         }
     }
@@ -94,7 +94,7 @@ impl HealthRecord {
             let mut waits =
                 Vec::from_iter(working.filter_map(|alloc| alloc.steady_from(at, is_essential)?.elapsed(at)));
             waits.sort_unstable();
-            let spare = if JobType::of(job) == JobType::System { 0 } else { group.count.working - spec.count };
+            let spare = if job.job_type() == JobType::System { 0 } else { group.count.working - spec.count };
             waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0))
         });
         of_group.fold(SignedDuration::ZERO, SignedDuration::max)

@@ -10,7 +10,6 @@ use super::hindsight::AllocUpdate;
 use super::live_checks::CheckVerdict;
 use super::losses::{Loss, Recurrence};
 use super::rollouts::Rollout;
-use super::statuses::JobType;
 use super::stored::StoredValues;
 use super::timeline::AllocStanding;
 use super::{HealthRecord, Mark};
@@ -19,11 +18,12 @@ use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::model::TaskStage;
 use crate::model::needs::JobNeeds;
+use crate::model::statuses::{HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::JobKey;
 
 /// Finished runs are most of a large state, and no check looks into them.
 pub(super) fn is_finished_run(job: &Job) -> bool {
-    job.status == "dead" && !job.parent_id.is_empty()
+    job.status() == JobStatus::Dead && !job.parent_id.is_empty()
 }
 
 /// An allocation of a purged job belongs to a new job of that name only if the scheduler has taken it over.
@@ -32,7 +32,7 @@ pub fn belongs_to(alloc: &Alloc, job: &Job) -> bool {
 }
 
 fn is_long_running(job: &Job) -> bool {
-    (job.kind == "service" || job.kind == "system") && !job.is_parent()
+    job.job_type().is_long_running() && !job.is_parent()
 }
 
 fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeeds>) -> AllocPhase {
@@ -62,7 +62,7 @@ fn note_loss(allocs: &mut JobAllocs, row: &Alloc, tracked: &TrackedAlloc, job: &
     }
     allocs.loss = Some(Loss::of(row, tracked));
     if allocs.whole_since.is_some()
-        && JobType::of(job) == JobType::Service
+        && job.job_type() == JobType::Service
         && let Some(recurrence) = Recurrence::with(allocs.recurrence.as_deref(), row, tracked, job, now)
     {
         allocs.recurrence = Some(Box::new(recurrence));
@@ -96,7 +96,7 @@ impl HealthRecord {
             let before = self.allocs.get_mut(&alloc.id).and_then(|alloc| alloc.phase.take());
             self.count(alloc, before, state, stored);
         }
-        if job.kind == "system" && !job.stop {
+        if job.job_type() == JobType::System && !job.stop {
             self.system_jobs.insert(job.key.clone());
             self.cover_all(job);
         } else if self.system_jobs.remove(&job.key) {

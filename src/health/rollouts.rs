@@ -8,6 +8,7 @@ use super::{HealthRecord, Mark};
 use crate::acts::{Act, Action, JobAction};
 use crate::fsm::row::{Deployment, DeploymentGroup, Job};
 use crate::fsm::state::State;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 use crate::types::Index;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -34,7 +35,7 @@ pub struct Rollbacks {
 /// The version to which the servers went back when this deployment failed.
 pub fn rollback_target(deployment: &Deployment) -> Option<u64> {
     let (_, version) = deployment.description.split_once(" - rolling back to job version ")?;
-    version.trim().parse().ok().filter(|_| deployment.status == "failed")
+    version.trim().parse().ok().filter(|_| deployment.status() == DeploymentStatus::Failed)
 }
 
 fn total(deployment: &Deployment, number: fn(&DeploymentGroup) -> i64) -> i64 {
@@ -57,7 +58,9 @@ impl HealthRecord {
 
 impl Rollout {
     pub(super) fn note(&mut self, before: Option<&Deployment>, after: &Deployment, now: Mark) {
-        if after.status == "running" && before.is_none_or(|before| before.status != "running") {
+        if after.status() == DeploymentStatus::Running
+            && before.is_none_or(|before| before.status() != DeploymentStatus::Running)
+        {
             self.started = now;
             if before.is_some() || !self.is_unfinished {
                 self.progressed = now;
@@ -68,7 +71,7 @@ impl Rollout {
         }
         if after.is_terminal() && before.is_some_and(|before| !before.is_terminal()) {
             self.is_unfinished = total(after, |group| group.placed) > total(after, |group| group.healthy)
-                && after.status != "successful"
+                && after.status() != DeploymentStatus::Successful
                 && rollback_target(after).is_none();
             self.note_end(after, now);
         }
@@ -79,7 +82,7 @@ impl Rollout {
         if rollback_target(deployment).is_some() {
             let series = EventSeries::with(self.rollbacks.as_ref().map(|earlier| earlier.series), at, ROLLBACKS);
             self.rollbacks = Some(Box::new(Rollbacks { series, version }));
-        } else if deployment.status == "successful" {
+        } else if deployment.status() == DeploymentStatus::Successful {
             // The version after a failed one is the rollback itself.
             self.rollbacks.take_if(|rollbacks| version > rollbacks.version.saturating_add(1));
         }

@@ -12,6 +12,7 @@ use crate::acts::{Act, Action, JobAction, JobTarget, job_name, short};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::{Index, JobKey};
 
 /// How a batch job, or one run of a parent, ended for good.
@@ -157,7 +158,7 @@ pub fn parent_while_live(job: Option<&Arc<Job>>) -> Option<JobKey> {
 impl HealthRecord {
     /// How a batch job has ended. `None` while it may still run, and if its allocations were collected.
     pub fn run_end(&self, job: &Job, state: &State) -> Option<RunEnd> {
-        if job.status != "dead" || job.is_parent() || !(job.kind == "batch" || job.kind == "sysbatch") {
+        if job.status() != JobStatus::Dead || job.is_parent() || !job.job_type().is_batch() {
             return None;
         }
         let allocs = Vec::from_iter(state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)));
@@ -168,7 +169,7 @@ impl HealthRecord {
             let takes_its_place = |other: &Alloc| {
                 other.indexes.create > alloc.indexes.create
                     && self.alloc(&other.id).name == tracked.name
-                    && (job.kind == "batch" || other.node_id == alloc.node_id)
+                    && (job.job_type() == JobType::Batch || other.node_id == alloc.node_id)
             };
             let count = job.groups.iter().find(|group| group.name == alloc.task_group).map_or(0, |group| group.count);
             !alloc.next.is_empty()
@@ -214,22 +215,24 @@ impl HealthRecord {
         let node = || self.nodes.get(&alloc.node_id).map_or_else(|| short(&alloc.node_id), |node| node.name.clone());
         let failing = tracked.tasks.iter().find_map(|task| Some((task, task.run.as_deref()?)));
         let (mut at, was_killed) = (tracked.changed, tracked.was_killed(alloc));
-        let outcome = match alloc.client_status.as_str() {
-            "complete" | "failed" if alloc.client_description.contains("exceeded max_run_duration") => {
+        let outcome = match alloc.client_status() {
+            ClientStatus::Complete | ClientStatus::Failed
+                if alloc.client_description.contains("exceeded max_run_duration") =>
+            {
                 RunOutcome::TimedOut
             }
-            "failed" => {
+            ClientStatus::Failed => {
                 at = failing.map_or(at, |(_, run)| run.first);
                 RunOutcome::Failed(failing.map(|(task, run)| run.facts(&task.name)))
             }
-            "lost" => RunOutcome::Killed(KillReason::LostNode(node())),
-            "complete" if !was_killed => RunOutcome::Succeeded,
-            "complete" if !alloc.preempted_by.is_empty() => {
+            ClientStatus::Lost => RunOutcome::Killed(KillReason::LostNode(node())),
+            ClientStatus::Complete if !was_killed => RunOutcome::Succeeded,
+            ClientStatus::Complete if !alloc.preempted_by.is_empty() => {
                 let winner = state.alloc(&alloc.preempted_by).map(|winner| job_name(&winner.job_key));
                 RunOutcome::Killed(KillReason::Preemption(winner))
             }
-            "complete" if tracked.is_drained => RunOutcome::Killed(KillReason::Drain(node())),
-            "complete" => RunOutcome::Killed(KillReason::Stop),
+            ClientStatus::Complete if tracked.is_drained => RunOutcome::Killed(KillReason::Drain(node())),
+            ClientStatus::Complete => RunOutcome::Killed(KillReason::Stop),
             _ => return None,
         };
         let at = if at.index == Index(0) { Mark::at(alloc.indexes.modify, alloc.modify_time) } else { at };
@@ -269,7 +272,7 @@ impl HealthRecord {
         if is_live && !child.dispatched {
             runs.live_launch.get_or_insert_with(|| child.key.clone());
         } else if let Some(parent) = child.parent().filter(|_| runs.live_launch.as_ref() == Some(&child.key)) {
-            let live = state.children(&parent).filter(|child| child.status != "dead");
+            let live = state.children(&parent).filter(|child| child.status() != JobStatus::Dead);
             runs.live_launch = live.min_by_key(|child| child.indexes.create).map(|child| child.key.clone());
         }
         if had_launch != runs.live_launch.is_some() {
@@ -345,7 +348,8 @@ impl HealthRecord {
     pub(super) fn last_overlap_change(&self, job: &Job, state: &State) -> Option<Mark> {
         match &self.job(&job.key).runs().live_launch {
             Some(child) => {
-                let has_finished_before = state.allocs_of(child).any(|alloc| alloc.client_status == "complete");
+                let has_finished_before =
+                    state.allocs_of(child).any(|alloc| alloc.client_status() == ClientStatus::Complete);
                 let live = state.allocs_of(child).filter(|alloc| has_finished_before && !alloc.is_terminal());
                 live.map(|alloc| self.alloc(&alloc.id).placed).min_by_key(|at| at.index)
             }

@@ -17,6 +17,7 @@ use crate::acts::tasks::{
 };
 use crate::acts::trouble::Trouble;
 use crate::entry::body::task_events::TaskState;
+use crate::model::statuses::{HasStatus, TaskStatus};
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -226,7 +227,7 @@ impl TrackedTask {
             self.note(news, &EventContext { at, ..context });
         }
         // The task's state decides whether it runs. Its events only explain.
-        if state.state == "running" {
+        if state.status() == TaskStatus::Running {
             self.waiting = None;
             self.run.take_if(|run| run.failure.is_at_start() && self.running_since.is_none());
         }

@@ -8,7 +8,7 @@ use crate::acts::{Act, Scope};
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::health::counts::AllocPhase;
-use crate::health::statuses::ClientStatus;
+use crate::model::statuses::HasAllocStatus;
 use crate::types::Index;
 
 pub(crate) struct DrainedStretches {
@@ -79,5 +79,5 @@ impl ActHistory<'_> {
 }
 
 fn may_report_late(alloc: &Alloc) -> bool {
-    ClientStatus::of(alloc).is_out_of_contact() || AllocPhase::of_row(alloc) == AllocPhase::Stopping
+    alloc.client_status().is_out_of_contact() || AllocPhase::of_row(alloc) == AllocPhase::Stopping
 }

@@ -18,6 +18,7 @@ use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
+use crate::model::statuses::DesiredStatus;
 use crate::types::JobKey;
 
 /// At most this many allocations are read one by one, apart from those that nothing else can stand in for.
@@ -120,7 +121,7 @@ impl<'l> AllocContext<'l> {
     /// Returns the fields that a stub lacks, as far as other rows show them.
     fn inferred_fields(&self, alloc: &ListedAlloc, spec: Option<&VersionSpec>) -> serde_json::Value {
         let last_decision = match spec {
-            _ if alloc.desired_status != "run" => alloc.modify_index,
+            _ if alloc.desired_status != DesiredStatus::Run => alloc.modify_index,
             Some(spec) => alloc.create_index.max(spec.job_modify_index),
             None => alloc.create_index,
         };

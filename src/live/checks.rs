@@ -15,6 +15,9 @@ use crate::fsm::id::Id;
 use crate::health::live_checks::{
     AllocChecks, CheckReport, CheckStatus, LiveChecks, MOST_CHECKED_ALLOCS, UnreadChecks,
 };
+use crate::model::checks::ServiceRegistry;
+use crate::model::checks::declared::{CheckedService, DeclaredChecks};
+use crate::model::statuses::{ClientStatus, DesiredStatus};
 use crate::types::JobKey;
 use crate::types::text::cut;
 
@@ -23,59 +26,6 @@ const FEW_ALLOCS: usize = 20;
 
 /// The ID of a service in Consul has this prefix, and then the ID of its allocation.
 const SERVICE_PREFIX: &str = "_nomad-task-";
-
-/// The checks that a version of a job declares.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct DeclaredChecks {
-    #[serde(rename = "Type")]
-    kind: String,
-    task_groups: Option<Vec<ServiceOwner>>,
-}
-
-/// A group or a task.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct ServiceOwner {
-    name: String,
-    services: Option<Vec<ServiceSpec>>,
-    tasks: Option<Vec<ServiceOwner>>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct ServiceSpec {
-    name: String,
-    #[serde(default)]
-    provider: String,
-    checks: Option<Vec<CheckSpec>>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct CheckSpec {
-    name: String,
-    #[serde(default)]
-    on_update: String,
-}
-
-/// A service that has checks. `task` is empty for a service of the group.
-struct CheckedService<'d> {
-    task: &'d str,
-    spec: &'d ServiceSpec,
-}
-
-impl DeclaredChecks {
-    fn services_of<'d>(&'d self, group: &'d str) -> impl Iterator<Item = CheckedService<'d>> {
-        let groups = self.task_groups.iter().flatten().filter(move |own| own.name == group);
-        let owners = groups.flat_map(|group| {
-            [("", group)].into_iter().chain(group.tasks.iter().flatten().map(|task| (&*task.name, task)))
-        });
-        let services = owners
-            .flat_map(|(task, owner)| owner.services.iter().flatten().map(move |spec| CheckedService { task, spec }));
-        services.filter(|service| service.spec.checks.as_ref().is_some_and(|checks| !checks.is_empty()))
-    }
-}
 
 /// An allocation of a service or a system job that runs and has checks.
 pub(super) struct RunningAlloc {
@@ -88,7 +38,7 @@ pub(super) struct RunningAlloc {
 
 impl RunningAlloc {
     pub fn with_checks(alloc: &ListedAlloc, declared: &Arc<DeclaredChecks>) -> Option<Self> {
-        let is_long_running = declared.kind == "service" || declared.kind == "system";
+        let is_long_running = declared.job_type.is_long_running();
         (is_long_running && declared.services_of(&alloc.task_group).next().is_some()).then(|| RunningAlloc {
             id: alloc.id.clone(),
             job: alloc.job(),
@@ -98,14 +48,12 @@ impl RunningAlloc {
         })
     }
 
-    fn services_in(&self, owner: ApiOwner) -> impl Iterator<Item = CheckedService<'_>> {
-        let is_own =
-            move |service: &CheckedService<'_>| (service.spec.provider == "nomad") == (owner == ApiOwner::Nomad);
-        self.declared.services_of(&self.group).filter(is_own)
+    fn services_in(&self, registry: ServiceRegistry) -> impl Iterator<Item = CheckedService<'_>> {
+        self.declared.services_of(&self.group).filter(move |service| service.spec.registry() == registry)
     }
 
-    fn has_checks_in(&self, owner: ApiOwner) -> bool {
-        self.services_in(owner).next().is_some()
+    fn has_checks_in(&self, registry: ServiceRegistry) -> bool {
+        self.services_in(registry).next().is_some()
     }
 
     fn path(&self, kind: &'static str, suffix: &'static str) -> ApiPath {
@@ -141,8 +89,8 @@ struct ConsulCheck {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct AllocStatuses {
-    desired_status: String,
-    client_status: String,
+    desired_status: DesiredStatus,
+    client_status: ClientStatus,
 }
 
 /// The results of one allocation from one source, or why there are none.
@@ -168,7 +116,8 @@ pub(super) fn read(
     let stopped = api.each("allocations", &failing, |alloc| {
         let now =
             plan.tolerate(unless(api.get::<AllocStatuses>(&alloc.path("allocation", "")), LiveError::is_missing))?;
-        let is_running = |now: AllocStatuses| now.desired_status == "run" && now.client_status == "running";
+        let is_running =
+            |now: AllocStatuses| now.desired_status == DesiredStatus::Run && now.client_status == ClientStatus::Running;
         Ok(now.is_some_and(|now| !now.is_some_and(is_running)).then_some(&*alloc.id))
     })?;
     for id in stopped.into_iter().flatten() {
@@ -190,7 +139,7 @@ fn of_clients<'a>(
     let mut queue = Vec::from_iter(
         allocs
             .iter()
-            .filter(|alloc| alloc.has_checks_in(ApiOwner::Nomad))
+            .filter(|alloc| alloc.has_checks_in(ServiceRegistry::Nomad))
             .map(|alloc| (*turns.entry((&alloc.job, &alloc.group)).and_modify(|turn| *turn += 1).or_default(), alloc)),
     );
     queue.sort_by_key(|(turn, _)| *turn);
@@ -222,11 +171,7 @@ impl NomadCheck {
             name: name(&self.check),
             service: name(&self.service),
             task: self.task,
-            status: match &*self.status {
-                "success" => CheckStatus::Passing,
-                "failure" => CheckStatus::Failure,
-                _ => CheckStatus::Pending,
-            },
+            status: CheckStatus::in_nomad(&self.status),
             http_code: Some(self.status_code).filter(|code| *code > 0),
             is_required: self.mode != "readiness",
             response: self.output,
@@ -239,7 +184,7 @@ fn of_consul<'a>(
     mode: ReadMode,
     warnings: &mut Vec<String>,
 ) -> Vec<(&'a RunningAlloc, SourceResult)> {
-    let allocs = Vec::from_iter(allocs.iter().filter(|alloc| alloc.has_checks_in(ApiOwner::Consul)));
+    let allocs = Vec::from_iter(allocs.iter().filter(|alloc| alloc.has_checks_in(ServiceRegistry::Consul)));
     let all_unread = |reason| allocs.iter().map(|alloc| (*alloc, Err(reason))).collect();
     if allocs.is_empty() || variable("CONSUL_HTTP_ADDR").is_none() {
         return all_unread(UnreadChecks::ConsulNotSet);
@@ -252,7 +197,7 @@ fn of_consul<'a>(
         }
     };
     // The results of a dead agent stay as they were.
-    let dead = checks.iter().filter(|check| check.service_id.is_empty() && check.status == "critical");
+    let dead = checks.iter().filter(|check| check.service_id.is_empty() && check.result() == CheckStatus::Critical);
     let dead: HashSet<&str> = dead.map(|check| &*check.node).collect();
     let mut of_alloc: HashMap<&str, Vec<&ConsulCheck>> = HashMap::new();
     for check in &checks {
@@ -287,10 +232,14 @@ fn read_consul(
 }
 
 impl ConsulCheck {
+    fn result(&self) -> CheckStatus {
+        CheckStatus::in_consul(&self.status)
+    }
+
     fn report(&self, alloc: &RunningAlloc, consul: &ApiEndpoint) -> CheckReport {
-        let services = alloc.services_in(ApiOwner::Consul);
+        let services = alloc.services_in(ServiceRegistry::Consul);
         let specs = services.flat_map(|service| {
-            Vec::from_iter(service.spec.checks.iter().flatten().map(|check| (service.task, service.spec, check)))
+            Vec::from_iter(service.spec.checks().iter().map(|check| (service.task, service.spec, check)))
         });
         // Only the client knows what a variable in the name of a service stands for.
         let declared = specs
@@ -300,15 +249,14 @@ impl ConsulCheck {
             name: name(&self.name),
             service: name(&self.service_name),
             task: declared.map_or("", |(task, ..)| task).to_owned(),
-            status: match &*self.status {
-                "passing" => CheckStatus::Passing,
-                "warning" => CheckStatus::Warning,
-                "critical" => CheckStatus::Critical,
-                _ => CheckStatus::Pending,
-            },
+            status: self.result(),
             http_code: None,
-            is_required: declared.is_none_or(|(.., check)| check.on_update != "ignore"),
-            response: if self.status == "passing" { String::new() } else { consul.without_own_secrets(&self.output) },
+            is_required: declared.is_none_or(|(.., check)| check.is_required()),
+            response: if self.result() == CheckStatus::Passing {
+                String::new()
+            } else {
+                consul.without_own_secrets(&self.output)
+            },
         }
     }
 }

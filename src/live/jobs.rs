@@ -8,13 +8,14 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::api::{ApiPath, ListedRow};
-use super::checks::DeclaredChecks;
 use super::failure::{LiveError, unless};
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
 use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
+use crate::model::checks::declared::DeclaredChecks;
+use crate::model::statuses::{HasStatus, JobStatus};
 use crate::rows::Row;
 use crate::types::JobKey;
 
@@ -172,7 +173,7 @@ fn older_finished_runs(
         return HashSet::new();
     }
     let has_succeeded = |job: &&ListedRow<ListedJob>| {
-        let is_ended_run = job.status == "dead" && !job.parent_id.is_empty() && !job.stop && !job.periodic;
+        let is_ended_run = job.status() == JobStatus::Dead && !job.parent_id.is_empty() && !job.stop && !job.periodic;
         is_ended_run
             && plan.extent.job != Some(job.key())
             && allocs.get(&job.key()).into_iter().flatten().all(|alloc| alloc.has_succeeded())

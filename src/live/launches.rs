@@ -16,6 +16,7 @@ use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
 use crate::model::JobModel;
+use crate::model::statuses::{HasStatus, JobStatus};
 use crate::types::JobKey;
 
 pub(super) fn add(
@@ -81,7 +82,7 @@ fn last_launch(
     let has_blocked_others = spec.periodic().prohibits_overlap();
     // A child that was still there when the next one was due can have outlived that one.
     let ended = last_change(newest)
-        .filter(|_| newest.status == "dead")
+        .filter(|_| newest.status() == JobStatus::Dead)
         .and_then(|at| Timestamp::from_nanosecond(at.into()).ok());
     let ended = ended.unwrap_or(now);
     // Each launch and each end of a child changes the summary of its parent.

@@ -14,8 +14,10 @@ use super::api::{ApiPath, ListedRow};
 use super::extent::is_in_family;
 use super::failure::{LiveError, unless};
 use super::{LivePurpose, ReadPlan};
-use crate::fsm::row::is_on_every_node;
 use crate::fsm::table::TableName;
+use crate::model::statuses::{
+    ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasStatus, JobStatus, JobType,
+};
 use crate::types::JobKey;
 
 /// The rows of up to this many jobs are asked for job by job. For more, the lists of their namespace are cheaper.
@@ -36,7 +38,7 @@ pub(super) struct ListedJob {
     #[serde(rename = "ParentID", default)]
     pub parent_id: String,
     #[serde(rename = "Type")]
-    pub kind: String,
+    pub kind: JobType,
     pub status: String,
     #[serde(default)]
     pub stop: bool,
@@ -52,6 +54,14 @@ pub(super) struct ListedJob {
 impl ListedJob {
     pub fn key(&self) -> JobKey {
         JobKey::new(&*self.namespace, &*self.id)
+    }
+}
+
+impl HasStatus for ListedJob {
+    type Status = JobStatus;
+
+    fn status(&self) -> JobStatus {
+        JobStatus::named(&self.status)
     }
 }
 
@@ -90,8 +100,8 @@ pub(super) struct ListedAlloc {
     #[serde(default)]
     pub job_type: String,
     pub job_version: u64,
-    pub desired_status: String,
-    pub client_status: String,
+    pub desired_status: DesiredStatus,
+    pub client_status: ClientStatus,
     #[serde(default)]
     pub next_allocation: String,
     #[serde(default)]
@@ -117,15 +127,15 @@ struct ListedTask {
 
 impl ListedAlloc {
     pub fn is_live(&self) -> bool {
-        ["pending", "running", "unknown"].contains(&&*self.client_status)
+        matches!(self.client_status, ClientStatus::Pending | ClientStatus::Running | ClientStatus::Disconnected)
     }
 
     pub fn is_running(&self) -> bool {
-        self.client_status == "running" && self.desired_status == "run"
+        self.client_status == ClientStatus::Running && self.desired_status == DesiredStatus::Run
     }
 
     pub fn has_succeeded(&self) -> bool {
-        self.client_status == "complete" && self.desired_status == "run"
+        self.client_status == ClientStatus::Complete && self.desired_status == DesiredStatus::Run
     }
 
     pub fn is_healthy(&self) -> Option<bool> {
@@ -135,7 +145,7 @@ impl ListedAlloc {
     /// Returns true unless the allocation has simply run or ended.
     pub fn shows_trouble(&self) -> bool {
         let has_failed = |task: &ListedTask| task.failed || (task.restarts > 0 && self.is_live());
-        !(self.is_running() || self.client_status == "complete")
+        !(self.is_running() || self.client_status == ClientStatus::Complete)
             || self.is_healthy() == Some(false)
             || self.task_states.iter().flat_map(BTreeMap::values).any(has_failed)
     }
@@ -151,14 +161,14 @@ pub(super) struct ListedDeployment {
     job_id: String,
     pub create_index: u64,
     pub job_version: u64,
-    pub status: String,
+    pub status: DeploymentStatus,
     pub task_groups: Option<BTreeMap<String, IgnoredAny>>,
     pub modify_index: u64,
 }
 
 impl ListedDeployment {
     pub fn is_active(&self) -> bool {
-        !["successful", "failed", "cancelled"].contains(&&*self.status)
+        !self.status.has_ended()
     }
 }
 
@@ -170,7 +180,7 @@ pub(super) struct ListedEval {
     namespace: String,
     #[serde(rename = "JobID")]
     job_id: String,
-    status: String,
+    status: EvalStatus,
     #[serde(rename = "FailedTGAllocs")]
     failed_groups: Option<BTreeMap<String, IgnoredAny>>,
     create_index: u64,
@@ -251,7 +261,8 @@ impl JobLists {
 
     /// An evaluation that has placed an allocation since it was read would say that there is no room for that one.
     fn renew_outdated_evals(&mut self, plan: &ReadPlan<'_>) -> Result<(), LiveError> {
-        let unfinished = self.evals.iter().filter(|eval| eval.status == "blocked" || eval.status == "pending");
+        let unfinished =
+            self.evals.iter().filter(|eval| eval.status == EvalStatus::Blocked || eval.status == EvalStatus::Pending);
         let unfinished: HashSet<&str> = unfinished.map(|eval| &*eval.id).collect();
         let placed = self.allocs.iter().filter(|alloc| unfinished.contains(&*alloc.eval_id)).map(|alloc| alloc.job());
         let jobs = BTreeSet::from_iter(placed.filter(|job| self.changed.contains(job)));
@@ -270,17 +281,18 @@ impl JobLists {
     pub fn show_lack_of_room(&self) -> bool {
         let newest = self.evals.iter().max_by_key(|eval| eval.create_index);
         newest.is_some_and(|eval| eval.failed_groups.as_ref().is_some_and(|groups| !groups.is_empty()))
-            || self.evals.iter().any(|eval| eval.status == "blocked")
+            || self.evals.iter().any(|eval| eval.status == EvalStatus::Blocked)
             || self.allocs.iter().any(|alloc| !alloc.preempted_by_allocation.is_empty())
     }
 
     pub fn have_job_on_every_node(&self) -> bool {
-        self.jobs.iter().any(|job| is_on_every_node(&job.kind))
+        self.jobs.iter().any(|job| job.kind.is_on_every_node())
     }
 
     pub fn show_trouble(&self) -> bool {
         let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
-        self.allocs.iter().any(|alloc| alloc.shows_trouble()) || newest.is_some_and(|last| last.status != "successful")
+        self.allocs.iter().any(|alloc| alloc.shows_trouble())
+            || newest.is_some_and(|last| last.status != DeploymentStatus::Successful)
     }
 }
 

@@ -1,5 +1,8 @@
 //! The health checks of a group. Their results are not in the log, which has only what a client did because of them.
 
+#[cfg(feature = "live")]
+pub mod declared;
+
 use jiff::SignedDuration;
 
 use crate::entry::body::details::{DeclaredCheck, DeclaredService};
@@ -9,6 +12,20 @@ const TIME_TO_ACT_ON_CHECK: SignedDuration = SignedDuration::from_secs(2);
 
 /// A task that has run for this long counts as steady, even if its check could only stop it later.
 const LONGEST_CHECK_WINDOW: SignedDuration = SignedDuration::from_mins(60);
+
+/// The system that registers a service and runs its checks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServiceRegistry {
+    Nomad,
+    Consul,
+}
+
+impl ServiceRegistry {
+    /// Reads the `provider` of a service. The default is Consul.
+    fn of(provider: &str) -> Self {
+        if provider == "nomad" { ServiceRegistry::Nomad } else { ServiceRegistry::Consul }
+    }
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct GroupChecks {
@@ -22,8 +39,10 @@ impl GroupChecks {
     pub(super) fn of<'s, 'a: 's>(services: impl Iterator<Item = &'s DeclaredService<'a>>) -> Self {
         let mut all = GroupChecks::default();
         for service in services.filter(|service| !service.checks.is_empty()) {
-            all.are_in_nomad |= service.provider == "nomad";
-            all.are_in_consul |= service.provider != "nomad";
+            match ServiceRegistry::of(&service.provider) {
+                ServiceRegistry::Nomad => all.are_in_nomad = true,
+                ServiceRegistry::Consul => all.are_in_consul = true,
+            }
             all.restart_window = service.checks.iter().map(restart_window).fold(all.restart_window, Option::max);
         }
         all

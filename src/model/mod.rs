@@ -7,6 +7,7 @@
 //! - `needs.rs` says what a group needs and provides. Every version of a job is asked for that, so it reads the encoded
 //!   job and builds no row. `resources.rs` adds up the room that a group takes.
 //! - `inputs.rs` says what a task fetches before it starts, and `checks.rs` which health checks a group has.
+//! - `statuses.rs` has the types of jobs, and the statuses of jobs, allocations, evaluations, deployments and nodes.
 //!
 //! A job that cannot be decoded is unknown, and not empty. It has no view, and no list of groups in its needs.
 
@@ -20,6 +21,7 @@ pub mod networks;
 pub mod resources;
 pub mod schedule;
 pub mod settings;
+pub mod statuses;
 mod task;
 pub mod texts;
 

@@ -5,6 +5,7 @@
 use jiff::SignedDuration;
 
 use super::GroupModel;
+use super::statuses::{HasJobType, JobType};
 use crate::entry::body::details::JobDetails;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
@@ -62,7 +63,7 @@ macro_rules! settings {
 }
 
 settings! {
-    JobType: "type", Job ["Type"], Word;
+    Type: "type", Job ["Type"], Word;
     Count: "count", Group ["Count"], Number;
     RestartAttempts: "restart.attempts", Task ["RestartPolicy", "Attempts"], Number;
     RestartInterval: "restart.interval", Task ["RestartPolicy", "Interval"], Duration;
@@ -203,6 +204,15 @@ pub struct RescheduleLimit {
 pub fn groups_without_reschedule_limit(mut job: Reader<'_>) -> Vec<String> {
     let Ok(job) = JobDetails::read(&mut job) else { return Vec::new() };
     job.groups.iter().filter(|group| group.reschedule.is_unlimited).map(|group| group.name.to_string()).collect()
+}
+
+impl HasJobType for TaskSettings {
+    fn job_type(&self) -> JobType {
+        match self.value(JobSetting::Type) {
+            Some(SettingValue::Word(word)) => JobType::named(word),
+            _ => JobType::Other,
+        }
+    }
 }
 
 /// A setting that is not set reads as 0, or as no flag or word at all.

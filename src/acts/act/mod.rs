@@ -17,6 +17,7 @@ use crate::acts::released::ReleasedEvent;
 use crate::acts::senders::Sender;
 use crate::acts::tasks::RestartReason;
 use crate::acts::{ActSummary, ObjectRef};
+use crate::model::statuses::{EvalStatus, NodeStatus};
 use crate::replay::clock::EntryTime;
 use crate::types::{Index, JobKey, Term};
 pub(crate) use alloc::*;
@@ -159,7 +160,8 @@ impl Act {
             // The blocked evaluation repeats the reasons of the completed one, but outlives it in a snapshot.
             Action::Eval(_, eval)
                 if !eval.unplaced.is_empty()
-                    && (eval.status == "complete" || matches!(self.effect, Effect::BeforeLog | Effect::WithoutLog)) =>
+                    && (EvalStatus::named(eval.status.as_str()) == EvalStatus::Complete
+                        || matches!(self.effect, Effect::BeforeLog | Effect::WithoutLog)) =>
             {
                 Scope::Job
             }
@@ -198,7 +200,9 @@ impl Act {
     /// The narrowest history that lists it.
     pub(crate) fn listed_in(&self) -> Scope {
         match &self.action {
-            Action::Node(_, NodeAction::Status(status)) if is_lost(status.as_str()) => Scope::Cluster,
+            Action::Node(_, NodeAction::Status(status)) if NodeStatus::named(status.as_str()).is_lost() => {
+                Scope::Cluster
+            }
             Action::Node(_, NodeAction::Rejoined { changes, .. })
                 if changes.iter().any(|change| change.significance() == NodeSignificance::Major) =>
             {
@@ -206,7 +210,7 @@ impl Act {
             }
             Action::Node(_, NodeAction::Back | NodeAction::Rejoined { is_back: true, .. })
             | Action::Job(_, JobAction::LaunchForced) => Scope::Cluster,
-            Action::Eval(_, eval) if eval.status == "failed" => Scope::Job,
+            Action::Eval(_, eval) if EvalStatus::named(eval.status.as_str()) == EvalStatus::Failed => Scope::Job,
             _ => self.scope(),
         }
     }

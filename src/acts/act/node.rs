@@ -44,8 +44,3 @@ pub(crate) enum NodeAction {
     Collected,
     Restored(StatusRollback),
 }
-
-/// Whether a node with this status has missed its heartbeats.
-pub(crate) fn is_lost(status: &str) -> bool {
-    matches!(status, "down" | "disconnected")
-}

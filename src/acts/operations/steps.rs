@@ -8,6 +8,7 @@ use crate::acts::job_changes::{JobChange, JobField, MapKeyChange};
 use crate::acts::node_changes::{NodeChange, NodeField, NodeSetting, NodeValue, is_version};
 use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction, job_name};
 use crate::fsm::id::Id;
+use crate::model::statuses::NodeEligibility;
 use crate::types::{Index, JobKey};
 
 /// Acts of one sender can form an operation if they have the same pattern.
@@ -140,7 +141,11 @@ pub(super) fn of_node(action: &NodeAction, pool: Option<&str>) -> Vec<OperationS
     match action {
         NodeAction::DrainStarted { .. } => drain(true),
         NodeAction::Purged => drain(false),
-        NodeAction::Eligibility(eligibility) if *eligibility == "ineligible" => drain(false),
+        NodeAction::Eligibility(eligibility)
+            if NodeEligibility::named(eligibility.as_str()) == NodeEligibility::Ineligible =>
+        {
+            drain(false)
+        }
         NodeAction::Rejoined { changes, .. } => {
             let values = by_significance(changes.iter().filter_map(new_setting).collect());
             let kind = OperationKind::NodeUpgrade { values: values.clone() };

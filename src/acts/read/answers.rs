@@ -4,7 +4,6 @@
 
 use std::collections::HashMap;
 
-use super::context::is_batch;
 use super::requests::Request;
 use super::{ActReader, is_placement};
 use crate::acts::senders::Sender;
@@ -16,6 +15,9 @@ use crate::entry::body::eval::EvalBody;
 use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::state::State;
+use crate::model::statuses::{
+    ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobType,
+};
 use crate::types::JobKey;
 
 /// The requests that the scheduler has yet to answer, by the IDs of their evaluations.
@@ -36,7 +38,8 @@ impl OpenRequests {
         let Some(answer) = self.0.get_mut(&Id::new(&plan.eval_id)) else { return };
         let placed = plan.updated.iter().chain(&plan.allocs).filter(|alloc| is_placement(alloc));
         answer.placed.extend(placed.map(|alloc| Id::new(&alloc.id)));
-        let stopped = plan.stopped.iter().chain(plan.allocs.iter().filter(|alloc| alloc.desired_status == "stop"));
+        let stopped =
+            plan.stopped.iter().chain(plan.allocs.iter().filter(|alloc| alloc.desired_status() == DesiredStatus::Stop));
         answer.stopped.extend(stopped.map(|alloc| Id::new(&alloc.id)));
     }
 }
@@ -47,7 +50,7 @@ impl ActReader<'_> {
             _ if self.open_requests.0.is_empty() => {}
             Message::ApplyPlanResults(plan) => self.open_requests.note_plan(plan),
             Message::EvalUpdate(update) => {
-                for eval in update.evals.iter().filter(|eval| eval.status != "pending") {
+                for eval in update.evals.iter().filter(|eval| eval.status() != EvalStatus::Pending) {
                     self.close_request(eval, request.state());
                 }
             }
@@ -59,7 +62,7 @@ impl ActReader<'_> {
         let id = Id::new(&eval.id);
         let Some(mut answer) = self.open_requests.0.remove(&id) else { return };
         // An evaluation that failed or found no node has an act already.
-        if eval.status != "complete" || eval.failed_groups.0 {
+        if eval.status() != EvalStatus::Complete || eval.failed_groups.0 {
             return;
         }
         let job = job_key(&eval.namespace, &eval.job_id);
@@ -72,7 +75,7 @@ impl ActReader<'_> {
             // Another evaluation often carries out a stop, so one without any effect shows nothing.
             SchedulerRequest::AllocStop => has_effect && answer.placed.is_empty(),
             // Pipelines submit unchanged services all day, and expect nothing to happen.
-            SchedulerRequest::SameJob => has_effect || answer.reason.is_some() || is_batch(&eval.kind),
+            SchedulerRequest::SameJob => has_effect || answer.reason.is_some() || JobType::named(&eval.kind).is_batch(),
         };
         if is_news && self.scope >= Scope::Job {
             let action =
@@ -92,11 +95,11 @@ fn no_placement_reason(key: &JobKey, state: &State) -> Option<NoPlacementReason>
     allocs.retain(|alloc| {
         alloc.job.as_ref().is_some_and(|own| own.create_index == job.indexes.create && own.version == job.version)
     });
-    if !is_batch(job.kind.as_str()) {
-        let failed = allocs.iter().filter(|alloc| alloc.client_status == "failed");
+    if !job.job_type().is_batch() {
+        let failed = allocs.iter().filter(|alloc| alloc.client_status() == ClientStatus::Failed);
         let mut deployments = failed.filter_map(|alloc| state.deployment(&alloc.deployment_id));
         return deployments
-            .any(|deployment| deployment.status == "failed")
+            .any(|deployment| deployment.status() == DeploymentStatus::Failed)
             .then_some(NoPlacementReason::DeploymentFailed);
     }
     if allocs.is_empty() || allocs.iter().any(|alloc| alloc.is_server_terminal() || !alloc.followup_eval.is_empty()) {

@@ -24,6 +24,7 @@ use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval, Job, Node};
 use crate::fsm::state::{State, fold};
 use crate::fsm::table::{RowKey, global};
+use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasStatus};
 use crate::replay::Rebased;
 use crate::replay::clock::EntryTime;
 use crate::rows::StateRow;
@@ -129,8 +130,11 @@ impl ActReader<'_> {
             }
         }
         let is_unplaced = |eval: &&Arc<Eval>| !placement::of_stored(eval.origin, self.bodies).is_empty();
-        let last = state.evals_of(key).filter(|eval| eval.status == "complete").max_by_key(|eval| eval.indexes.modify);
-        let blocked = || state.evals_of(key).find(|eval| eval.status == "blocked");
+        let last = state
+            .evals_of(key)
+            .filter(|eval| eval.status() == EvalStatus::Complete)
+            .max_by_key(|eval| eval.indexes.modify);
+        let blocked = || state.evals_of(key).find(|eval| eval.status() == EvalStatus::Blocked);
         if let Some(eval) = last.filter(is_unplaced).or_else(blocked) {
             self.older_eval(eval);
         }
@@ -171,8 +175,8 @@ impl ActReader<'_> {
 
     /// Adds how an allocation of a batch job ended, if it has.
     fn older_end(&mut self, alloc: &Alloc, tasks: &AllocTasks<'_>, state: &State) {
-        let (context, has_failed) = (AllocContext::of(alloc, state), alloc.client_status == "failed");
-        if !context.is_batch || !(has_failed || alloc.client_status == "complete") {
+        let (context, has_failed) = (AllocContext::of(alloc, state), alloc.client_status() == ClientStatus::Failed);
+        if !context.is_batch || !(has_failed || alloc.client_status() == ClientStatus::Complete) {
             return;
         }
         let (part, order) = (JobPart::of(&alloc.id, &alloc.job_key), self.take_stop_order(&alloc.id, Some(alloc)));

@@ -13,6 +13,7 @@ use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
+use crate::model::statuses::{ClientStatus, DesiredStatus, EvalStatus, HasAllocStatus, HasStatus};
 
 impl ActReader<'_> {
     pub(super) fn carried_lives(&mut self, request: &Request<'_>) {
@@ -57,7 +58,7 @@ impl ActReader<'_> {
         if before.as_ref() == Some(&status) {
             return;
         }
-        let is_new = before.is_none() && ["pending", "blocked"].contains(&status.as_str());
+        let is_new = before.is_none() && matches!(eval.status(), EvalStatus::Pending | EvalStatus::Blocked);
         let unplaced = placement::of_eval(request.record.data, eval.at);
         let action = EvalAction {
             trigger: is_new.then_some(trigger),
@@ -74,7 +75,7 @@ impl ActReader<'_> {
             let reason = if body.preempted_by.is_empty() { &*body.desired_description } else { "preempted" };
             let action = AllocAction::ToldToStop { reason: reason.to_owned() };
             self.add(Sender::Server, Action::Alloc(self.alloc(&body.id, request), action));
-            if body.client_status == "lost" {
+            if body.client_status() == ClientStatus::Lost {
                 self.run_lost(&self.alloc(&body.id, request));
             }
         }
@@ -139,7 +140,7 @@ impl ActReader<'_> {
 
 /// An allocation that a plan updates in place was stored before, and has indexes.
 pub(crate) fn is_placement(alloc: &AllocBody<'_>) -> bool {
-    alloc.alloc_modify_index == 0 && alloc.desired_status == "run"
+    alloc.alloc_modify_index == 0 && alloc.desired_status() == DesiredStatus::Run
 }
 
 /// The evaluations that any command carries.

@@ -12,6 +12,7 @@ use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Origin, Source};
 use crate::fsm::state::State;
+use crate::model::statuses::{HasAllocStatus, HasJobType, JobType};
 use crate::types::Index;
 
 /// The facts of an allocation that its placement fixed.
@@ -35,7 +36,7 @@ impl AllocContext {
             deployment: alloc.deployment_id.clone(),
             job: alloc.job.as_ref().map(|job| job.origin),
             is_system: alloc.job.as_ref().is_some_and(|job| job.system),
-            is_batch: state.job(&alloc.job_key).is_some_and(|job| is_batch(job.kind.as_str())),
+            is_batch: state.job(&alloc.job_key).is_some_and(|job| job.job_type().is_batch()),
         }
     }
 
@@ -46,14 +47,10 @@ impl AllocContext {
             group: (*body.task_group).into(),
             deployment: Id::new(&body.deployment_id),
             job: job.map(|job| Origin { source: Source::Entry(at), offset: job.at }),
-            is_system: job.is_some_and(|job| job.kind == "system"),
-            is_batch: job.is_some_and(|job| is_batch(&job.kind)),
+            is_system: job.is_some_and(|job| job.job_type() == JobType::System),
+            is_batch: job.is_some_and(|job| job.job_type().is_batch()),
         }
     }
-}
-
-pub(super) fn is_batch(kind: &str) -> bool {
-    matches!(kind, "batch" | "sysbatch")
 }
 
 /// Why each batch allocation was told to stop, until its client reports its end.
@@ -101,9 +98,7 @@ impl ActReader<'_> {
     /// The context of an allocation of a batch job, unless its client has reported its end.
     fn live_batch(&self, id: &Id, request: &Request<'_>) -> Option<AllocContext> {
         let has_ended = match request.state() {
-            Some(state) => {
-                state.alloc(id).is_some_and(|alloc| ["complete", "failed"].contains(&alloc.client_status.as_str()))
-            }
+            Some(state) => state.alloc(id).is_some_and(|alloc| alloc.client_status().has_ended()),
             None => self.recall.reports.get(id).is_some_and(|report| report.has_ended),
         };
         self.context(id, request).filter(|context| context.is_batch && !has_ended)

@@ -12,6 +12,7 @@ use crate::entry::body::job::JobBody;
 use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
+use crate::model::statuses::DeploymentStatus;
 use crate::replay::Replayed;
 
 /// How the description of a deployment begins if somebody ended it.
@@ -29,10 +30,12 @@ impl ActReader<'_> {
     pub(super) fn deployment_status(&mut self, status: &DeploymentStatusUpdate<'_>, request: &Request<'_>) {
         let update = &status.update;
         let deployment = self.deployment(&update.deployment_id, status.eval.as_ref(), request);
-        let action = match &*update.status {
-            "running" => Some(DeploymentAction::Resumed),
-            "paused" => Some(DeploymentAction::Paused),
-            "failed" if update.status_description.starts_with(MARKED) => Some(DeploymentAction::MarkedFailed),
+        let action = match DeploymentStatus::named(&update.status) {
+            DeploymentStatus::Running => Some(DeploymentAction::Resumed),
+            DeploymentStatus::Paused => Some(DeploymentAction::Paused),
+            DeploymentStatus::Failed if update.status_description.starts_with(MARKED) => {
+                Some(DeploymentAction::MarkedFailed)
+            }
             _ => None,
         };
         if let Some(action) = action {
@@ -112,6 +115,6 @@ impl ActReader<'_> {
 
 /// `None` while a deployment runs, and if somebody ended it, which is an act of its own.
 pub(super) fn ended(status: &str, description: &str) -> Option<DeploymentAction> {
-    let is_end = ["successful", "failed", "cancelled"].contains(&status) && !description.starts_with(MARKED);
+    let is_end = DeploymentStatus::named(status).has_ended() && !description.starts_with(MARKED);
     is_end.then(|| DeploymentAction::Ended { status: Word::new(status), description: description.to_owned() })
 }

@@ -20,6 +20,7 @@ use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
 use crate::fsm::row::{Job, Origin};
 use crate::model::JobModel;
+use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 
@@ -198,7 +199,7 @@ impl ActReader<'_> {
     /// A job that is submitted without a change gets an evaluation and no register. Old servers write both for every
     /// submission and dispatch, the register first.
     pub(super) fn resubmitted(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
-        if eval.triggered_by != "job-register" || eval.status != "pending" {
+        if eval.triggered_by != "job-register" || eval.status() != EvalStatus::Pending {
             return;
         }
         let key = job_key(&eval.namespace, &eval.job_id);

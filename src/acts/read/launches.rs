@@ -9,6 +9,7 @@ use crate::entry::body::job::JobBody;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::table::TableName;
 use crate::model::JobModel;
+use crate::model::statuses::{HasStatus, JobStatus};
 use crate::replay::clock::EntryTime;
 use crate::types::{Index, JobKey};
 
@@ -99,5 +100,7 @@ impl ActReader<'_> {
 
 /// Whether the state shows that all earlier launches of the job have ended.
 fn runs_alone(parent: &JobKey, request: &Request<'_>) -> bool {
-    request.state().is_some_and(|state| state.children(parent).filter(|child| child.status != "dead").count() <= 1)
+    request
+        .state()
+        .is_some_and(|state| state.children(parent).filter(|child| child.status() != JobStatus::Dead).count() <= 1)
 }

@@ -16,6 +16,7 @@ use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::state::State;
+use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasStatus};
 use crate::replay::Replayed;
 use crate::rows::StateRow;
 
@@ -86,7 +87,9 @@ impl ActReader<'_> {
             Message::ApplyPlanResults(_) => {
                 let was_live =
                     entry.net.allocs.iter().filter(|row| row.before.is_some_and(|a| !a.is_client_terminal()));
-                for alloc in was_live.filter_map(|row| row.after).filter(|alloc| alloc.client_status == "lost") {
+                for alloc in
+                    was_live.filter_map(|row| row.after).filter(|alloc| alloc.client_status() == ClientStatus::Lost)
+                {
                     self.run_lost(&JobPart::of(&alloc.id, &alloc.job_key));
                 }
             }
@@ -95,8 +98,8 @@ impl ActReader<'_> {
     }
 
     pub(super) fn unsuccessful_evals(&mut self, evals: &[EvalBody<'_>], request: &Request<'_>) {
-        let is_unplaced = |eval: &EvalBody<'_>| eval.failed_groups.0 && eval.status == "complete";
-        for eval in evals.iter().filter(|eval| is_unplaced(eval) || eval.status == "failed") {
+        let is_unplaced = |eval: &EvalBody<'_>| eval.failed_groups.0 && eval.status() == EvalStatus::Complete;
+        for eval in evals.iter().filter(|eval| is_unplaced(eval) || eval.status() == EvalStatus::Failed) {
             let unplaced = placement::of_eval(request.record.data, eval.at);
             let action = EvalAction {
                 trigger: None,
@@ -113,7 +116,7 @@ impl ActReader<'_> {
     pub(super) fn evaluated(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
         let error = || message(self.build(&StateRow::Eval(eval.clone()))?.text("StatusDescription"));
         let action = EvalAction {
-            error: (eval.status == "failed").then(error).flatten(),
+            error: (eval.status() == EvalStatus::Failed).then(error).flatten(),
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
             unplaced: placement::of_stored(eval.origin, self.bodies),
@@ -154,13 +157,16 @@ impl ActReader<'_> {
 }
 
 pub(super) fn eval_error(eval: &EvalBody<'_>, request: &Request<'_>) -> Option<String> {
-    (eval.status == "failed").then(|| message(&request.text_at(eval.at, "StatusDescription"))).flatten()
+    (eval.status() == EvalStatus::Failed).then(|| message(&request.text_at(eval.at, "StatusDescription"))).flatten()
 }
 
 /// Why the tasks of an allocation failed, if its client reports a failure in this request.
 pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<FailedTask> {
     let Message::AllocClientUpdate(update) = request.message else { return None };
-    let body = update.allocs.iter().find(|body| body.client_status == "failed" && Id::new(&body.id) == *alloc)?;
+    let body = update
+        .allocs
+        .iter()
+        .find(|body| body.client_status() == ClientStatus::Failed && Id::new(&body.id) == *alloc)?;
     let tasks = task_events::read(request.record.data, body.at).ok()?.tasks.0;
     // The other tasks of the group are killed after the one that failed.
     let (failed, others): (Vec<_>, Vec<_>) =

@@ -13,6 +13,7 @@ use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
+use crate::model::statuses::{ClientStatus, DesiredStatus, HasAllocStatus, HasJobType, JobType, NodeEligibility};
 use crate::types::JobKey;
 
 #[derive(Default)]
@@ -26,10 +27,11 @@ pub(super) struct NodeLosses {
 impl NodeLosses {
     /// Adds the system jobs whose allocations on a node were all lost or told to migrate.
     pub fn learn(&mut self, state: &State) {
-        for job in state.jobs().filter(|job| job.kind == "system" && !job.stop) {
+        for job in state.jobs().filter(|job| job.job_type() == JobType::System && !job.stop) {
             let allocs = || state.allocs_of(&job.key);
             let served: HashSet<&Id> = allocs().filter(|a| !a.is_terminal()).map(|alloc| &alloc.node_id).collect();
-            let was_lost = |alloc: &Alloc| alloc.client_status == "lost" || alloc.transition.migrate == Some(true);
+            let was_lost =
+                |alloc: &Alloc| alloc.client_status() == ClientStatus::Lost || alloc.transition.migrate == Some(true);
             for alloc in allocs().filter(|alloc| was_lost(alloc) && !served.contains(&alloc.node_id)) {
                 self.absent.entry(alloc.node_id.clone()).or_default().insert(job.key.clone());
             }
@@ -49,7 +51,9 @@ impl NodeLosses {
         let is_usable_again = match action {
             NodeAction::Back | NodeAction::Rejoined { is_back: true, .. } => true,
             NodeAction::DrainDisabled { is_eligible, .. } => *is_eligible,
-            NodeAction::Eligibility(eligibility) => *eligibility == "eligible",
+            NodeAction::Eligibility(eligibility) => {
+                NodeEligibility::named(eligibility.as_str()) == NodeEligibility::Eligible
+            }
             _ => false,
         };
         self.absent.get(node).filter(|_| is_usable_again).into_iter().flatten().map(ObjectRef::of_job).collect()
@@ -108,12 +112,12 @@ impl ActReader<'_> {
 
     /// How a plan takes the allocation from its job, if its node is the reason.
     fn loss(&mut self, body: &AllocBody<'_>, request: &Request<'_>) -> Option<NodeLoss> {
-        let how = match &*body.client_status {
-            "lost" => NodeLoss::Down,
-            "unknown" => NodeLoss::Disconnected,
-            "failed" | "complete" => return None,
+        let how = match body.client_status() {
+            ClientStatus::Lost => NodeLoss::Down,
+            ClientStatus::Disconnected => NodeLoss::Disconnected,
+            ClientStatus::Failed | ClientStatus::Complete => return None,
             // A plan lists its stops without a desired status.
-            _ if body.desired_status == "run" || self.losses.drained.is_empty() => return None,
+            _ if body.desired_status() == DesiredStatus::Run || self.losses.drained.is_empty() => return None,
             _ => self.losses.drained.remove(&Id::new(&body.id)).then_some(NodeLoss::Drained)?,
         };
         let id = Id::new(&body.id);
@@ -121,7 +125,8 @@ impl ActReader<'_> {
             Some(entry) => {
                 let before = entry.net.allocs.iter().find(|row| *row.key == id).and_then(|row| row.before);
                 before.is_some_and(|before| {
-                    !before.is_terminal() && (how, before.client_status.as_str()) != (NodeLoss::Disconnected, "unknown")
+                    !before.is_terminal()
+                        && (how, before.client_status()) != (NodeLoss::Disconnected, ClientStatus::Disconnected)
                 })
             }
             None => self.recall.losses.insert(id, how) != Some(how),

@@ -5,18 +5,19 @@ use super::requests::Request;
 use crate::acts::message::message;
 use crate::acts::object::ClusterObject;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, NodeAction, ObjectAction, ObjectRef, is_lost, node_changes};
+use crate::acts::{Act, Action, NodeAction, ObjectAction, ObjectRef, node_changes};
 use crate::entry::body::node::{NodeBody, NodeUpdateDrain, NodeUpdateStatus};
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::RowChange;
 use crate::fsm::row::Origin;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
+use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::rows::Row;
 
 impl ActReader<'_> {
     pub(super) fn learn_lost_nodes(&mut self, state: &State) {
-        let lost = state.nodes().filter(|node| is_lost(node.status.as_str()));
+        let lost = state.nodes().filter(|node| node.status().is_lost());
         self.lost_nodes = lost.map(|node| node.id.clone()).collect();
     }
 
@@ -70,10 +71,11 @@ impl ActReader<'_> {
 
     /// Notes a new status. A lost node is `initializing` before it is ready again.
     fn is_back(&mut self, id: &Id, status: &str) -> bool {
-        if is_lost(status) {
+        let status = NodeStatus::named(status);
+        if status.is_lost() {
             self.lost_nodes.insert(id.clone());
         }
-        status == "ready" && self.lost_nodes.remove(id)
+        status == NodeStatus::Ready && self.lost_nodes.remove(id)
     }
 
     pub(super) fn node_drain(&mut self, update: &NodeUpdateDrain<'_>, request: &Request<'_>) {

@@ -12,6 +12,7 @@ use crate::acts::{ObjectRef, Scope, TargetKind, parent_by_name};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::task_events::{self, AllocTasks, TaskState};
 use crate::fsm::row::{Origin, Source};
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::rows::{Row, canonical};
 
 /// An allocation of a batch job whose client has reported its end.
@@ -41,7 +42,7 @@ impl ActReader<'_> {
             return;
         }
         let alloc = self.alloc(&body.id, request);
-        let has_ended = ["complete", "failed"].contains(&&*body.client_status);
+        let has_ended = body.client_status().has_ended();
         let earlier = match request.replayed {
             Some(entry) => {
                 let row = entry.net.allocs.iter().find(|row| *row.key == alloc.id);
@@ -70,7 +71,7 @@ impl ActReader<'_> {
         let action = self.end_of_work(EndedWork {
             alloc: &alloc,
             tasks: &tasks,
-            has_failed: body.client_status == "failed",
+            has_failed: body.client_status() == ClientStatus::Failed,
             description: &body.client_description,
             job: context.as_ref().and_then(|context| context.job),
             order,
@@ -245,7 +246,9 @@ impl ActReader<'_> {
 fn is_end_after_loss(alloc: &JobPart, request: &Request<'_>) -> bool {
     let row = request.replayed.and_then(|entry| entry.net.allocs.iter().find(|row| *row.key == alloc.id));
     let rows = row.and_then(|row| row.before.zip(row.after));
-    rows.is_some_and(|(before, after)| before.client_status == "lost" && after.client_status != "lost")
+    rows.is_some_and(|(before, after)| {
+        before.client_status() == ClientStatus::Lost && after.client_status() != ClientStatus::Lost
+    })
 }
 
 fn is_trouble(news: &TaskNews) -> bool {

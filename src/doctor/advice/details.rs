@@ -14,6 +14,7 @@ use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
+use crate::model::statuses::HasAllocStatus;
 use crate::types::{Index, JobKey};
 
 impl Problem {
@@ -108,7 +109,7 @@ fn crashed_task<'e>(problem: &Problem, job: &CheckedJob<'e>) -> Option<(CheckedA
     named.chain(job.unsettled.iter().copied()).find_map(|alloc| {
         let (alloc, task) = last_attempt(job, alloc, name)?;
         let has_output = !task.run.as_ref()?.failure.is_at_start();
-        let is_reachable = !matches!(alloc.row.client_status.as_str(), "lost" | "unknown");
+        let is_reachable = !alloc.row.client_status().is_out_of_contact();
         (has_output && is_reachable).then_some((alloc, task))
     })
 }

@@ -14,6 +14,7 @@ use crate::entry::wire::{Pairs, WireText};
 use crate::fsm::id::Id;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, DrainStarted, MadeIneligible};
 use crate::health::thresholds::ROLLOUT_PAUSE;
+use crate::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct IneligibleNode {
@@ -36,7 +37,7 @@ impl IneligibleNode {
         let id = symptoms.causes().find_map(withdrawn_node)?;
         inputs.reads_nodes = true;
         let node = job.cluster.node(&id)?;
-        if node.row.status != "ready" || node.row.drain.is_some() {
+        if node.row.status() != NodeStatus::Ready || node.row.drain.is_some() {
             return None;
         }
         let act = ineligibility(node)?;

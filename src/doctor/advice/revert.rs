@@ -30,6 +30,7 @@ use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURE
 use crate::model::JobModel;
 use crate::model::resources::Resource;
 use crate::model::settings::GroupSettings;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -245,7 +246,7 @@ impl Comparison<'_, '_> {
         };
         // A failed allocation is settled once its replacement runs, and that replacement inherits its failures.
         let last_attempts = job.allocs().filter(|alloc| {
-            alloc.row.client_status != "failed" || job.tracked.allocs.unsettled.contains(&alloc.row.id)
+            alloc.row.client_status() != ClientStatus::Failed || job.tracked.allocs.unsettled.contains(&alloc.row.id)
         });
         let old_versions = self.good.version..self.first_blamed.version.unwrap_or_default();
         let has_not_recovered =

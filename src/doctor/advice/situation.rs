@@ -17,6 +17,7 @@ use crate::fsm::row::{Deployment, TaskGroup};
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::thresholds::UNRELATED_FAILURES;
+use crate::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -123,8 +124,10 @@ impl JobSituation {
 impl DeploymentState {
     fn of(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> Self {
         match job.current_deployment() {
-            Some(last) if last.status == "paused" => DeploymentState::Paused { short_id: short(&last.id) },
-            Some(last) if last.status == "failed" => DeploymentState::Failed,
+            Some(last) if last.status() == DeploymentStatus::Paused => {
+                DeploymentState::Paused { short_id: short(&last.id) }
+            }
+            Some(last) if last.status() == DeploymentStatus::Failed => DeploymentState::Failed,
             Some(last) if symptoms.has(CheckId::AwaitingPromotion) && has_all_canaries(job, last) => {
                 DeploymentState::AwaitingPromotion { short_id: short(&last.id) }
             }
@@ -219,7 +222,9 @@ fn may_have_failed(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     let is_start_unknown = symptoms.problems.iter().any(|problem| problem.since.or_earlier);
     let shows_stop = || {
         job.allocs().any(|alloc| {
-            alloc.version() == job.row.version && alloc.row.is_server_terminal() && alloc.row.client_status != "failed"
+            alloc.version() == job.row.version
+                && alloc.row.is_server_terminal()
+                && alloc.row.client_status() != ClientStatus::Failed
         })
     };
     !symptoms.failures().is_empty() || (is_start_unknown && !shows_stop())

@@ -20,6 +20,7 @@ use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::services::Provider;
+use crate::model::statuses::{HasJobType, JobType};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StalledTasks {
@@ -74,7 +75,7 @@ impl StalledTasks {
 fn has_only_outside_faults<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>) -> bool {
     let awaited = symptoms.failing_dependencies();
     // Starting batch work again could repeat the parts that have completed.
-    if awaited.is_empty() || !(job.is_service() || job.row.kind == "system") {
+    if awaited.is_empty() || !(job.is_service() || job.row.job_type() == JobType::System) {
         return false;
     }
     let is_outside_fault = |failing: FailingTask<'_>| {

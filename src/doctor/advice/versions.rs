@@ -10,6 +10,7 @@ use crate::fsm::row::Job;
 use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::{STEADY_RUN, TRIAL_RUN};
+use crate::model::statuses::{DeploymentStatus, HasJobType, HasStatus, JobType};
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -72,7 +73,7 @@ impl<'e> VersionRecord<'e> {
         }
         // A scaling copies the flag `Stable`, so the version's own deployment is better evidence.
         match job.deployments().into_iter().rfind(|deployment| deployment.job_version == version.version) {
-            Some(deployment) => deployment.status == "successful",
+            Some(deployment) => deployment.status() == DeploymentStatus::Successful,
             None => version.stable || job.tracked.steady_version == Some(version.version) || self.ran_steadily(version),
         }
     }
@@ -86,7 +87,7 @@ impl<'e> VersionRecord<'e> {
                     || (alloc.is_working() && job.cluster.has_passed(STEADY_RUN, alloc.tracked.changed)))
         };
         let mut wanted = version.groups.iter().filter(|group| group.count > 0);
-        (job.is_service() || job.row.kind == "system")
+        (job.is_service() || job.row.job_type() == JobType::System)
             && wanted.all(|group| job.all_allocs(&group.name).iter().any(was_steady))
     }
 

@@ -19,6 +19,7 @@ use crate::health::Mark;
 use crate::health::nodes::TrackedNode;
 use crate::health::tasks::{TaskRun, TrackedTask};
 use crate::health::thresholds::TIME_TO_PLACE;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
 /// A version that fails on this many nodes does not fail because of its nodes.
@@ -59,7 +60,9 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>, candidates
 
 /// Any version can crash once.
 fn is_repeated(failing: FailingTask<'_>) -> bool {
-    failing.run.count > 1 || failing.run.failure.is_at_start() || failing.alloc.row.client_status == "failed"
+    failing.run.count > 1
+        || failing.run.failure.is_at_start()
+        || failing.alloc.row.client_status() == ClientStatus::Failed
 }
 
 struct VersionComparison<'c, 'e> {

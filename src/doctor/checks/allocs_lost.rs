@@ -1,7 +1,7 @@
 //! Allocations went with their node, and no replacement runs yet.
 
 use super::*;
-use crate::health::statuses::ClientStatus;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AllocsLost {
@@ -30,17 +30,21 @@ impl Check for AllocsLost {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         // A system job belongs only on the nodes that are there.
-        let is_lost = |status: &str| (status == "lost" || status == "unknown") && !job.is_on_every_node();
-        let lost = job.unsettled.iter().copied().filter(|alloc| is_lost(alloc.row.client_status.as_str()));
+        let is_lost = |status: ClientStatus| status.is_out_of_contact() && !job.is_on_every_node();
+        let lost = job.unsettled.iter().copied().filter(|alloc| is_lost(alloc.row.client_status()));
         let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;
         found(move || {
             let nodes = NameList::of(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
-            let symptom = AllocsLost { count: lost.len(), nodes, is_disconnected: first.row.client_status != "lost" };
+            let symptom = AllocsLost {
+                count: lost.len(),
+                nodes,
+                is_disconnected: first.row.client_status() != ClientStatus::Lost,
+            };
             // A job can forbid the replacement of a disconnected allocation, and then nothing waits for a node.
             let given_up =
-                Vec::from_iter(lost.iter().copied().filter(|alloc| ClientStatus::of(alloc.row) == ClientStatus::Lost));
-            let reaction = match ClientStatus::of(first.row) {
+                Vec::from_iter(lost.iter().copied().filter(|alloc| alloc.row.client_status() == ClientStatus::Lost));
+            let reaction = match first.row.client_status() {
                 ClientStatus::Disconnected => Some(NomadReaction::AwaitsClient),
                 _ => (!job.is_replaced(first) && job.tracked.unplaced.is_none()).then_some(NomadReaction::LeavesLost),
             };

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::fsm::row::Deployment;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AwaitingPromotion {
@@ -13,7 +14,7 @@ pub struct AwaitingPromotion {
 pub fn awaits_promotion(deployment: &Deployment) -> bool {
     let groups = deployment.groups.iter().map(|(_, group)| group);
     let mut waiting = groups.filter(|group| group.desired_canaries > 0 && !group.promoted).peekable();
-    deployment.status == "running"
+    deployment.status() == DeploymentStatus::Running
         && waiting.peek().is_some()
         && waiting.all(|group| group.healthy >= group.desired_canaries)
         && !deployment.description.contains("automatic promotion")

@@ -10,6 +10,7 @@ use crate::doctor::settings::{DecidingSetting, FailedRollout};
 use crate::fsm::row::Deployment;
 use crate::health::rollouts::rollback_target;
 use crate::health::timeline::ServiceState;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentFailed {
@@ -45,7 +46,7 @@ impl Check for DeploymentFailed {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let Some(last) = job.current_deployment() else { return collected(job) };
-        if last.status != "failed" {
+        if last.status() != DeploymentStatus::Failed {
             return None;
         }
         let works_anyway = (job.is_whole() || has_only_some_unhealthy(job)) && job.tracked.allocs.outdated.is_empty();

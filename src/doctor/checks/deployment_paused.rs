@@ -1,6 +1,7 @@
 //! Somebody paused a deployment.
 
 use super::*;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentPaused {
@@ -11,7 +12,7 @@ impl Check for DeploymentPaused {
     const INFO: CheckInfo = CheckInfo::new("deployment_paused", "a paused deployment");
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let paused = job.deployments().pop().filter(|last| last.status == "paused")?;
+        let paused = job.deployments().pop().filter(|last| last.status() == DeploymentStatus::Paused)?;
         found(move || {
             let status = job.cluster.status_change(paused);
             let object = ChangedObject::Deployment { id: paused.id.to_string() };

@@ -4,6 +4,7 @@ use super::deployment_failed::FailedDeployment;
 use super::*;
 use crate::fsm::row::Deployment;
 use crate::health::rollouts::rollback_target;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentReverted {
@@ -50,7 +51,7 @@ impl Check for DeploymentReverted {
             let outdated = job.tracked.allocs.outdated.iter().filter_map(|id| job.cluster.alloc(id));
             let running = outdated.filter(|alloc| {
                 alloc.version() == failed.job_version
-                    && alloc.row.client_status == "running"
+                    && alloc.row.client_status() == ClientStatus::Running
                     && !alloc.row.is_terminal()
             });
             let remaining = Some(NameList::of(running.map(|alloc| short(&alloc.row.id)))).filter(|ids| !ids.is_empty());

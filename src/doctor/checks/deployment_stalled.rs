@@ -7,6 +7,7 @@ use super::*;
 use crate::entry::body::details::DeploymentGroupDetails;
 use crate::fsm::row::{Deployment, DeploymentGroup};
 use crate::health::counts::AllocPhase;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentStalled {
@@ -37,7 +38,9 @@ impl Check for DeploymentStalled {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let deployment = job.active_deployment().filter(|last| last.status == "running" && !job.is_explained.get())?;
+        let deployment = job
+            .active_deployment()
+            .filter(|last| last.status() == DeploymentStatus::Running && !job.is_explained.get())?;
         let stall = Stall::of(job, deployment);
         if !job.cluster.has_passed(WARN_AFTER.max(stall.probation.saturating_add(TIME_TO_PASS_CHECKS)), stall.began) {
             return None;

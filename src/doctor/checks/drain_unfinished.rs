@@ -7,6 +7,7 @@ use crate::acts::job_name;
 use crate::doctor::settings::DecidingSetting;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
+use crate::model::statuses::{HasJobType, JobType};
 use crate::rows::bodies;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -88,7 +89,7 @@ fn holder(cluster: &ClusterView<'_>, alloc: &Alloc) -> DrainHolder {
     DrainHolder {
         job: job_name(&alloc.job_key),
         is_unplaceable: unplaced.is_some_and(|unplaced| !unplaced.is_superseded),
-        is_batch: cluster.state.untraced().job(&alloc.job_key).is_some_and(|job| job.kind == "batch"),
+        is_batch: cluster.state.untraced().job(&alloc.job_key).is_some_and(|job| job.job_type() == JobType::Batch),
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::*;
 use crate::health::nodes::NodeDriver;
+use crate::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DriverUnhealthy {
@@ -40,7 +41,7 @@ impl Check for DriverUnhealthy {
         let was_there =
             |driver: &&NodeDriver| driver.is_detected || nodes::driver_failure(node, &driver.name).is_some();
         let broken = Vec::from_iter(broken.filter(was_there));
-        let has_none = node.row.status == "ready" && node.tracked.lacks_every_driver();
+        let has_none = node.row.status() == NodeStatus::Ready && node.tracked.lacks_every_driver();
         if broken.is_empty() && !has_none {
             return None;
         }

@@ -3,6 +3,7 @@
 use foldhash::HashSet;
 
 use super::*;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DuplicateName {
@@ -26,8 +27,10 @@ impl Check for DuplicateName {
         // Canaries, and the replacements of allocations that are out of reach, share a name by design.
         let counts = |alloc: &CheckedAlloc<'_>| {
             let row = alloc.row;
-            let is_leaving =
-                row.is_terminal() || row.client_status == "unknown" || row.disconnected || !row.next.is_empty();
+            let is_leaving = row.is_terminal()
+                || row.client_status() == ClientStatus::Disconnected
+                || row.disconnected
+                || !row.next.is_empty();
             !is_leaving && !row.health.is_some_and(|health| health.canary) && alloc.tracked.number().is_some()
         };
         let namesake = |alloc: CheckedAlloc<'e>| {

@@ -1,6 +1,7 @@
 //! One new version after another fails, and the servers roll each back.
 
 use super::*;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 /// A second attempt after a failed deploy is usual.
 const FREQUENT: usize = 3;
@@ -31,7 +32,8 @@ impl Check for FrequentRollbacks {
         found(move || {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
             let mut deployments = job.deployments().into_iter();
-            let first = deployments.find(|one| one.status == "failed" && one.indexes.modify >= series.first.index);
+            let first = deployments
+                .find(|one| one.status() == DeploymentStatus::Failed && one.indexes.modify >= series.first.index);
             Diagnosis::new(series.first, symptom)
                 .extent(series.count)
                 .last_seen(series.last)

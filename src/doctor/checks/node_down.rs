@@ -4,6 +4,7 @@ use super::*;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::fsm::table::TableName;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, NodeEligibility};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeDown {
@@ -70,7 +71,8 @@ fn has_failed(node: CheckedNode<'_>) -> bool {
     let is_retired = || {
         let drained = node.tracked.last(&[DrainFinished, MadeEligible]).filter(|turn| turn.kind == DrainFinished);
         let since = || down_since(node, nodes::silence(node, node.cluster.now.index).as_ref());
-        node.row.eligibility == "ineligible" && drained.is_some_and(|turn| turn.at.index < since().index)
+        NodeEligibility::of(node.row) == NodeEligibility::Ineligible
+            && drained.is_some_and(|turn| turn.at.index < since().index)
     };
     node.is_down() && !is_retired()
 }
@@ -78,7 +80,7 @@ fn has_failed(node: CheckedNode<'_>) -> bool {
 fn is_harmless(node: CheckedNode<'_>) -> bool {
     let (cluster, id) = (node.cluster, &node.row.id);
     let is_unanswered = |alloc: CheckedAlloc<'_>| {
-        alloc.row.client_status != "unknown"
+        alloc.row.client_status() != ClientStatus::Disconnected
             && !alloc.row.is_server_terminal()
             && alloc.row.job.as_ref().is_none_or(|job| !job.system)
     };

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
+use crate::model::statuses::NodeEligibility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeIneligible {
@@ -18,7 +19,7 @@ impl Check for NodeIneligible {
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
-        if node.row.eligibility != "ineligible" || node.row.drain.is_some() || node.is_down() {
+        if NodeEligibility::of(node.row) != NodeEligibility::Ineligible || node.row.drain.is_some() || node.is_down() {
             return None;
         }
         found(move || {

@@ -1,6 +1,7 @@
 //! An allocation failed, and its group's reschedule policy allows no further replacement.
 
 use super::*;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReschedulesExhausted {
@@ -56,7 +57,8 @@ pub fn attempts<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<i64
     }
     // Without attempts, a batch job has simply failed, and a deployment is about to.
     let deployment = job.cluster.state.deployment(&alloc.row.deployment_id);
-    let is_deploying = deployment.is_some_and(|deployment| deployment.is_active() || deployment.status == "failed");
+    let is_deploying =
+        deployment.is_some_and(|deployment| deployment.is_active() || deployment.status() == DeploymentStatus::Failed);
     let is_worth_saying = |attempts: &i64| *attempts > 0 || (job.is_service() && !is_deploying);
     job.spent_reschedules(alloc).filter(is_worth_saying)
 }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::health::acts::{ActReason, ActTarget};
 use crate::health::rollouts::rollback_target;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -75,7 +76,7 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     // A replacement that waits for its predecessor says so in the job's outage.
     let is_awaited = |alloc: &CheckedAlloc<'_>| {
         cluster.state.alloc(&alloc.row.next).is_some_and(|next| {
-            next.client_status == "pending" && !next.is_terminal() && next.node_id == alloc.row.node_id
+            next.client_status() == ClientStatus::Pending && !next.is_terminal() && next.node_id == alloc.row.node_id
         })
     };
     // A client without contact does not hear that it should stop a task.

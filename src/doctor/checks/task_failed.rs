@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::doctor::cluster::failures::FailingTask;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TaskFailed {
@@ -24,7 +25,7 @@ impl Check for TaskFailed {
             failing.task.running_since.is_none()
                 && !failing.run.failure.is_at_start()
                 && !job.is_child()
-                && deployment.is_none_or(|deployment| deployment.status != "failed")
+                && deployment.is_none_or(|deployment| deployment.status() != DeploymentStatus::Failed)
                 && reschedules_exhausted::attempts(job, failing.alloc).is_none()
         };
         if job.failing_tasks().iter().any(|failing| crash_loop::is_looping(job, failing)) {

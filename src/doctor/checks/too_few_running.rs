@@ -6,6 +6,7 @@ use super::*;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::fit::Objection;
+use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -131,9 +132,9 @@ impl Check for TooFewRunning {
 /// A canary can hang while the group has all that it asks for.
 fn is_needed<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
     let group = job.tracked.allocs.group(&alloc.row.task_group);
-    match job.row.kind.as_str() {
-        "service" => group.is_some_and(|group| group.short_since.is_some()),
-        "system" => group.is_some_and(|group| group.lacking.contains_key(&alloc.row.node_id)),
+    match job.row.job_type() {
+        JobType::Service => group.is_some_and(|group| group.short_since.is_some()),
+        JobType::System => group.is_some_and(|group| group.lacking.contains_key(&alloc.row.node_id)),
         // The prestart task of a batch job is a part of its work.
         _ => {
             alloc.tracked.phase != Some(AllocPhase::Waiting)
@@ -198,7 +199,9 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let wait = match (objection, due, pending, deployment) {
         (Some((node, objection)), ..) => PlacementWait::Node(UnfitNode::of(node.tracked, objection)),
         // An evaluation places nothing for a deployment that has failed or is paused.
-        (.., Some(halted)) if halted.status == "failed" || halted.status == "paused" => {
+        (.., Some(halted))
+            if halted.status() == DeploymentStatus::Failed || halted.status() == DeploymentStatus::Paused =>
+        {
             PlacementWait::Deployment { status: halted.status.to_string() }
         }
         (_, Some(due), ..) => PlacementWait::DelayedEvaluation(due),
@@ -222,7 +225,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let mut diagnosis = Diagnosis::new(since, TooFewRunning::NotPlaced { wait, nodes })
         .effect(effect)
         .needing(ProblemObject::Node, broken)
-        .needing_scheduler(pending.is_some_and(|eval| eval.status == "pending") && due.is_none());
+        .needing_scheduler(pending.is_some_and(|eval| eval.status() == EvalStatus::Pending) && due.is_none());
     diagnosis.reason = objection.map(|(node, _)| node.row.id.to_string());
     diagnosis.evidence.nodes.extend(absent.iter().map(ToString::to_string));
     diagnosis.evidence.evaluations.extend(pending.map(|eval| eval.id.to_string()));

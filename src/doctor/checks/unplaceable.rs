@@ -6,6 +6,7 @@ use crate::acts::placement::{self, Obstacle, UnplacedGroup};
 use crate::doctor::cluster::errors::SchedulerFilter;
 use crate::health::fit::Objection;
 use crate::model::resources::Resource;
+use crate::model::statuses::{DeploymentStatus, HasStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {
@@ -32,7 +33,7 @@ impl Check for Unplaceable {
         // An evaluation reports no failure during a pause, because it does not try to place anything.
         let is_paused_midway = || {
             !job.tracked.allocs.outdated.is_empty()
-                && job.current_deployment().is_some_and(|last| last.status == "paused")
+                && job.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Paused)
         };
         let is_given_up = || {
             job.is_service()

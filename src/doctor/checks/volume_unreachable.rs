@@ -1,6 +1,7 @@
 //! A dynamic host volume is on a node that is down or gone.
 
 use super::*;
+use crate::model::statuses::{HasStatus, NodeStatus};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VolumeUnreachable {
@@ -15,7 +16,7 @@ impl Check for VolumeUnreachable {
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let volume = row.host_volume()?;
         let node = cluster.node(&volume.node_id);
-        if node.is_some_and(|node| node.row.status != "down") {
+        if node.is_some_and(|node| node.row.status() != NodeStatus::Down) {
             return None;
         }
         found(move || {

@@ -14,6 +14,7 @@ use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::{FailureRun, TrackedTask};
 use crate::health::thresholds::{FAIL_AFTER, TIME_TO_START, USUAL_RETRIES};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]
@@ -60,7 +61,7 @@ impl<'e> CheckedJob<'e> {
         // The scheduler stops a failed allocation even if it finds no room for the replacement.
         let is_stopped = alloc.row.is_server_terminal() && !alloc.row.desired_description.contains("because it failed");
         let is_outdated_canary = alloc.is_canary() && alloc.version() < self.row.version;
-        alloc.row.client_status == "failed"
+        alloc.row.client_status() == ClientStatus::Failed
             && !is_stopped
             && !is_outdated_canary
             && !self.is_replaced(alloc)
@@ -72,7 +73,7 @@ impl<'e> CheckedJob<'e> {
         self.failing.get_or_init(|| {
             let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
                 _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
-                _ if failing.alloc.row.client_status == "unknown" => false,
+                _ if failing.alloc.row.client_status() == ClientStatus::Disconnected => false,
                 Some(_) => failing
                     .task
                     .steady_from(failing.alloc.version())
@@ -110,7 +111,7 @@ impl<'e> CheckedJob<'e> {
     fn is_reported_by_parent(&self, failing: FailingTask<'e>) -> bool {
         let Some(parent) = self.row.parent() else { return false };
         let runs = self.cluster.health.job(&parent).runs();
-        if self.row.status == "dead" {
+        if self.row.status() == JobStatus::Dead {
             return true;
         }
         if self.row.dispatched && runs.tally.fails_as_usual() {

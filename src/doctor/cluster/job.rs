@@ -9,7 +9,7 @@ use super::failures::FailingTask;
 use super::view::ClusterView;
 use crate::acts::placement::{UnplacedGroup, of_stored};
 use crate::acts::tasks::TaskWait;
-use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup, is_on_every_node};
+use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::allocs::TrackedAlloc;
@@ -21,6 +21,9 @@ use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
 use crate::model::JobModel;
 use crate::model::needs::JobNeeds;
 use crate::model::settings::JobSetting::Canary;
+use crate::model::statuses::{
+    ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobType,
+};
 
 use crate::rows::Row;
 use crate::types::Index;
@@ -122,11 +125,11 @@ impl<'e> CheckedJob<'e> {
     }
 
     pub fn is_service(&self) -> bool {
-        self.row.kind == "service" && !self.row.is_parent()
+        self.row.job_type() == JobType::Service && !self.row.is_parent()
     }
 
     pub fn is_on_every_node(&self) -> bool {
-        is_on_every_node(self.row.kind.as_str())
+        self.row.job_type().is_on_every_node()
     }
 
     /// Returns the row of the job, or `None` if it cannot be read.
@@ -230,7 +233,8 @@ impl<'e> CheckedJob<'e> {
             return None;
         }
         let wanted = self.group(group)?.count;
-        let running = self.rows().filter(|alloc| *alloc.task_group == *group && alloc.client_status == "running");
+        let running =
+            self.rows().filter(|alloc| *alloc.task_group == *group && alloc.client_status() == ClientStatus::Running);
         Some(RunningCopies { running: running.count() as i64, wanted })
     }
 
@@ -308,7 +312,11 @@ impl<'e> CheckedJob<'e> {
     }
 
     pub fn pending_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
-        self.cluster.state.evals_of(&self.row.key).map(|eval| &**eval).filter(|eval| eval.status == "pending")
+        self.cluster
+            .state
+            .evals_of(&self.row.key)
+            .map(|eval| &**eval)
+            .filter(|eval| eval.status() == EvalStatus::Pending)
     }
 
     /// Oldest first.
@@ -326,12 +334,13 @@ impl<'e> CheckedJob<'e> {
 
     /// Whether the deployment of the job's current version has failed.
     pub fn has_failed_deployment(&self) -> bool {
-        self.current_deployment().is_some_and(|last| last.status == "failed")
+        self.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Failed)
     }
 
     /// The entry at which the job's last failed deployment failed.
     pub fn deployment_failure(&self) -> Option<Index> {
-        let failed = self.deployments().into_iter().rfind(|deployment| deployment.status == "failed")?;
+        let failed =
+            self.deployments().into_iter().rfind(|deployment| deployment.status() == DeploymentStatus::Failed)?;
         Some(self.cluster.status_change(failed).at.index)
     }
 

@@ -8,6 +8,7 @@ use crate::acts::tasks::TaskWait;
 use crate::entry::body::details::AllocDetails;
 use crate::health::Mark;
 use crate::health::thresholds::LONG_RETRY_DELAY;
+use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
 
 /// The next attempt to run a failed task. Its time is by the servers' clock.
 #[derive(Clone, Copy)]
@@ -48,7 +49,7 @@ impl<'e> CheckedJob<'e> {
         if let Some(reason) = self.reason_not_to_replace(alloc) {
             // The deployment of a newer version replaces the allocation in its turn.
             let is_superseded = self.current_deployment().is_some_and(|last| {
-                last.status == "running"
+                last.status() == DeploymentStatus::Running
                     && alloc.row.indexes.create < last.indexes.create
                     && alloc.row.deployment_id != last.id
             });
@@ -95,14 +96,18 @@ impl<'e> CheckedJob<'e> {
             return None;
         }
         if self.is_on_every_node() {
-            return Some(if self.row.kind == "system" { NoRetry::SystemJob } else { NoRetry::SysbatchJob });
+            return Some(if self.row.job_type() == JobType::System {
+                NoRetry::SystemJob
+            } else {
+                NoRetry::SysbatchJob
+            });
         }
-        let deployment = self.cluster.state.deployment(&alloc.row.deployment_id).map(|own| own.status.as_str());
+        let deployment = self.cluster.state.deployment(&alloc.row.deployment_id).map(|own| own.status());
         match (deployment, self.spent_reschedules(alloc)) {
-            (Some("failed"), _) => Some(NoRetry::DeploymentFailed),
+            (Some(DeploymentStatus::Failed), _) => Some(NoRetry::DeploymentFailed),
             (_, Some(0)) => Some(NoRetry::ReschedulesForbidden),
             (_, Some(_)) => Some(NoRetry::ReschedulesSpent),
-            (Some("paused"), None) => Some(NoRetry::DeploymentPaused),
+            (Some(DeploymentStatus::Paused), None) => Some(NoRetry::DeploymentPaused),
             _ if self.cluster.tracker.scheduler.paused.is_some() => Some(NoRetry::SchedulerPaused),
             _ => None,
         }
@@ -125,7 +130,7 @@ impl<'e> CheckedJob<'e> {
             }
             _ => {
                 let followup = self.cluster.state.eval(&alloc.row.followup_eval);
-                self.cluster.delay_of(followup.filter(|eval| eval.status == "pending")?)
+                self.cluster.delay_of(followup.filter(|eval| eval.status() == EvalStatus::Pending)?)
             }
         }
     }
@@ -139,7 +144,7 @@ impl<'e> CheckedJob<'e> {
         let deadline = group.and_then(|(_, group)| Mark::of_go_time(due.index, group.require_progress_by?).time);
         let reverts =
             || self.cluster.stored.settings(self.row.origin, name).is_some_and(|own| own.reverts_automatically());
-        deployment.status == "running"
+        deployment.status() == DeploymentStatus::Running
             && alloc.is_healthy() != Some(true)
             && deadline.zip(due.time).is_some_and(|(deadline, due)| deadline < due)
             && (alloc.row.is_terminal() || alloc.is_canary() || reverts())

@@ -11,6 +11,7 @@ use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::runs::parent_while_live;
+use crate::model::statuses::{EvalStatus, HasStatus, JobStatus};
 use crate::replay::Replayed;
 use crate::types::JobKey;
 
@@ -94,7 +95,8 @@ pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckT
     }
     for row in &net.jobs {
         targets.push(CheckTarget::Job(row.key.clone()));
-        let launched_or_ended = row.after.or(row.before).filter(|job| !job.dispatched || job.status == "dead");
+        let launched_or_ended =
+            row.after.or(row.before).filter(|job| !job.dispatched || job.status() == JobStatus::Dead);
         targets.extend(launched_or_ended.and_then(|job| job.parent()).map(CheckTarget::Job));
     }
     for row in &net.allocs {
@@ -127,7 +129,7 @@ pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckT
             ),
             TableName::PeriodicLaunches => targets.push(CheckTarget::Job(key.clone())),
             TableName::SchedulerConfig => {
-                let pending = state.evals().filter(|eval| eval.status == "pending");
+                let pending = state.evals().filter(|eval| eval.status() == EvalStatus::Pending);
                 targets.extend(pending.map(|eval| CheckTarget::Job(eval.job.clone())).chain([CheckTarget::Scheduler]));
             }
             _ => {}

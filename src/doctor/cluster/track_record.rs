@@ -8,11 +8,12 @@ use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::tasks::{TaskRun, TrackedTask};
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
+use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::types::JobKey;
 
 /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
 pub fn last_good_run(job: &CheckedJob<'_>, task: &TrackedTask) -> Option<TaskRun> {
-    let run = task.run.as_ref().filter(|_| job.row.kind == "service" || job.row.kind == "system");
+    let run = task.run.as_ref().filter(|_| job.row.job_type().is_long_running());
     run.filter(|run| run.follows_steady_run()).and_then(|run| run.first_attempt).or(task.good)
 }
 
@@ -39,7 +40,7 @@ pub fn has_never_worked(job: &CheckedJob<'_>) -> bool {
         return has_no_successful_run(cluster, &row.parent().unwrap_or_else(|| row.key.clone()));
     }
     // A batch job is only meant to run once, so its failure says all.
-    if row.kind.as_str().ends_with("batch") && job.rows().next().is_some() {
+    if row.job_type().is_batch() && job.rows().next().is_some() {
         return false;
     }
     let is_deletion = |act: &RecentAct| act.is_deletion;
@@ -82,7 +83,10 @@ pub fn has_no_success(cluster: &ClusterView<'_>, parent: &JobKey, version: JobVe
     let at = version.at().index;
     cluster.health.job(parent).runs().last_success < at
         && (at > cluster.health.replayed_from.index
-            || cluster.state.children(parent).any(|child| child.indexes.create < at && child.status == "dead")
+            || cluster
+                .state
+                .children(parent)
+                .any(|child| child.indexes.create < at && child.status() == JobStatus::Dead)
             || has_all_children(cluster, parent))
 }
 
@@ -98,14 +102,14 @@ pub fn is_unplaced(job: &CheckedJob<'_>, group: &str, version: JobVersion<'_>, s
     // The scheduler can give the new version to an allocation that has already failed.
     let is_placed = |alloc: &&CheckedAlloc<'_>| {
         alloc.version() >= version.number()
-            && (alloc.row.indexes.create > at.index || alloc.row.client_status != "failed")
+            && (alloc.row.indexes.create > at.index || alloc.row.client_status() != ClientStatus::Failed)
     };
     let placed = job.all_allocs(group).iter().filter(is_placed).count();
     let is_short = job.is_on_every_node() || job.group(group).is_some_and(|group| (placed as i64) < group.count);
     let is_its_own = |eval: &Eval| {
         ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str())
             && (at.index..=since.index).contains(&eval.indexes.create)
-            && (eval.status == "pending" || eval.indexes.modify >= since.index)
+            && (eval.status() == EvalStatus::Pending || eval.indexes.modify >= since.index)
     };
     // In a much later snapshot, only trouble that began at once rules out an earlier run.
     let limit = if job.cluster.now.is_within(RECENT_CHANGE, at) { RECENT_CHANGE } else { STEADY_RUN };

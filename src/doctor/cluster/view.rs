@@ -21,6 +21,7 @@ use crate::health::nodes::TrackedNode;
 use crate::health::stored::StoredValues;
 use crate::health::{HealthRecord, Mark};
 use crate::model::JobModel;
+use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
 /// What changed the state.
@@ -213,7 +214,7 @@ impl<'e> CheckedNode<'e> {
     /// Why it takes no work.
     pub fn standing(&self) -> &str {
         match self.row.drain {
-            _ if self.row.status != "ready" => self.row.status.as_str(),
+            _ if self.row.status() != NodeStatus::Ready => self.row.status.as_str(),
             Some(_) => "draining",
             None => self.row.eligibility.as_str(),
         }

@@ -25,6 +25,7 @@ use crate::health::runs::RunOutcome;
 use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::TIME_TO_PASS_CHECKS;
 use crate::model::TaskStage;
+use crate::model::statuses::{ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus};
 use crate::types::JobKey;
 use crate::words::Tense;
 
@@ -89,7 +90,7 @@ fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
         _ if job.row.stop => JobShape::Stopped,
         _ if job.row.groups.iter().all(|group| group.count == 0) => JobShape::WithoutCount,
         HealthStanding::Parent(_) => JobShape::Parent { is_untried: standing.is_untried() },
-        _ if job.row.kind == "service" || job.row.kind == "system" => JobShape::LongRunning,
+        _ if job.row.job_type().is_long_running() => JobShape::LongRunning,
         HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
         HealthStanding::Ended(_) => JobShape::FailedBatch,
         _ => JobShape::UnfinishedBatch,
@@ -103,18 +104,18 @@ fn scheduling(job: &CheckedJob<'_>) -> SchedulingStage {
     );
     match &due[..] {
         [] => SchedulingStage::Done,
-        all if all.iter().any(|eval| eval.status == "blocked") => SchedulingStage::Blocked,
+        all if all.iter().any(|eval| eval.status() == EvalStatus::Blocked) => SchedulingStage::Blocked,
         _ => SchedulingStage::Pending,
     }
 }
 
 fn deployment(row: &Deployment) -> DeploymentFacts {
-    let stage = match row.status.as_str() {
-        "successful" => DeploymentStage::Successful,
-        "failed" if rollback_target(row).is_some() => DeploymentStage::RolledBack,
-        "failed" => DeploymentStage::Failed,
-        "cancelled" => DeploymentStage::Cancelled,
-        "paused" => DeploymentStage::Paused,
+    let stage = match row.status() {
+        DeploymentStatus::Successful => DeploymentStage::Successful,
+        DeploymentStatus::Failed if rollback_target(row).is_some() => DeploymentStage::RolledBack,
+        DeploymentStatus::Failed => DeploymentStage::Failed,
+        DeploymentStatus::Cancelled => DeploymentStage::Cancelled,
+        DeploymentStatus::Paused => DeploymentStage::Paused,
         _ if awaits_promotion(row) => DeploymentStage::AwaitingPromotion,
         _ => DeploymentStage::Running,
     };
@@ -150,13 +151,15 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
 fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocStage {
     let row = alloc.row;
     if job.is_on_every_node() {
-        let is_left = row.client_status == "failed" && !row.is_server_terminal() && !job.is_replaced(alloc);
+        let is_left =
+            row.client_status() == ClientStatus::Failed && !row.is_server_terminal() && !job.is_replaced(alloc);
         return if is_left { AllocStage::GivenUp } else { AllocStage::Gone };
     }
     if !job.is_left_failed(alloc) {
         return AllocStage::Gone;
     }
-    let is_abandoned = job.cluster.state.deployment(&row.deployment_id).is_some_and(|own| own.status == "failed");
+    let is_abandoned =
+        job.cluster.state.deployment(&row.deployment_id).is_some_and(|own| own.status() == DeploymentStatus::Failed);
     if is_abandoned || job.spent_reschedules(alloc).is_some() {
         AllocStage::GivenUp
     } else {
@@ -198,7 +201,7 @@ fn stage_of_live(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, checks: CheckFac
 fn checks<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> CheckFacts {
     let Some(results) = job.check_results(alloc) else {
         let has_checks = job.needs().group(&alloc.row.task_group).is_some_and(|group| group.checks.exist());
-        let is_read_later = has_checks && alloc.row.client_status == "pending";
+        let is_read_later = has_checks && alloc.row.client_status() == ClientStatus::Pending;
         return if is_read_later { CheckFacts::Pending } else { CheckFacts::Fine };
     };
     match (results.verdict(false), results.unread) {

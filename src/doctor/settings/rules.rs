@@ -7,6 +7,7 @@ use super::NomadReaction::{self, *};
 use crate::health::thresholds::{LONG_RETRY_DELAY, SHORTEST_OUTAGE};
 use crate::model::settings::JobSetting::{self, *};
 use crate::model::settings::TaskSettings;
+use crate::model::statuses::{HasJobType, JobType};
 
 /// Declares [`SettingRule`], so that no rule can lack its condition or its words. `$job` names the settings.
 macro_rules! rules {
@@ -49,7 +50,7 @@ macro_rules! rules {
 rules! {
     job;
 
-    ServiceKeepsRunning: RestartsAfterExitZero if job.is(JobType, "service") || job.is(JobType, "system") => [JobType],
+    ServiceKeepsRunning: RestartsAfterExitZero if job.job_type().is_long_running() => [Type],
         "so Nomad restarts a task even if it exits with 0; keep a daemon in the foreground, or use a batch job";
 
     NothingToRevertTo: FailsDeployment(FailedRollout { has_stable_version: false, .. })
@@ -82,10 +83,10 @@ rules! {
     ChecksIgnored: OverlooksCheck if job.is(HealthCheck, "task_states") => [HealthCheck],
         "so a deployment succeeds even if a health check fails";
     UpdateWithoutDeployment: UpdatesAll
-        if job.is(JobType, "service") && job.has(UpdateParallel) && job.number(UpdateParallel) == 0 => [UpdateParallel],
+        if job.job_type() == JobType::Service && job.has(UpdateParallel) && job.number(UpdateParallel) == 0 => [UpdateParallel],
         "so an update makes no deployment, and stops every allocation at once";
     UpdateOfAll: UpdatesAll
-        if job.is(JobType, "service") && job.number(Canary) == 0 && job.number(UpdateParallel) >= job.number(Count)
+        if job.job_type() == JobType::Service && job.number(Canary) == 0 && job.number(UpdateParallel) >= job.number(Count)
         => [Count, UpdateParallel, Canary],
         "so an update stops every allocation before its replacement runs";
     StaggeredUpdate: DelaysNextNodes => [Stagger],
@@ -105,9 +106,9 @@ rules! {
         => [RestartDelay],
         "so the client waits about that long before each restart";
 
-    SystemJobStaysFailed: DoesNotReplace if job.is(JobType, "system") => [JobType],
+    SystemJobStaysFailed: DoesNotReplace if job.job_type() == JobType::System => [Type],
         "so Nomad does not reschedule a failed allocation, and places a new one only when it evaluates the job again";
-    SysbatchJobRunsOnce: DoesNotReplace if job.is(JobType, "sysbatch") => [JobType],
+    SysbatchJobRunsOnce: DoesNotReplace if job.job_type() == JobType::Sysbatch => [Type],
         "so Nomad runs each version only once on a node, and does not replace a failed allocation";
     ReschedulesForbidden: DoesNotReplace if forbids_rescheduling(job) => [RescheduleAttempts, Unlimited],
         "so Nomad does not replace a failed allocation";
@@ -130,7 +131,7 @@ rules! {
         "but a drain that is forced or reaches its deadline can move all allocations at once";
     MigrationOfAll: Migrates { .. } if job.number(MigrateParallel) >= job.number(Count) => [Count, MigrateParallel],
         "so a drain stops every allocation before its replacement runs";
-    BatchFinishesFirst: HoldsUpDrain if job.is(JobType, "batch") => [JobType],
+    BatchFinishesFirst: HoldsUpDrain if job.job_type() == JobType::Batch => [Type],
         "so the drain waits for the job to finish, until its deadline";
     NoMigration: HoldsUpDrain if job.number(MigrateParallel) == 0 => [MigrateParallel],
         "so the drain does not move the job before its deadline";

@@ -5,9 +5,9 @@ use jiff::SignedDuration;
 
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::Mark;
-use crate::health::statuses::JobType;
 use crate::health::thresholds::FAIL_AFTER;
 use crate::health::timeline::GroupOutage;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 
 /// How much of its work a job has lost, and since when. Other objects use the default, which is empty.
 #[derive(Clone, Copy, Debug, Default)]
@@ -113,11 +113,11 @@ fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
     let (cluster, mut ends) = (job.cluster, Vec::new());
     // A job that Nomad has collected had ended.
     for batch in preemptors.iter().filter_map(|key| cluster.state.job(key)) {
-        if JobType::of(batch) != JobType::Batch {
+        if !batch.job_type().is_batch() {
             return None;
         }
         let changes = cluster.state.allocs_of(&batch.key).map(|row| cluster.health.alloc(&row.id).changed);
-        ends.push(if batch.status == "dead" { changes.reduce(Mark::max_by_entry) } else { None });
+        ends.push(if batch.status() == JobStatus::Dead { changes.reduce(Mark::max_by_entry) } else { None });
     }
     match ends.into_iter().collect::<Option<Vec<_>>>() {
         Some(ends) => ends.into_iter().reduce(Mark::max_by_entry).map(Yielding::Until),
@@ -131,7 +131,9 @@ fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
 
 fn is_unplanned_loss<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
     let row = alloc.row;
-    let is_taken = ["failed", "lost", "unknown"].contains(&row.client_status.as_str()) || !row.preempted_by.is_empty();
+    let is_taken =
+        matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Lost | ClientStatus::Disconnected)
+            || !row.preempted_by.is_empty();
     is_taken && !alloc.tracked.is_drained && job.is_missed(alloc) && !job.is_replaced(alloc)
 }
 

@@ -16,6 +16,7 @@ use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
 use crate::model::needs::GroupNeeds;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
 /// Proposes the acts up to the first evaluation that could not place the job.
@@ -151,7 +152,7 @@ pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, b
 /// Returns the drain or the loss of the allocation's node. A failure to place it is written before the plan that stops it.
 pub fn eviction<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Option<KnownAct> {
     let row = alloc.row;
-    if row.client_status == "lost"
+    if row.client_status() == ClientStatus::Lost
         || (!row.is_terminal() && cluster.node(&row.node_id).is_none_or(|node| node.is_down()))
     {
         return nodes::loss(cluster, row, by);

@@ -18,6 +18,7 @@ use crate::health::Mark;
 use crate::health::runs::{FailedRuns, RunOutcome};
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{FIRST_ATTEMPT, RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
 /// The trouble of one task, as far as it decides which acts bear on it.
@@ -162,7 +163,7 @@ fn add_trigger<'e>(
 ) {
     let cluster = job.cluster;
     while let Some(previous) = cluster.alloc(&alloc.row.previous)
-        && previous.row.client_status == "failed"
+        && previous.row.client_status() == ClientStatus::Failed
         && previous.row.indexes.create < alloc.row.indexes.create
     {
         alloc = previous;

@@ -30,6 +30,7 @@ use crate::health::series::EventSeries;
 use crate::health::stored::{StoredValues, read_at};
 use crate::health::thresholds::ELECTIONS;
 use crate::health::{AllocDeparture, HealthRecord, Mark, TrackedRequest};
+use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::replay::Replayed;
 use crate::types::Index;
 use elections::RecentElections;
@@ -168,7 +169,7 @@ impl Tracker {
         self.touched.extend(changes.nodes.into_iter().map(CheckTarget::Node));
         for AllocDeparture { alloc, node } in changes.departures {
             self.holder_ended(&alloc, state);
-            if state.node(&node).is_some_and(|node| node.drain.is_some() || node.status == "down") {
+            if state.node(&node).is_some_and(|node| node.drain.is_some() || node.status() == NodeStatus::Down) {
                 self.touched.push(CheckTarget::Node(node));
             }
         }

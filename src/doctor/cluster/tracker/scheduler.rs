@@ -11,6 +11,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{TableName, global};
 use crate::health::Mark;
 use crate::health::stored::StoredValues;
+use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::replay::net::Net;
 
 /// This many pending evaluations are a backlog, whichever jobs they are for.
@@ -63,5 +64,6 @@ impl TrackedScheduler {
 
 /// Without those that wait for their time to come.
 fn is_pending(eval: &Arc<Eval>) -> bool {
-    eval.status == "pending" && !matches!(eval.triggered_by.as_str(), "alloc-reschedule" | "max-disconnect-timeout")
+    eval.status() == EvalStatus::Pending
+        && !matches!(eval.triggered_by.as_str(), "alloc-reschedule" | "max-disconnect-timeout")
 }

@@ -13,6 +13,7 @@ use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::health::Mark;
 use crate::health::thresholds::BULK_STOP_MEMORY;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -116,14 +117,12 @@ impl Tracker {
                 let tasks = &self.health.alloc(&alloc.id).tasks;
                 alloc.is_server_terminal()
                     && alloc.alloc_modify_index >= stop.at.index
-                    && matches!(alloc.client_status.as_str(), "running" | "complete")
+                    && matches!(alloc.client_status(), ClientStatus::Running | ClientStatus::Complete)
                     && tasks.iter().any(|task| task.good.is_some() || task.running_since.is_some())
                     && tasks.iter().all(|task| !task.has_failed_here)
             };
             let is_stopped_service = |job: &Job| {
-                matches!(job.kind.as_str(), "service" | "system")
-                    && wants_nothing(job)
-                    && job.job_modify_index == stop.at.index
+                job.job_type().is_long_running() && wants_nothing(job) && job.job_modify_index == stop.at.index
             };
             state.job(key).is_some_and(|job| is_stopped_service(job))
                 && state.allocs_of(key).any(|alloc| was_working(alloc))

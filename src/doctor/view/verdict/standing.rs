@@ -20,8 +20,8 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::live_checks::CheckVerdict;
-use crate::health::statuses::ClientStatus;
 use crate::health::timeline::Capacity;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
 pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
@@ -166,14 +166,16 @@ fn awaits_next_nodes(job: &CheckedJob<'_>) -> bool {
 
 fn setting_of_rollout(job: &CheckedJob<'_>, reaction: NomadReaction) -> Option<DecidingSetting> {
     let watched = job.allocs().find(|alloc| {
-        alloc.version() == job.row.version && alloc.row.client_status == "running" && alloc.is_healthy().is_none()
+        alloc.version() == job.row.version
+            && alloc.row.client_status() == ClientStatus::Running
+            && alloc.is_healthy().is_none()
     })?;
     job.setting_of(watched, reaction)
 }
 
 fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
     let is_copy = |alloc: &CheckedAlloc<'e>| {
-        ClientStatus::of(alloc.row) == ClientStatus::Disconnected && !alloc.row.is_terminal() && job.is_replaced(*alloc)
+        alloc.row.client_status() == ClientStatus::Disconnected && !alloc.row.is_terminal() && job.is_replaced(*alloc)
     };
     let copies = Vec::from_iter(job.unsettled.iter().copied().filter(is_copy));
     Some(DisconnectedCopies {
@@ -207,7 +209,7 @@ fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
     };
     let first = allocs.last_named(&format!("{}.{}[0]", job.row.key.id, group.name));
     let is_example = |row: &&Alloc| {
-        *row.task_group == *group.name && ClientStatus::of(row) == ClientStatus::Running && !row.is_terminal()
+        *row.task_group == *group.name && row.client_status() == ClientStatus::Running && !row.is_terminal()
     };
     let first = first.and_then(|id| job.cluster.state.alloc(id)).map(|row| &**row).filter(is_example);
     let example = first.or_else(|| job.rows().filter(is_example).min_by_key(|row| (row.indexes.create, &row.id)));
@@ -230,7 +232,7 @@ fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
 
 fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let is_stopping = || cluster.health.stopping(&row.key).next().is_some();
-    if row.status == "dead" && !is_stopping() {
+    if row.status() == JobStatus::Dead && !is_stopping() {
         let tracked = cluster.health.job(&row.key);
         let mut end =
             tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state.untraced()).map(Box::new));
@@ -252,13 +254,13 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         .map(|failing| failing.run.first);
     let last_change = || job.rows().map(|alloc| cluster.health.alloc(&alloc.id).changed).max_by_key(|at| at.index);
     if failed.is_none() && groups.iter().any(|group| group.count.running > 0) {
-        let running = job.rows().filter(|alloc| alloc.client_status == "running");
+        let running = job.rows().filter(|alloc| alloc.client_status() == ClientStatus::Running);
         let since = running.map(|alloc| cluster.health.alloc(&alloc.id).changed).min_by_key(|at| at.index);
         return HealthStanding::Running { since: since.unwrap_or(cluster.now) };
     }
-    let has_lost_one = job
-        .rows()
-        .any(|alloc| alloc.is_terminal() && (alloc.client_status != "complete" || alloc.is_server_terminal()));
+    let has_lost_one = job.rows().any(|alloc| {
+        alloc.is_terminal() && (alloc.client_status() != ClientStatus::Complete || alloc.is_server_terminal())
+    });
     match failed.or_else(|| last_change().filter(|_| has_lost_one)) {
         Some(since) => HealthStanding::Degraded { since, supply: None },
         None => HealthStanding::Starting(None),
@@ -272,12 +274,12 @@ pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
         let act = removal.or(is_seen.then_some(IdleAct { at: cluster.now, by: None }));
         return HealthStanding::idle(IdleReason::Gone, act.filter(|_| cluster.occasion != Occasion::Restore));
     };
-    match node.row.status.as_str() {
-        "ready" => {
+    match node.row.status() {
+        NodeStatus::Ready => {
             let arrival = node.tracked.last_arrival().map(|turn| turn.at);
             HealthStanding::ReadyNode { since: arrival.unwrap_or(cluster.health.replayed_from.at_the_latest()) }
         }
-        status => HealthStanding::UnreadyNode { status: status.to_owned(), is_retired: node.is_down() },
+        _ => HealthStanding::UnreadyNode { status: node.row.status.to_string(), is_retired: node.is_down() },
     }
 }
 

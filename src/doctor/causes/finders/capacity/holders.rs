@@ -15,6 +15,7 @@ use crate::doctor::cluster::job::CheckedAlloc;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::fsm::row::Job;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
 /// Reading a job's versions takes time, so only so many jobs that hold the most are looked at.
@@ -170,7 +171,7 @@ impl<'e> CapacitySearch<'_, 'e> {
             cluster.state.alloc(&alloc.row.previous).is_none_or(|previous| {
                 previous.indexes.create < at.index
                     && previous.transition.migrate != Some(true)
-                    && previous.client_status != "lost"
+                    && previous.client_status() != ClientStatus::Lost
             })
         };
         let is_winner = |alloc: &CheckedAlloc<'_>| self.displaced.iter().any(|winner| winner.row.id == alloc.row.id);
