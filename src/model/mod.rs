@@ -28,3 +28,6 @@ pub mod texts;
 pub use group::GroupModel;
 pub use job::JobModel;
 pub use task::{TaskModel, TaskStage};
+
+#[cfg(test)]
+mod tests;

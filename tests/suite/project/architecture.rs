@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use regex_lite::Regex;
+
 /// Each top-level module may use only those before it.
 const MODULES: &[&str] = &[
     "types",
@@ -16,8 +18,8 @@ const MODULES: &[&str] = &[
     "follow",
     "shell",
     "jq",
-"model",
-"acts",
+    "model",
+    "acts",
     "words",
     "coverage",
     "filter",
@@ -122,6 +124,101 @@ fn the_stages_of_the_doctor_import_one_way() {
         }
     }
     assert!(wrong.is_empty(), "a stage uses one that comes after it:\n{}", wrong.join("\n"));
+}
+
+/// These modules ask `model/` about jobs and statuses.
+const USERS_OF_THE_MODEL: &[&str] = &["acts", "health", "doctor", "live"];
+
+/// These files compare any field of a job, or parse its templates.
+const GENERIC_DIFFS: &[&str] = &["src/acts/job_changes.rs", "src/acts/job_settings.rs", "src/acts/templates.rs"];
+
+/// These files read other rows than jobs by key, such as nodes, tokens and summaries.
+const READERS_OF_OTHER_ROWS: &[&str] = &[
+    "src/acts/node_changes.rs",
+    "src/acts/read/before_log.rs",
+    "src/acts/read/jobs.rs",
+    "src/acts/read/links.rs",
+    "src/acts/read/lives.rs",
+    "src/acts/read/object_acts.rs",
+    "src/acts/senders.rs",
+    "src/acts/storage.rs",
+    "src/doctor/checks/drain_unfinished.rs",
+    "src/doctor/cluster/tracker/policies.rs",
+    "src/live/allocs.rs",
+    "src/live/jobs.rs",
+    "src/live/launches.rs",
+];
+
+/// Returns the lines of these modules that match a pattern, apart from their tests and the exempt files.
+fn lines_matching(modules: &[&str], pattern: &str, exempt: &[&str]) -> Vec<String> {
+    let needs_quote = pattern.contains('"');
+    let pattern = Regex::new(pattern).unwrap();
+    // Patterns are slow in a debug build, and most lines have no text.
+    let matches = |line: &&String| (!needs_quote || line.contains('"')) && pattern.is_match(line);
+    let mut found = Vec::new();
+    for (file, module, lines) in files() {
+        if modules.contains(&module.as_str()) && !exempt.iter().any(|path| file == Path::new(path)) {
+            let code = lines.iter().take_while(|line| *line != "mod tests {");
+            found.extend(code.filter(matches).map(|line| format!("{}: {line}", file.display())));
+        }
+    }
+    found
+}
+
+/// Returns a pattern for `row["Key"]`, `row.text("Key")` and the like.
+fn read_by_key(keys: &str) -> String {
+    format!(r#"(?:[\w)\]?]\[|\.(?:text|int|list|list_mut|get|get_mut)\()"({keys})""#)
+}
+
+/// Returns the fields of a struct in `shapes.txt`.
+fn fields_in(shape: &str) -> impl Iterator<Item = &str> {
+    shape.split([':', ',']).skip(1).map(|field| word(field.trim().trim_start_matches('-')))
+}
+
+const SHAPES: &str = include_str!("../../../engine/src/types/shapes.txt");
+
+#[test]
+fn only_the_model_reads_the_fields_of_a_job() {
+    let exempt = [GENERIC_DIFFS, READERS_OF_OTHER_ROWS].concat();
+    let mut wrong = lines_matching(USERS_OF_THE_MODEL, &read_by_key(r"[A-Z]\w*"), &exempt);
+    // The readers of other rows need the keys that those share with a job.
+    let shared = ["ID", "Name", "Namespace", "NodePool", "Meta", "StatusDescription", "CreateIndex", "ModifyIndex"];
+    let job = SHAPES.split("\n\n").find(|shape| shape.starts_with("Job:")).unwrap();
+    let own = Vec::from_iter(fields_in(job).filter(|field| !shared.contains(field)));
+    assert!(own.contains(&"TaskGroups"));
+    wrong.extend(lines_matching(USERS_OF_THE_MODEL, &read_by_key(&own.join("|")), GENERIC_DIFFS));
+    wrong.extend(lines_matching(USERS_OF_THE_MODEL, r"\b(Job|Group|Task)Details\b", &[]));
+    assert!(wrong.is_empty(), "add a method to src/model/ instead:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_model_reads_only_fields_that_nomad_has() {
+    let known = Vec::from_iter(SHAPES.split("\n\n").flat_map(fields_in));
+    let read = Regex::new(&read_by_key(r"[A-Z]\w*")).unwrap();
+    let lines = lines_matching(&["model"], read.as_str(), &[]);
+    assert!(!lines.is_empty());
+    for line in lines {
+        assert!(read.captures_iter(&line).all(|key| known.contains(&&key[1])), "shapes.txt lacks a key in {line}");
+    }
+}
+
+#[test]
+fn no_status_is_compared_with_text() {
+    let declared = lines_matching(&["model"], r#"[A-Z][a-z]+ = "[a-z]+""#, &[]);
+    let declared = declared.iter().filter(|line| line.contains("statuses.rs"));
+    let words = Vec::from_iter(declared.flat_map(|line| line.split('"').skip(1).step_by(2)));
+    assert!(words.contains(&"running") && words.contains(&"sysbatch"));
+    let text = format!(r#""({})""#, words.join("|"));
+    let comparison =
+        format!(r"[=!]= (Some\()?{text}|{text}[\w, ()]* (=>|\| |if )|matches!\(.*{text}|{text}.*\]\.contains");
+    let wrong = lines_matching(USERS_OF_THE_MODEL, &comparison, &[]);
+    assert!(wrong.is_empty(), "use the types in src/model/statuses.rs:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_model_reads_neither_files_nor_the_state() {
+    let wrong = lines_matching(&["model"], r"std::(fs|io|net|env)|::now\(|replay::|fsm::state|Bodies", &[]);
+    assert!(wrong.is_empty(), "pass the value to the model instead:\n{}", wrong.join("\n"));
 }
 
 #[test]
