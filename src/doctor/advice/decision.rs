@@ -43,9 +43,7 @@ fn choose(job: &JobSituation) -> Advice {
         None if job.stalled.awaits_outside_system => retry(job),
         None => None,
     };
-    if let Some(reason) = given_up(job) {
-        hints.push(if repair.is_some() { Hint::NeedsRepair } else { given_up_hint(reason, job) });
-    }
+    hints.extend(given_up_hint(job, repair.is_some()));
     if job.version == VersionHealth::JustHealthy {
         let after_trial = JobSituation { version: VersionHealth::Working, ..job.clone() };
         hints.extend(continue_deployment(&after_trial).map(Hint::AfterTrial));
@@ -77,7 +75,7 @@ fn retry(job: &JobSituation) -> Option<RepairStep> {
     }
     let Some(alloc) = stalled.delayed_allocs.first() else {
         // A forced reschedule overrides a delay.
-        let Some(reason) = given_up(job) else { return Some(RepairStep::Reschedule) };
+        let Some(reason) = obstacle(job) else { return Some(RepairStep::Reschedule) };
         let step = restart_after(reason, job)?;
         let replaces_all = matches!(step, RepairStep::Redeploy(NewVersion::ChangedMeta { .. }));
         return if replaces_all && job.has_working_allocs { None } else { Some(step) };
@@ -92,11 +90,17 @@ fn retry(job: &JobSituation) -> Option<RepairStep> {
     stalled.are_all_delayed.then_some(RepairStep::ReplaceAllocations)
 }
 
-fn given_up_hint(reason: NoRetry, job: &JobSituation) -> Hint {
+fn given_up_hint(job: &JobSituation, has_repair: bool) -> Option<Hint> {
+    let outlook = job.stalled.outlook;
+    let reason = if job.is_rollout_resuming { outlook.given_up } else { obstacle(job) }?;
+    let is_partial = outlook.goes_on || job.is_rollout_resuming;
+    if has_repair && !is_partial {
+        return Some(Hint::NeedsRepair);
+    }
     // A suspect version needs a fix, and not another attempt.
     let is_suspect = job.revert.is_some() && !job.stalled.awaits_outside_system;
-    let step = if is_suspect { None } else { restart_after(reason, job) };
-    Hint::GivenUp { reason, step, replaced: job.outdated_allocs }
+    let step = if has_repair || is_suspect { None } else { restart_after(reason, job) };
+    Some(Hint::GivenUp { reason, is_partial, step, replaced: job.outdated_allocs })
 }
 
 /// Returns the step that makes Nomad try again after it has given up for this reason.
@@ -182,12 +186,12 @@ fn cost_of(candidate: &RevertCandidate) -> Option<RevertCost> {
     }
 }
 
-/// Returns why Nomad will not repair the job by itself.
-fn given_up(job: &JobSituation) -> Option<NoRetry> {
+/// Returns what a step must overcome to make Nomad try again now.
+fn obstacle(job: &JobSituation) -> Option<NoRetry> {
     match job.deployment {
         DeploymentState::Failed => Some(NoRetry::DeploymentFailed),
         DeploymentState::Collected => Some(NoRetry::DeploymentCollected),
-        _ => job.stalled.given_up.first().copied(),
+        _ => job.stalled.outlook.given_up,
     }
 }
 

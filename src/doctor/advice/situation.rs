@@ -25,6 +25,8 @@ pub struct JobSituation {
     pub is_scheduler_paused: bool,
     pub waits_for_scheduler: bool,
     pub deployment: DeploymentState,
+    /// The deployment is collected, and an evaluation will make Nomad go on with its version.
+    pub is_rollout_resuming: bool,
     /// This is looked up only if a step could roll the version out further.
     pub version: VersionHealth,
     /// The number of running allocations that have an older version.
@@ -108,6 +110,8 @@ impl JobSituation {
             has_working_allocs: !job.tracked.allocs.working_on.is_empty(),
             ..JobSituation::default()
         };
+        situation.is_rollout_resuming =
+            situation.deployment == DeploymentState::Collected && job.resumes_collected_deployment();
         let is_waiting =
             matches!(situation.deployment, DeploymentState::AwaitingPromotion { .. } | DeploymentState::Paused { .. });
         let may_roll_out = is_waiting || situation.lacks_evaluation || situation.ineligible_node.is_some();

@@ -11,7 +11,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::CheckedJob;
-use crate::doctor::cluster::retries::{NoRetry, Retry};
+use crate::doctor::cluster::retries::{Retry, RetryOutlook};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::dependencies::Dependency;
@@ -32,8 +32,7 @@ pub struct StalledTasks {
     pub working_tasks: BTreeSet<String>,
     /// An allocation has failed, and waits long for its replacement or gets none.
     pub has_failed_alloc: bool,
-    /// The reasons for which Nomad does not replace a failed allocation.
-    pub given_up: BTreeSet<NoRetry>,
+    pub outlook: RetryOutlook,
     /// Every failing task is stalled, what it lacked is back, and it has not failed since.
     pub is_cause_undone: bool,
     /// Every failing task is stalled, and nothing but an outside system is known to keep this version from working.
@@ -42,21 +41,19 @@ pub struct StalledTasks {
 
 impl StalledTasks {
     pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> Self {
-        let mut stalled = StalledTasks::default();
+        let retries = Vec::from_iter(job.failing_tasks().iter().map(|failing| job.retry(*failing)));
+        let mut stalled =
+            StalledTasks { outlook: RetryOutlook::of(retries.iter().copied()), ..StalledTasks::default() };
         let mut are_all_stalled = !job.failing_tasks().is_empty();
-        for &failing in job.failing_tasks() {
-            match job.retry(failing) {
+        for (failing, retry) in job.failing_tasks().iter().zip(retries) {
+            match retry {
                 Retry::Soon => are_all_stalled = false,
                 Retry::Restart(_) => {
                     stalled.delayed_allocs.insert(short(&failing.alloc.row.id));
                     let working = failing.alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some());
                     stalled.working_tasks.extend(working.map(|task| task.name.to_string()));
                 }
-                Retry::Reschedule(_) => stalled.has_failed_alloc = true,
-                Retry::Never(reason) => {
-                    stalled.has_failed_alloc = true;
-                    stalled.given_up.insert(reason);
-                }
+                Retry::Reschedule(_) | Retry::Never(_) => stalled.has_failed_alloc = true,
             }
         }
         stalled.are_all_delayed = !stalled.delayed_allocs.is_empty()

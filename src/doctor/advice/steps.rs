@@ -34,6 +34,8 @@ pub enum Hint {
     /// Nomad has stopped trying. The step makes it try again, and replaces so many allocations of an older version.
     GivenUp {
         reason: NoRetry,
+        /// Nomad still tries some of the job's tasks again.
+        is_partial: bool,
         step: Option<RepairStep>,
         replaced: usize,
     },
@@ -254,7 +256,9 @@ impl Hint {
     pub fn words(&self, scope: CommandScope<'_>) -> String {
         let job = job_name(scope.job);
         match self {
-            Hint::GivenUp { reason, step, replaced } => given_up_words(*reason, step.as_ref(), *replaced, scope),
+            Hint::GivenUp { reason, is_partial, step, replaced } => {
+                given_up_words(*reason, *is_partial, step.as_ref(), *replaced, scope)
+            }
             Hint::NeedsRepair => "Nomad does not try again by itself.".to_owned(),
             Hint::NeedsRoom(step) => format!(
                 "The nodes cannot hold all that {job} wants. Once it has room and the fault of its tasks is fixed, `{}` \
@@ -296,9 +300,23 @@ impl Hint {
     }
 }
 
-fn given_up_words(reason: NoRetry, step: Option<&RepairStep>, replaced: usize, scope: CommandScope<'_>) -> String {
+fn given_up_words(
+    reason: NoRetry,
+    is_partial: bool,
+    step: Option<&RepairStep>,
+    replaced: usize,
+    scope: CommandScope<'_>,
+) -> String {
     let job = job_name(scope.job);
     let state = match reason {
+        NoRetry::DeploymentFailed | NoRetry::DeploymentCollected if is_partial => {
+            format!("has given up the deployment of {job}, but still retries some of its tasks")
+        }
+        NoRetry::DeadlineComesFirst if is_partial => {
+            format!("will give up the deployment of {job} before it has retried all of its failed tasks")
+        }
+        NoRetry::ReschedulesSpent if is_partial => format!("has stopped rescheduling some allocations of {job}"),
+        NoRetry::ReschedulesForbidden if is_partial => format!("does not reschedule some allocations of {job}"),
         NoRetry::DeploymentFailed | NoRetry::DeploymentCollected => format!("has given up the deployment of {job}"),
         NoRetry::DeadlineComesFirst => {
             format!("will give up the deployment of {job}, whose progress deadline comes before its next attempt")
@@ -317,6 +335,7 @@ fn given_up_words(reason: NoRetry, step: Option<&RepairStep>, replaced: usize, s
         _ if reason == NoRetry::SysbatchJob => "runs it again on every node, even where it has succeeded".to_owned(),
         RepairStep::Redeploy(NewVersion::ChangedMeta { .. }) => "starts all its allocations anew".to_owned(),
         _ if replaced > 0 => format!("makes it go on, and replace {}", counted(replaced, "running allocation")),
+        _ if is_partial => "makes it replace the allocations that have failed".to_owned(),
         _ => "makes it try again".to_owned(),
     };
     format!("Nomad {state}. Once the fault is fixed, `{}` {effect}.", step.command(scope))

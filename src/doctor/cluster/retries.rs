@@ -1,4 +1,7 @@
 //! What Nomad will do by itself about a task that has failed.
+//!
+//! [`CheckedJob::retry`] says whether and when it tries again, and [`RetryOutlook`] sums that up for a job. Headlines,
+//! hints, settings and the gate all take their answer from here, so that they cannot contradict each other.
 
 use jiff::Timestamp;
 
@@ -11,7 +14,7 @@ use crate::health::thresholds::LONG_RETRY_DELAY;
 use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
 
 /// The next attempt to run a failed task. Its time is by the servers' clock.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Retry {
     /// The attempt is under way or comes after a short delay, or the evidence does not show when it comes.
     Soon,
@@ -26,7 +29,7 @@ pub(crate) enum Retry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum NoRetry {
     DeploymentFailed,
-    /// Garbage collection has removed the failed deployment, and no evaluation is due for the allocation.
+    /// Garbage collection has removed the failed deployment, and the job has no evaluation that would make Nomad go on.
     DeploymentCollected,
     DeploymentPaused,
     /// The deployment will have failed by the time that the attempt is due.
@@ -37,6 +40,37 @@ pub(crate) enum NoRetry {
     SystemJob,
     /// Nomad runs each version of a sysbatch job only once on a node, even if it evaluates the job again.
     SysbatchJob,
+}
+
+/// What Nomad will do about several failed tasks of one job.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct RetryOutlook {
+    /// The foremost reason for which Nomad has given up something.
+    pub given_up: Option<NoRetry>,
+    /// Nomad tries at least one of the tasks again.
+    pub goes_on: bool,
+    /// The time of the first attempt, unless one comes soon.
+    pub next_attempt: Option<Timestamp>,
+}
+
+impl RetryOutlook {
+    pub fn of(retries: impl IntoIterator<Item = Retry>) -> Self {
+        let mut reasons = Vec::new();
+        let mut times = Vec::new();
+        let mut is_soon = false;
+        for retry in retries {
+            match retry {
+                Retry::Soon => is_soon = true,
+                Retry::Restart(time) | Retry::Reschedule(time) => times.push(time),
+                Retry::Never(reason) => reasons.push(reason),
+            }
+        }
+        RetryOutlook {
+            given_up: reasons.into_iter().min(),
+            goes_on: is_soon || !times.is_empty(),
+            next_attempt: if is_soon { None } else { times.into_iter().min() },
+        }
+    }
 }
 
 impl<'e> CheckedJob<'e> {
@@ -55,10 +89,7 @@ impl<'e> CheckedJob<'e> {
             });
             return if is_superseded { Retry::Soon } else { Retry::Never(reason) };
         }
-        let Some(due @ Mark { time: Some(time), .. }) = self.due(failing) else {
-            let is_abandoned = alloc.row.is_terminal() && self.is_in_collected_deployment(alloc);
-            return if is_abandoned { Retry::Never(NoRetry::DeploymentCollected) } else { Retry::Soon };
-        };
+        let Some(due @ Mark { time: Some(time), .. }) = self.due(failing) else { return Retry::Soon };
         let may_be_held = alloc.row.is_terminal() && cluster.may_be_paused();
         if due.is_within(LONG_RETRY_DELAY, failing.run.latest) || cluster.has_come(due) || may_be_held {
             Retry::Soon
@@ -73,19 +104,11 @@ impl<'e> CheckedJob<'e> {
 
     /// Returns when the first of these tasks will be tried again, unless one of them will be tried soon.
     pub fn next_attempt(&self, tasks: &[FailingTask<'e>]) -> Option<Timestamp> {
-        let mut times = Vec::new();
-        for failing in tasks {
-            match self.retry(*failing) {
-                Retry::Soon => return None,
-                Retry::Restart(time) | Retry::Reschedule(time) => times.push(time),
-                Retry::Never(_) => {}
-            }
-        }
-        times.into_iter().min()
+        RetryOutlook::of(tasks.iter().map(|failing| self.retry(*failing))).next_attempt
     }
 
     /// Returns true if the client will restart the allocation's tasks or the scheduler will replace it, at the latest
-    /// when a pause is over.
+    /// when a pause is over. This is the first step of [`Self::retry`], and is cheap enough for every entry.
     pub fn will_retry(&self, alloc: CheckedAlloc<'e>) -> bool {
         matches!(self.reason_not_to_replace(alloc), None | Some(NoRetry::DeploymentPaused | NoRetry::SchedulerPaused))
     }
@@ -109,8 +132,16 @@ impl<'e> CheckedJob<'e> {
             (_, Some(_)) => Some(NoRetry::ReschedulesSpent),
             (Some(DeploymentStatus::Paused), None) => Some(NoRetry::DeploymentPaused),
             _ if self.cluster.tracker.scheduler.paused.is_some() => Some(NoRetry::SchedulerPaused),
+            (None, None) if self.is_in_collected_deployment(alloc) && !self.resumes_collected_deployment() => {
+                Some(NoRetry::DeploymentCollected)
+            }
             _ => None,
         }
+    }
+
+    /// A failed deployment holds the scheduler back only while it exists. After that, any evaluation makes it go on.
+    pub fn resumes_collected_deployment(&self) -> bool {
+        self.unfinished_evals().next().is_some()
     }
 
     /// Returns true if a deployment of the current version placed the allocation, failed, and is gone. If it had
@@ -130,7 +161,15 @@ impl<'e> CheckedJob<'e> {
             }
             _ => {
                 let followup = self.cluster.state.eval(&alloc.row.followup_eval);
-                self.cluster.delay_of(followup.filter(|eval| eval.status() == EvalStatus::Pending)?)
+                if let Some(followup) = followup.filter(|eval| eval.status() == EvalStatus::Pending) {
+                    return self.cluster.delay_of(followup);
+                }
+                if !alloc.row.is_terminal() || !self.is_in_collected_deployment(alloc) {
+                    return None;
+                }
+                let delays =
+                    self.pending_evals().map(|eval| self.cluster.delay_of(eval)).collect::<Option<Vec<_>>>()?;
+                delays.into_iter().min_by_key(|due| due.time)
             }
         }
     }

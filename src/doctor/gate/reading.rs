@@ -150,21 +150,15 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
 
 fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocStage {
     let row = alloc.row;
-    if job.is_on_every_node() {
-        let is_left =
-            row.client_status() == ClientStatus::Failed && !row.is_server_terminal() && !job.is_replaced(alloc);
-        return if is_left { AllocStage::GivenUp } else { AllocStage::Gone };
-    }
-    if !job.is_left_failed(alloc) {
+    let is_left = if job.is_on_every_node() {
+        row.client_status() == ClientStatus::Failed && !row.is_server_terminal() && !job.is_replaced(alloc)
+    } else {
+        job.is_left_failed(alloc)
+    };
+    if !is_left {
         return AllocStage::Gone;
     }
-    let is_abandoned =
-        job.cluster.state.deployment(&row.deployment_id).is_some_and(|own| own.status() == DeploymentStatus::Failed);
-    if is_abandoned || job.spent_reschedules(alloc).is_some() {
-        AllocStage::GivenUp
-    } else {
-        AllocStage::AwaitingReplacement
-    }
+    if job.will_retry(alloc) { AllocStage::AwaitingReplacement } else { AllocStage::GivenUp }
 }
 
 fn exits_by_design(task: &TrackedTask) -> bool {

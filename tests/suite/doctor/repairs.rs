@@ -10,6 +10,7 @@ use crate::support::commands::{fixture, run};
 
 const DRAIN: &str = "post-mortem/acl.tar.xz";
 const HARMFUL: &str = "repairs/harmful.tar.xz";
+const RETRIED: &str = "repairs/retried.tar.xz";
 const CLOCKS: &str = "repairs/client-clock.tar.xz";
 const DOCKER: &str = "incidents/docker-deploys/later.tar.xz";
 
@@ -171,6 +172,23 @@ fn no_attempt_is_promised_after_a_deployment_fails() {
         assert_eq!(problems[0]["next_attempt"], Value::Null);
         assert!(problems[0]["hints"][0].as_str().unwrap().contains(words), "{}", problems[0]);
     }
+}
+
+#[test]
+fn a_delayed_attempt_counts_again_once_its_failed_deployment_is_collected() {
+    let failed = &open_problems(RETRIED, "cart", &["--until", "33"])[0];
+    assert!(failed["next_attempt"].is_null() && failed["hints"].to_string().contains("has given up"), "{failed}");
+    // Nomad makes this attempt in entry 39.
+    let collected = &open_problems(RETRIED, "cart", &["--until", "37"])[0];
+    assert!(collected["next_attempt"].as_str().unwrap().contains("T00:25:3"), "{collected}");
+    assert!(collected["hints"][0].is_null(), "{collected}");
+}
+
+#[test]
+fn a_hint_says_if_nomad_has_given_up_only_some_allocations() {
+    let shop = &open_problems(RETRIED, "shop", &[])[0];
+    assert!(shop["next_attempt"].is_string(), "{shop}");
+    assert!(shop["hints"].to_string().contains("does not reschedule some allocations of shop"), "{shop}");
 }
 
 #[test]

@@ -1,3 +1,6 @@
+use crate::doctor::cluster::retries::{Retry, RetryOutlook};
+use jiff::Timestamp;
+
 use super::*;
 use crate::doctor::advice::eligibility::IneligibleNode;
 use crate::doctor::advice::stalled::StalledTasks;
@@ -168,4 +171,29 @@ fn a_job_without_room_needs_room_before_another_attempt() {
     let mut suspect = with_suspect(&EVIDENCE);
     suspect.stalled.is_cause_undone = true;
     assert_only_without(&suspect, RepairKind::Reschedule, &[|job| job.lacks_room = true]);
+}
+
+/// Returns a job that gets a revert, and whose failed tasks have these next attempts.
+fn with_retries(deployment: DeploymentState, retries: &[Retry]) -> JobSituation {
+    let stalled = StalledTasks { outlook: RetryOutlook::of(retries.iter().copied()), ..Default::default() };
+    JobSituation { deployment, stalled, ..with_suspect(&[|revert| revert.is_change_named = true]) }
+}
+
+#[test]
+fn no_hint_denies_an_attempt_that_nomad_will_make() {
+    let spent = Retry::Never(NoRetry::ReschedulesSpent);
+    for deployment in [DeploymentState::Done, DeploymentState::Failed, DeploymentState::Collected] {
+        assert_eq!(decide(&with_retries(deployment.clone(), &[spent])).hints, [Hint::NeedsRepair]);
+        for attempt in [Retry::Soon, Retry::Restart(Timestamp::MAX), Retry::Reschedule(Timestamp::MAX)] {
+            let hints = decide(&with_retries(deployment.clone(), &[spent, attempt])).hints;
+            assert!(matches!(hints[..], [Hint::GivenUp { is_partial: true, step: None, .. }]), "{hints:?}");
+        }
+    }
+}
+
+#[test]
+fn a_collected_deployment_is_given_up_only_without_an_evaluation() {
+    let job = with_retries(DeploymentState::Collected, &[]);
+    assert_eq!(decide(&job).hints, [Hint::NeedsRepair]);
+    assert_eq!(decide(&JobSituation { is_rollout_resuming: true, ..job }).hints, []);
 }

@@ -113,6 +113,7 @@ impl Subscriber for Judge<'_> {
         self.doctor.forget_resolved();
         for problem in self.doctor.problems(entry.state) {
             let Some(due) = problem.next_attempt.filter(|due| now < *due - EARLY) else { continue };
+            assert!(!problem.hints.iter().any(|hint| hint.contains("not try again")), "{}", problem.text);
             let id = problem.evidence.jobs.first().unwrap_or(&problem.object);
             let job = JobKey::new(problem.namespace.as_deref().unwrap(), &**id);
             let allocs = Vec::from_iter(problem.evidence.allocations.iter().map(|id| Id::new(id)));
