@@ -6,7 +6,7 @@
 //! | a part of that login that the same text repeats | `invalid port ":[Credential#2]"` |
 //! | a random segment in the path of a URL or a check | `/health/[Credential#1]` |
 //! | a value after `=`, unless it is a number, a boolean or a download option such as `ref` | `?sig=[Credential#1]` |
-//! | after a credential's name: a quoted value, or 8 or more characters with letters and digits | `password: "[Credential#1]"` |
+//! | after a credential's name: a quoted value, a number, or 8 or more characters with letters and digits | `password: "[Credential#1]"` |
 //! | a bearer token, or a private key in PEM format | `Bearer [Credential#1]` |
 //! | in a message, tag or URL: 16 or more characters with upper case, lower case and digits, unless they name a firewall chain of CNI | `denied: [Credential#1]` |
 
@@ -21,6 +21,9 @@ use crate::entry::json_text;
 pub(super) const CREDENTIAL: &str = "Credential";
 
 const SHORTEST_TOKEN: usize = 16;
+
+/// In a sentence, a shorter number after a credential's name is a status code: `invalid token: 403`.
+const SHORTEST_PIN: usize = 4;
 
 /// The repeats of at most this many logins are searched for in one text, which bounds the time for a hostile one.
 const MAX_LOGINS: usize = 8;
@@ -175,8 +178,9 @@ fn labelled_values<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
         // Without quotes, most values are the next words of an error: `vault token: permission denied`.
         let has = |kind: fn(&u8) -> bool| value.as_bytes().iter().any(kind);
         let is_odd = || value.len() >= SHORTEST_COPY && has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic);
+        let is_pin = || value.len() >= SHORTEST_PIN && value.bytes().all(|byte| byte.is_ascii_digit());
         let label = || before.trim_end_matches([' ', '"', '\'']).as_bytes().rsplit(|b| !is_word_byte(*b)).next();
-        if (is_quoted || (rest.len() < spaced.len() && is_odd() && !value.contains('/')))
+        if (is_quoted || (rest.len() < spaced.len() && (is_odd() || is_pin()) && !value.contains('/')))
             && label().is_some_and(name_hints::suggests_credential)
         {
             found.add(CREDENTIAL, value);
@@ -226,12 +230,14 @@ fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
             let is_bound = key.ends_with(['<', '>'])
                 && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
             let is_syntax = is_bound || value.chars().all(|c| "[]{}()".contains(c));
+            let label = key.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word_byte)).next().unwrap_or_default();
             let key = key.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
             // An operator, or the end of base64.
             let value = value.trim_start_matches('=');
             let is_number = value.len() < 16 && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+            let is_plain_number = is_number && (value.is_empty() || !name_hints::suggests_credential_variable(label));
             let is_harmless = HARMLESS.contains(&key) && !value.contains('=');
-            if !is_syntax && !is_number && !is_harmless && !matches!(value, "true" | "false") {
+            if !is_syntax && !is_plain_number && !is_harmless && !matches!(value, "true" | "false") {
                 found.add(name, value);
                 continue;
             }

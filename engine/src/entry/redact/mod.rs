@@ -418,6 +418,21 @@ mod tests {
     }
 
     #[test]
+    fn a_number_is_hidden_only_after_the_name_of_a_credential() {
+        let shown = |search, text: &str| Redactor::hiding().searched(search, text.as_bytes()).into_owned();
+        for search in [SearchMode::Address("Credential"), SearchMode::Prose, SearchMode::Setting] {
+            for key in ["widget.password=", "pw=", "DB_PASS=", "--secret-id=", "https://a.test/?n=1&token=", "pin = "] {
+                let text = String::from_utf8(shown(search, &format!("{key}4815"))).unwrap();
+                assert!(text.ends_with("[Credential#1]"), "{text}");
+            }
+            for text in ["routers.auth.priority=10", "auth_port=9091", "token_ttl=3600", "invalid token: 403"] {
+                assert_eq!(shown(search, text), text.as_bytes(), "{text}");
+            }
+        }
+        assert_eq!(shown(SearchMode::Prose, "password: 48151623"), b"password: [Credential#1]");
+    }
+
+    #[test]
     fn errors_lose_what_they_quote_of_commands_and_templates() {
         for (text, want) in [
             (r#"binary "/opt/a/run" could not be found"#, r#"binary "[Command#1]/run" could not be found"#),
