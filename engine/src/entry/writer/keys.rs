@@ -156,3 +156,20 @@ pub(super) fn changes(set: KeySet) -> impl Iterator<Item = (KeySet, &'static Key
     let all = MAIN_KEYS.iter().chain(OTHER_KEYS).enumerate();
     all.map(|(place, change)| (1 << place, change)).filter(move |(bit, _)| set & bit != 0)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::shapes;
+
+    /// The numbers count the fields of Nomad 2.0.5 that tell no releases apart. They must not grow.
+    #[test]
+    fn a_new_field_of_a_job_has_its_release() {
+        for (part, name, undated) in [(Part::Job, "Job", 31), (Part::Group, "TaskGroup", 20), (Part::Task, "Task", 28)]
+        {
+            let is_dated = |key| changes(KeySet::MAX).any(|(_, change)| change.part == part && change.key == key);
+            let fields = shapes::named(name).unwrap().fields.iter().filter(|field| !is_dated(field.name));
+            assert_eq!(fields.count(), undated, "OTHER_KEYS and shapes.txt must both have a new field of {name}");
+        }
+    }
+}
