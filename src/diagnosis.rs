@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::acts::Subject;
+use crate::acts::revealed_values::SecretValues;
 use crate::audit::report::{AuditPlan, AuditReport};
 use crate::doctor::{
     Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, Verdict, page_id,
@@ -39,6 +40,8 @@ pub struct DiagnosisQuestion<'q> {
     pub wants_verdict: bool,
     pub wants_metrics: bool,
     pub wants_stops: bool,
+    /// The values stay hidden if metrics are wanted, and a ledger has none.
+    pub secret_values: SecretValues,
     /// Chooses the problems of a page or an incident, or one problem.
     pub id: Option<&'q IdPrefix>,
     /// Whether the ID of a page also stands for the object's earlier incidents.
@@ -81,6 +84,9 @@ pub fn diagnose(
             let bodies = LogBodies::of(&evidence);
             let mut doctor = Doctor::new(replay, &bodies);
             doctor.know_checks(question.checks.cloned());
+            if !question.wants_metrics {
+                doctor.set_secret_values(question.secret_values);
+            }
             doctor.stops = question.wants_stops.then(StopLog::default);
             let subject = question.subject(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)));
             let paged = question.paged_object(|| jobs_and_nodes(replay, &bodies))?;
@@ -147,6 +153,7 @@ impl<'q> DiagnosisQuestion<'q> {
             wants_verdict: false,
             wants_metrics: false,
             wants_stops: false,
+            secret_values: SecretValues::Hidden,
             id: None,
             wants_earlier_pages: false,
             checks: None,

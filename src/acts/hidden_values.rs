@@ -6,7 +6,8 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use super::job_changes::{ChangedBlock, JobMap, is_same};
+use crate::model::fields::blocks::{ChangedBlock, JobMap};
+use crate::model::fields::is_same;
 use crate::rows::Row;
 use crate::types::Index;
 

@@ -4,8 +4,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::hidden_values::{HiddenSetting, HiddenValue};
-use super::job_settings::{ChangedSettings, SettingChange, SettingEdit, SettingsDiff};
+use super::job_settings::{ChangedSettings, SettingEdit, SettingsDiff, items};
+use super::revealed_values::{RevealedValues, SecretValues};
 use crate::entry::redact::{CredentialVariables, Redactor, Secrecy};
+use crate::model::derived::AuthoredUpdate;
+use crate::model::fields::blocks::{COUNT, FieldRole, TASKS, is_free_form, name_of};
+pub(crate) use crate::model::fields::blocks::{ChangedBlock, JobField, JobMap};
+use crate::model::fields::{JobLevel, differences, part_named};
 use crate::rows::Row;
 
 /// `within` names the group or task if there are several.
@@ -34,6 +39,8 @@ pub(crate) enum JobChange {
         /// The task that has the field, even if it is the only one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         task: Option<String>,
+        #[serde(skip)]
+        revealed: Option<Box<RevealedValues>>,
     },
     Block {
         within: Option<String>,
@@ -47,6 +54,8 @@ pub(crate) enum JobChange {
         map: JobMap,
         key: String,
         how: MapKeyChange,
+        #[serde(skip)]
+        revealed: Option<Box<RevealedValues>>,
     },
     /// Any other field or block of a job, group or task, by Nomad's name for it.
     Field {
@@ -59,6 +68,8 @@ pub(crate) enum JobChange {
     Others(usize),
     /// Another token submitted the same job. Only an act has this change, and only if it has no other.
     Submitter,
+    /// Apart from counts, the versions differ only in what Nomad derives, as they can after an upgrade of the servers.
+    Derived,
 }
 
 impl JobChange {
@@ -70,7 +81,7 @@ impl JobChange {
             | JobChange::Block { within, .. }
             | JobChange::Key { within, .. }
             | JobChange::Field { within, .. } => within.as_deref(),
-            JobChange::Task { .. } | JobChange::Others(_) | JobChange::Submitter => None,
+            JobChange::Task { .. } | JobChange::Others(_) | JobChange::Submitter | JobChange::Derived => None,
         }
     }
 
@@ -87,104 +98,20 @@ impl JobChange {
         matches!(self, JobChange::Key { .. }) || settings.any(|setting| setting.how == SettingEdit::Changed)
     }
 
-    /// Returns true if Nomad made the change by itself, because of one that the user made.
-    pub fn is_derived(&self) -> bool {
-        self.settings().is_some_and(|all| !all.is_empty() && all.listed.iter().all(SettingChange::is_derived))
-    }
-
     /// Returns the fields that lead to the change from its job, group or task. Settings have paths of their own.
     pub fn path(&self) -> Vec<&str> {
         match self {
-            JobChange::Count { .. } => vec!["Count"],
-            JobChange::Group { .. } | JobChange::Task { .. } => vec!["Tasks"],
+            JobChange::Count { .. } => vec![COUNT],
+            JobChange::Group { .. } | JobChange::Task { .. } => vec![TASKS],
             JobChange::Value { field, .. } => field.path().to_vec(),
-            JobChange::Key { map: JobMap::Env, key, .. } => vec!["Env", key],
-            JobChange::Key { map: JobMap::Meta, key, .. } => vec!["Meta", key],
-            JobChange::Block { .. } | JobChange::Field { .. } | JobChange::Others(_) | JobChange::Submitter => {
-                Vec::new()
-            }
+            JobChange::Key { map, key, .. } => vec![map.field(), key],
+            JobChange::Block { .. }
+            | JobChange::Field { .. }
+            | JobChange::Others(_)
+            | JobChange::Submitter
+            | JobChange::Derived => Vec::new(),
         }
     }
-}
-
-/// The fields whose new values are compared across jobs, to find operations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum JobField {
-    Image,
-    Cpu,
-    Cores,
-    Memory,
-    MemoryLimit,
-    Disk,
-    Priority,
-    Schedule,
-    NodePool,
-    Driver,
-}
-
-impl JobField {
-    const PATHS: [(JobField, &[&str]); 10] = [
-        (JobField::Image, &["Config", "image"]),
-        (JobField::Cpu, &["Resources", "CPU"]),
-        (JobField::Cores, &["Resources", "Cores"]),
-        (JobField::Memory, &["Resources", "MemoryMB"]),
-        (JobField::MemoryLimit, &["Resources", "MemoryMaxMB"]),
-        (JobField::Disk, &["EphemeralDisk", "SizeMB"]),
-        (JobField::Priority, &["Priority"]),
-        (JobField::Schedule, &["Periodic", "Spec"]),
-        (JobField::NodePool, &["NodePool"]),
-        (JobField::Driver, &["Driver"]),
-    ];
-
-    fn of(key: &str) -> Option<Self> {
-        Self::PATHS.into_iter().find(|(_, path)| path.last() == Some(&key)).map(|(field, _)| field)
-    }
-
-    fn path(self) -> &'static [&'static str] {
-        Self::PATHS.into_iter().find(|(field, _)| *field == self).map_or(&[], |(_, path)| path)
-    }
-}
-
-/// Parts of a job that are named when they change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum ChangedBlock {
-    Constraints,
-    Affinities,
-    Spreads,
-    Datacenters,
-    Networks,
-    Services,
-    Templates,
-    Volumes,
-    Update,
-    Config,
-}
-
-impl ChangedBlock {
-    fn of(key: &str) -> Option<Self> {
-        Some(match key {
-            "Constraints" => ChangedBlock::Constraints,
-            "Affinities" => ChangedBlock::Affinities,
-            "Spreads" => ChangedBlock::Spreads,
-            "Datacenters" => ChangedBlock::Datacenters,
-            "Networks" => ChangedBlock::Networks,
-            "Services" => ChangedBlock::Services,
-            "Templates" => ChangedBlock::Templates,
-            "Volumes" => ChangedBlock::Volumes,
-            "Update" => ChangedBlock::Update,
-            "Config" => ChangedBlock::Config,
-            _ => return None,
-        })
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum JobMap {
-    Env,
-    Meta,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -202,46 +129,47 @@ const SHORTEST_DISTINCTIVE_VALUE: usize = 4;
 
 /// The changes between two rows of one job; empty if it stayed the same.
 pub(crate) fn changes(before: &Row, after: &Row) -> Vec<JobChange> {
-    changes_and_values(before, after).0
+    changes_with(before, after, SecretValues::Hidden)
+}
+
+pub(crate) fn changes_with(before: &Row, after: &Row, secret_values: SecretValues) -> Vec<JobChange> {
+    changes_and_values(before, after, secret_values).0
 }
 
 /// The changes between two rows of one job, and the new values that those changes leave out.
-pub(super) fn changes_and_values(before: &Row, after: &Row) -> (Vec<JobChange>, Vec<HiddenValue>) {
-    let was_stopped = before["Stop"] == Row::Bool(true);
+pub(super) fn changes_and_values(
+    before: &Row,
+    after: &Row,
+    secret_values: SecretValues,
+) -> (Vec<JobChange>, Vec<HiddenValue>) {
+    let authored = AuthoredUpdate::of(before, after);
     let mut diff = JobDiff {
         changes: Vec::new(),
         others: Vec::new(),
         values: Vec::new(),
-        was_stopped,
+        secret_values,
         redactor: Redactor::hiding(),
-        settings: SettingsDiff::new(before, after),
+        settings: SettingsDiff::new(before, after, secret_values),
     };
     let variables = [before, after].map(|job| &job[CredentialVariables::FIELD]);
     diff.redactor.enter_record(Row::secrets_of(variables, Secrecy::ROW.value(CredentialVariables::FIELD.as_bytes()).0));
-    diff.object(before, after, Secrecy::ROW, JobPlace::default());
+    diff.object(&authored.old, &authored.new, Secrecy::ROW, JobPlace::default());
     let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
     diff.changes.extend(diff.others.into_iter().take(NAMED_FIELDS));
-    diff.changes.sort_by_key(JobChange::is_derived);
     diff.changes.extend((unnamed > 0).then_some(JobChange::Others(unnamed)));
-    (diff.changes, diff.values)
-}
-
-/// Servers turn empty lists and maps into null, so a stored job and a submitted one differ in that.
-pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
-    match (old, new) {
-        (Row::List(old), Row::List(new)) => old.len() == new.len() && old.iter().zip(new).all(|(a, b)| is_same(a, b)),
-        (Row::Object(old), Row::Object(new)) => {
-            old.len() == new.len() && old.iter().zip(new).all(|(a, b)| a.0 == b.0 && is_same(&a.1, &b.1))
-        }
-        _ => old == new || (old.is_empty() && new.is_empty()),
+    if authored.has_derived_change && diff.changes.iter().all(|change| matches!(change, JobChange::Count { .. })) {
+        diff.changes.push(JobChange::Derived);
     }
+    (diff.changes, diff.values)
 }
 
 #[derive(Clone, Copy, Default)]
 struct JobPlace<'r> {
     /// The group or task, if there are several.
     within: Option<&'r str>,
-    task: Option<&'r str>,
+    level: JobLevel,
+    /// The name of the group or task at that level.
+    name: &'r str,
     /// The enclosing blocks below the job, group or task, the outermost first.
     blocks: &'r [&'r str],
 }
@@ -250,66 +178,47 @@ struct JobDiff<'r> {
     changes: Vec<JobChange>,
     others: Vec<JobChange>,
     values: Vec<HiddenValue>,
-    was_stopped: bool,
+    secret_values: SecretValues,
     redactor: Redactor,
     settings: SettingsDiff<'r>,
 }
 
 impl JobDiff<'_> {
     fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
-        for (key, new, old) in after.beside(before) {
-            let (old, new) = (old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
-            match key {
-                _ if is_same(old, new) => {}
-                // Servers write these by themselves.
-                "CreateIndex" | "JobModifyIndex" | "ModifyIndex" | "SubmitTime" | "Version" | "VersionTag" => {}
-                "NomadTokenID" | "Stable" | "Status" | "StatusDescription" | "Stop" => {}
-                CredentialVariables::FIELD => {}
-                // A stop switches scaling off until the job is started again.
-                "Enabled" if self.was_stopped => {}
-                _ => self.field(key, old, new, secrecy.value(key.as_bytes()).0, at),
-            }
+        let is_free_form = is_free_form(at.blocks.iter().copied());
+        for (key, field) in differences(before, after).filter(|(_, field)| is_free_form || !field.is_unset()) {
+            self.field(key, field.old, field.new, secrecy.value(key.as_bytes()).0, at);
         }
     }
 
     fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
         let within = at.within.map(str::to_owned);
         let path = [at.blocks, &[key]].concat();
-        let inside = JobPlace { blocks: &path, ..at };
-        match (old, new, ChangedBlock::of(key)) {
-            // In a `vault` or an `identity` block, `Env` is a flag.
-            _ if key == "Env" && !matches!(new, Row::Bool(_)) => self.keys(JobMap::Env, old, new, at.within),
-            _ if key == "Meta" => self.keys(JobMap::Meta, old, new, at.within),
-            (Row::List(old), Row::List(new), _) if matches!(key, "TaskGroups" | "Tasks") => {
-                self.named(key, old, new, secrecy.item(), at.within);
+        match FieldRole::of(at.level, &path, old, new) {
+            FieldRole::Parts(level) => return self.parts(level, items(old), items(new), secrecy.item(), at.within),
+            FieldRole::Map(map) => return self.keys(map, old, new, at.within),
+            FieldRole::Struct => return self.object(old, new, secrecy, JobPlace { blocks: &path, ..at }),
+            FieldRole::Count => {
+                let [from, to] = [old, new].map(|count| count.as_int().unwrap_or_default());
+                return self.changes.push(JobChange::Count { group: at.name.to_owned(), from, to });
             }
-            (Row::Object(_), Row::Object(_), _) if key == "Config" && old["image"] != new["image"] => {
-                self.object(old, new, secrecy, inside);
-            }
-            (_, _, Some(block)) => {
-                let mut settings = self.settings.compare(&path, old, new, secrecy);
-                if let Some(derived) = settings.split_off_derived() {
-                    self.changes.push(JobChange::Block { within: within.clone(), block, settings: derived });
-                }
-                self.changes.push(JobChange::Block { within, block, settings });
+            FieldRole::Block(block) => {
+                let settings = self.settings.compare(&path, old, new, secrecy);
                 self.values.push(HiddenValue { setting: HiddenSetting::Block(block), value: new.clone() });
+                return self.changes.push(JobChange::Block { within, block, settings });
             }
-            (Row::Object(_), Row::Object(_), _) if !at.blocks.contains(&"Config") => {
-                self.object(old, new, secrecy, inside)
-            }
-            _ => match JobField::of(key)
-                .and_then(|field| Some((field, self.text(old, secrecy)?, self.text(new, secrecy)?)))
-            {
-                Some((field, from, to)) => {
+            FieldRole::Value(field) => {
+                if let (Some(from), Some(to)) = (self.text(old, secrecy), self.text(new, secrecy)) {
                     let [from, to] = [from, to].map(|text| Some(text).filter(|text| !text.is_empty()));
-                    self.changes.push(JobChange::Value { within, field, from, to, task: at.task.map(str::to_owned) });
+                    let task = (at.level == JobLevel::Task).then(|| at.name.to_owned());
+                    let revealed = self.secret_values.reveal(old, new);
+                    return self.changes.push(JobChange::Value { within, field, from, to, task, revealed });
                 }
-                None => {
-                    let settings = self.settings.compare(&path, old, new, secrecy);
-                    self.other(within, at.blocks.first().unwrap_or(&key), settings);
-                }
-            },
+            }
+            FieldRole::Other => {}
         }
+        let settings = self.settings.compare(&path, old, new, secrecy);
+        self.other(within, at.blocks.first().unwrap_or(&key), settings);
     }
 
     /// The fields of one block follow each other, and count as one change.
@@ -349,7 +258,14 @@ impl JobDiff<'_> {
                 (old, new) if old != new => MapKeyChange::Changed,
                 _ => continue,
             };
-            self.changes.push(JobChange::Key { within: at.map(str::to_owned), map, key: key.to_owned(), how });
+            let revealed = self.secret_values.reveal(old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
+            self.changes.push(JobChange::Key {
+                within: at.map(str::to_owned),
+                map,
+                key: key.to_owned(),
+                how,
+                revealed,
+            });
             let is_short = |value: &Row| value.as_text().is_some_and(|text| text.len() < SHORTEST_DISTINCTIVE_VALUE);
             if let Some(value) = new.filter(|value| old.is_none() || !is_short(value)) {
                 let setting = HiddenSetting::Key { map, key: key.to_owned() };
@@ -359,34 +275,22 @@ impl JobDiff<'_> {
     }
 
     /// Groups or tasks, which belong together by name.
-    fn named(&mut self, key: &str, old: &[Row], new: &[Row], secrecy: Secrecy, at: Option<&str>) {
-        let name = |value: &Row| value.text("Name").to_owned();
-        let part = |name, is_added| match key {
-            "Tasks" => JobChange::Task { name, is_added },
-            _ => JobChange::Group { name, is_added },
+    fn parts(&mut self, level: JobLevel, old: &[Row], new: &[Row], secrecy: Secrecy, at: Option<&str>) {
+        let part = |name: &str, is_added| match level {
+            JobLevel::Task => JobChange::Task { name: name.to_owned(), is_added },
+            _ => JobChange::Group { name: name.to_owned(), is_added },
         };
         let is_only = old.len() == 1 && new.len() == 1;
-        for item in old.iter().filter(|item| !new.iter().any(|n| name(n) == name(item))) {
-            self.changes.push(part(name(item), false));
+        for name in old.iter().map(name_of).filter(|name| part_named(new, name).is_null()) {
+            self.changes.push(part(name, false));
         }
         for after in new {
-            let name = name(after);
-            let Some(before) = old.iter().find(|o| o.text("Name") == name) else {
-                self.changes.push(part(name, true));
-                continue;
-            };
-            let (old, new) = (before.int("Count"), after.int("Count"));
-            if key == "TaskGroups" && old != new {
-                self.changes.push(JobChange::Count { group: name.clone(), from: old, to: new });
+            let name = name_of(after);
+            let within = if is_only { at } else { Some(name) };
+            match part_named(old, name) {
+                Row::Null => self.changes.push(part(name, true)),
+                before => self.object(before, after, secrecy, JobPlace { within, level, name, blocks: &[] }),
             }
-            let (mut before, mut after) = (before.clone(), after.clone());
-            if key == "TaskGroups" {
-                before.set("Count", 0);
-                after.set("Count", 0);
-            }
-            let within = if is_only { at } else { Some(&*name) };
-            let task = (key == "Tasks").then_some(&*name);
-            self.object(&before, &after, secrecy, JobPlace { within, task, blocks: &[] });
         }
     }
 }

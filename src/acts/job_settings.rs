@@ -1,40 +1,27 @@
 //! Finds the settings in which one block of a job differs between two versions.
 //!
 //! The comparison follows the rows, so it also covers fields that raftscope does not know. The items of a list are
-//! paired by their labels. A value is kept only if the redactor would print all of it, because ledgers store these types.
+//! paired by their labels. Ledgers store these types, so they serialize only what the redactor would print.
 
-use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
-use super::job_changes::is_same;
-use super::object_changes::shown_text;
-use crate::entry::redact::{RecordSecrets, Secrecy};
+use super::job_texts::{self, PublicTexts, excerpts};
+use super::revealed_values::{RevealedValues, SecretValues};
+use crate::entry::redact::Secrecy;
+use crate::model::fields::blocks::{
+    has_public_keys, identity, is_duration, is_free_form, is_rule, is_tag_list, label_fields,
+};
+use crate::model::fields::{differences, is_same};
+use crate::model::templates::{InputKind, TemplateInput, TemplateModel};
 use crate::rows::Row;
-use crate::types::text::cut;
 
 const MAX_SETTINGS: usize = 16;
 const MAX_VALUE_CHARS: usize = 80;
 /// Pairing takes quadratic time, so a longer list counts as one setting.
 const MAX_PAIRED_ITEMS: usize = 200;
-
-/// The first of these fields that an item has is its label.
-const LABELS: [&str; 6] = ["Name", "Label", "DestPath", "GetterSource", "Volume", "Attribute"];
-
-/// A number whose name ends with one of these words is a duration in nanoseconds.
-const DURATIONS: &str = "After Deadline Delay Disconnect Duration Grace Interval Splay Stagger TTL Time Timeout Wait";
-
-/// Nomad adds constraints that begin like these to a group that has a bridge network, a service, a `vault` block or a
-/// signal for its templates.
-const DERIVED_CONSTRAINTS: [&str; 6] = [
-    "${attr.plugins.cni.version.",
-    "${attr.consul.version} semver >=",
-    "${attr.vault.version} semver >=",
-    "${attr.nomad.service_discovery} = true",
-    "${attr.nomad.version} semver >= 1.4.0",
-    "${attr.os.signals} set_contains",
-];
 
 /// The changed settings of one block. Both fields are empty in what 0.4.0 and earlier stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +35,10 @@ pub(crate) struct SettingChange {
     /// The way to the setting from its job, group or task.
     pub path: Vec<SettingStep>,
     pub how: SettingEdit,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inputs: Vec<InputChange>,
+    #[serde(skip)]
+    pub revealed: Option<Box<RevealedValues>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,26 +62,20 @@ pub(crate) enum SettingEdit {
     Removed,
     /// At least one of the two values is secret.
     Changed,
+    /// A list has the same items in another order.
+    Reordered,
 }
 
-impl SettingChange {
-    /// Returns true for a constraint of a kind that Nomad derives from other settings.
-    pub fn is_derived(&self) -> bool {
-        let [SettingStep { field, item: Some(rule) }] = &self.path[..] else { return false };
-        field == "Constraints" && DERIVED_CONSTRAINTS.iter().any(|start| rule.starts_with(start))
-    }
+/// Something that a template has begun or ceased to read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct InputChange {
+    pub kind: InputKind,
+    /// An ellipsis stands for a secret part of the name.
+    pub name: String,
+    pub is_added: bool,
 }
 
 impl ChangedSettings {
-    /// Takes the derived settings out, if there are others too.
-    pub(super) fn split_off_derived(&mut self) -> Option<Self> {
-        if self.listed.iter().all(SettingChange::is_derived) {
-            return None;
-        }
-        let listed = Vec::from_iter(self.listed.extract_if(.., |setting| setting.is_derived()));
-        (!listed.is_empty()).then_some(ChangedSettings { listed, unlisted: 0 })
-    }
-
     pub fn is_empty(&self) -> bool {
         self.listed.is_empty()
     }
@@ -113,17 +98,20 @@ impl ChangedSettings {
 
 /// Compares the blocks of two versions of one job.
 pub(super) struct SettingsDiff<'r> {
-    jobs: [&'r Row; 2],
-    /// A setting can hold a copy of a secret from anywhere in either version.
-    secrets: OnceCell<RecordSecrets>,
+    texts: PublicTexts<'r>,
+    secret_values: SecretValues,
     path: Vec<SettingStep>,
     found: ChangedSettings,
 }
 
 impl<'r> SettingsDiff<'r> {
-    pub fn new(before: &'r Row, after: &'r Row) -> Self {
-        let (secrets, path, found) = Default::default();
-        SettingsDiff { jobs: [before, after], secrets, path, found }
+    pub fn new(before: &'r Row, after: &'r Row, secret_values: SecretValues) -> Self {
+        SettingsDiff {
+            texts: PublicTexts::of(before, after),
+            secret_values,
+            path: Vec::new(),
+            found: ChangedSettings::default(),
+        }
     }
 
     /// Compares the two values of the field at `path`.
@@ -140,49 +128,64 @@ impl<'r> SettingsDiff<'r> {
             Secrecy::Closed(_, block) => self.path.last().is_none_or(|step| step.field != block),
             _ => false,
         };
-        if is_opaque {
+        let has_tags = self.is_at(is_tag_list);
+        let [old_items, new_items] = [old, new].map(items);
+        if (old.is_object() || new.is_object()) && self.is_at(has_public_keys) {
+            self.entries(old, new, secrecy);
+        } else if is_opaque {
             self.leaf(old, new, secrecy);
         } else if old.is_object() || new.is_object() {
             self.object(old, new, secrecy);
-        } else if items(old).iter().chain(items(new)).any(Row::is_object) {
-            self.list(items(old), items(new), secrecy.item());
-        } else {
+        } else if !has_tags && !old_items.iter().chain(new_items).any(Row::is_object) {
             self.leaf(old, new, secrecy);
+        } else if old_items.len().max(new_items.len()) > MAX_PAIRED_ITEMS {
+            self.found.push(self.hidden_change(old, new));
+        } else if is_reordered(old_items, new_items) {
+            self.note(SettingEdit::Reordered);
+        } else if has_tags {
+            self.tags(old_items, new_items, secrecy.item());
+        } else {
+            self.list(old_items, new_items, secrecy.item());
         }
     }
 
     fn object(&mut self, old: &Row, new: &Row, secrecy: Secrecy) {
-        let is_map = matches!(secrecy, Secrecy::Named | Secrecy::Closed(..));
-        if !is_map && (old.is_null() || new.is_null()) {
-            self.note(edit_without_values(old, new));
-        } else {
-            self.fields(old, new, secrecy);
+        match secrecy {
+            Secrecy::Named => self.entries(old, new, secrecy),
+            Secrecy::Closed(..) => self.fields(old, new, secrecy),
+            _ if old.is_null() || new.is_null() => self.note(edit_without_values(old, new)),
+            _ => self.fields(old, new, secrecy),
+        }
+    }
+
+    /// Compares two maps whose keys are labels.
+    fn entries(&mut self, old: &Row, new: &Row, secrecy: Secrecy) {
+        for (key, entry) in differences(old, new) {
+            let inner = secrecy.value(key.as_bytes()).0;
+            self.label_step(Some(key));
+            if secrecy == Secrecy::Named {
+                self.value(entry.old, entry.new, inner);
+            } else {
+                self.leaf(entry.old, entry.new, inner);
+            }
         }
     }
 
     fn fields(&mut self, old: &Row, new: &Row, secrecy: Secrecy) {
-        let is_one_sided = old.is_null() || new.is_null();
-        for (key, new, old) in new.beside(old) {
-            let [old, new] = [old, new].map(|value| value.unwrap_or(&Row::Null));
-            if is_same(old, new) || (is_one_sided && is_zero(old) && is_zero(new)) {
-                continue;
-            }
-            let inner = secrecy.value(key.as_bytes()).0;
-            if secrecy == Secrecy::Named {
-                self.label_step(Some(key));
-                self.value(old, new, inner);
+        let is_free_form = is_free_form(self.path_fields());
+        for (key, field) in differences(old, new).filter(|(_, field)| is_free_form || !field.is_unset()) {
+            self.path.push(SettingStep { field: one_line(key), item: None });
+            if self.is_at(|field| field == TemplateModel::TEXT) {
+                let inputs = self.input_changes(old, new);
+                self.found.push(SettingChange { inputs, ..self.hidden_change(field.old, field.new) });
             } else {
-                self.path.push(SettingStep { field: one_line(key), item: None });
-                self.value(old, new, inner);
-                self.path.pop();
+                self.value(field.old, field.new, secrecy.value(key.as_bytes()).0);
             }
+            self.path.pop();
         }
     }
 
     fn list(&mut self, old: &[Row], new: &[Row], secrecy: Secrecy) {
-        if old.len().max(new.len()) > MAX_PAIRED_ITEMS {
-            return self.note(SettingEdit::Changed);
-        }
         let mut removed = Vec::from_iter(old.iter().filter(|item| !new.iter().any(|other| is_same(item, other))));
         let mut added = Vec::new();
         for item in new.iter().filter(|item| !old.iter().any(|other| is_same(item, other))) {
@@ -208,8 +211,14 @@ impl<'r> SettingsDiff<'r> {
         let is_one_sided = old.is_null() || new.is_null();
         self.label_step(None);
         if is_one_sided && identity(old) != identity(new) {
-            self.label_step(from.or(to).as_deref());
-            return self.note(edit_without_values(old, new));
+            let label = from.or(to);
+            self.label_step(label.as_deref());
+            let mut change = self.change(edit_without_values(old, new));
+            change.inputs = self.input_changes(old, new);
+            if label.is_none() {
+                change.revealed = self.secret_values.reveal(&whole_label(old), &whole_label(new));
+            }
+            return self.found.push(change);
         }
         match (from, to) {
             (Some(from), Some(to)) if from == to => self.label_step(Some(&to)),
@@ -219,16 +228,78 @@ impl<'r> SettingsDiff<'r> {
         self.fields(old, new, secrecy);
     }
 
-    fn leaf(&mut self, old: &Row, new: &Row, secrecy: Secrecy) {
-        let how = match (self.text(old, secrecy), self.text(new, secrecy)) {
-            (Some(from), Some(to)) => edit_with_values(&from, &to),
-            _ => edit_without_values(old, new),
+    /// Compares two lists of tags. Tags with the same key are one setting.
+    fn tags(&mut self, old: &[Row], new: &[Row], secrecy: Secrecy) {
+        let mut removed = Vec::from_iter(old.iter().filter(|tag| !new.contains(tag)));
+        for tag in new.iter().filter(|tag| !old.contains(tag)) {
+            match removed.iter().position(|other| Tag::of(other).key == Tag::of(tag).key) {
+                Some(position) => self.tag(removed.remove(position), tag, secrecy),
+                None => self.tag(&Row::Null, tag, secrecy),
+            }
+        }
+        for tag in removed {
+            self.tag(tag, &Row::Null, secrecy);
+        }
+    }
+
+    fn tag(&mut self, old: &Row, new: &Row, secrecy: Secrecy) {
+        let tag = Tag::of(if new.is_null() { old } else { new });
+        let [from, to] = [old, new].map(|tag| Tag::of(tag).value);
+        let key = self.texts.key_of_tag(tag.whole, secrecy);
+        let is_public = key == tag.key && [old, new].iter().all(|tag| self.text(tag, secrecy).is_some());
+        if is_public && (old.is_null() || new.is_null()) {
+            self.label_step(Some(tag.whole));
+            return self.note(edit_without_values(old, new));
+        }
+        self.label_step(Some(&key));
+        if is_public {
+            return self.note(edit_with_values(from, to));
+        }
+        let mut change = self.hidden_change(old, new);
+        if key == tag.key {
+            change.revealed = self.secret_values.reveal(&from.into(), &to.into());
+        }
+        self.found.push(change);
+    }
+
+    /// Returns what only one of two templates reads.
+    fn input_changes(&self, old: &Row, new: &Row) -> Vec<InputChange> {
+        let [old, new] = [old, new].map(|block| BTreeSet::from_iter(TemplateModel::of(block).inputs()));
+        let inputs = new.symmetric_difference(&old).take(MAX_PAIRED_ITEMS);
+        let change = |input: &TemplateInput<'_>| InputChange {
+            kind: input.kind,
+            name: one_line(&self.texts.query(input.query)),
+            is_added: new.contains(input),
         };
-        self.note(how);
+        inputs.map(change).collect()
+    }
+
+    fn leaf(&mut self, old: &Row, new: &Row, secrecy: Secrecy) {
+        match (self.text(old, secrecy), self.text(new, secrecy)) {
+            (Some(from), Some(to)) => self.note(edit_with_values(&from, &to)),
+            _ => self.found.push(self.hidden_change(old, new)),
+        }
+    }
+
+    fn hidden_change(&self, old: &Row, new: &Row) -> SettingChange {
+        SettingChange { revealed: self.secret_values.reveal(old, new), ..self.change(edit_without_values(old, new)) }
+    }
+
+    fn change(&self, how: SettingEdit) -> SettingChange {
+        SettingChange { path: self.path.clone(), how, inputs: Vec::new(), revealed: None }
     }
 
     fn note(&mut self, how: SettingEdit) {
-        self.found.push(SettingChange { path: self.path.clone(), how });
+        self.found.push(self.change(how));
+    }
+
+    fn path_fields(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.path.iter().map(|step| &*step.field)
+    }
+
+    /// Returns true if the current field is one that Nomad defines, and is of this kind.
+    fn is_at(&self, is_of_kind: fn(&str) -> bool) -> bool {
+        self.path_fields().next_back().is_some_and(is_of_kind) && !is_free_form(self.path_fields())
     }
 
     fn label_step(&mut self, label: Option<&str>) {
@@ -237,13 +308,10 @@ impl<'r> SettingsDiff<'r> {
         }
     }
 
-    /// The label of a constraint or an affinity is its whole expression.
+    /// Returns `None` if the item has no label, or a secret one.
     fn label(&self, item: &Row, secrecy: Secrecy) -> Option<String> {
-        let text = |key: &str| self.text(&item[key], secrecy.value(key.as_bytes()).0);
-        if is_rule(item) {
-            return Some([text("LTarget")?, text("Operand")?, text("RTarget")?].join(" "));
-        }
-        text(label_field(item)?)
+        let parts = label_fields(item).iter().map(|key| self.text(&item[key], secrecy.value(key.as_bytes()).0));
+        Some(parts.collect::<Option<Vec<_>>>()?.join(" ")).filter(|label| !label.is_empty())
     }
 
     /// Returns `None` if the value is a secret or contains one.
@@ -252,42 +320,46 @@ impl<'r> SettingsDiff<'r> {
             _ if value.is_empty() => Some(String::new()),
             Row::Bool(flag) => Some(flag.to_string()),
             _ if secrecy.hides_text().is_some() => None,
-            Row::Number(_) if self.is_duration() => Some(format!("{:#}", SignedDuration::from_nanos(value.as_int()?))),
+            Row::Number(_) if is_duration(self.path_fields()) => {
+                Some(format!("{:#}", SignedDuration::from_nanos(value.as_int()?)))
+            }
             Row::Number(number) => Some(number.to_string()),
             Row::List(items) => {
                 let texts: Option<Vec<_>> = items.iter().map(|item| self.text(item, secrecy.item())).collect();
                 Some(format!("[{}]", texts?.join(", ")))
             }
-            _ => shown_text(value, secrecy, self.secrets.get_or_init(|| Row::secrets_of(self.jobs, Secrecy::ROW))),
+            _ => self.texts.whole(value, secrecy),
         }
-    }
-
-    fn is_duration(&self) -> bool {
-        let step = self.path.iter().rfind(|step| step.field != "Min" && step.field != "Max");
-        step.is_some_and(|step| DURATIONS.split(' ').any(|ending| step.field.ends_with(ending)))
     }
 }
 
-fn items(value: &Row) -> &[Row] {
+/// The tag of a service, such as `public` or `traefik.enable=true`.
+struct Tag<'r> {
+    whole: &'r str,
+    key: &'r str,
+    value: &'r str,
+}
+
+impl<'r> Tag<'r> {
+    fn of(tag: &'r Row) -> Self {
+        let whole = tag.as_text().unwrap_or_default();
+        let (key, value) = whole.split_once('=').unwrap_or((whole, ""));
+        Tag { whole, key, value }
+    }
+}
+
+pub(super) fn items(value: &Row) -> &[Row] {
     if let Row::List(items) = value { items } else { &[] }
 }
 
-fn is_zero(value: &Row) -> bool {
-    value.is_empty() || value.as_int() == Some(0) || *value == Row::Bool(false)
+/// Returns the label of an item with any secret that it has.
+fn whole_label(item: &Row) -> Row {
+    Vec::from_iter(label_fields(item).iter().map(|key| item.text(key))).join(" ").into()
 }
 
-/// Returns true for a constraint or an affinity.
-fn is_rule(item: &Row) -> bool {
-    !item.text("Operand").is_empty()
-}
-
-fn label_field(item: &Row) -> Option<&'static str> {
-    LABELS.into_iter().find(|key| !item.text(key).is_empty())
-}
-
-/// Returns the text by which an item is recognised in the other version. That text can be secret.
-fn identity(item: &Row) -> Option<&str> {
-    Some(item.text(if is_rule(item) { "LTarget" } else { label_field(item)? }))
+fn is_reordered(old: &[Row], new: &[Row]) -> bool {
+    let has_all = |list: &[Row], others: &[Row]| others.iter().all(|other| list.iter().any(|own| is_same(own, other)));
+    old.len() == new.len() && has_all(old, new) && has_all(new, old)
 }
 
 fn edit_without_values(old: &Row, new: &Row) -> SettingEdit {
@@ -300,21 +372,11 @@ fn edit_without_values(old: &Row, new: &Row) -> SettingEdit {
     }
 }
 
-/// Long values lose most of their common start, so that the difference is still there after they are cut.
 fn edit_with_values(from: &str, to: &str) -> SettingEdit {
-    const CONTEXT_CHARS: usize = 20;
-    let is_long = from.chars().count().max(to.chars().count()) > MAX_VALUE_CHARS;
-    let common = from.chars().zip(to.chars()).take_while(|(old, new)| old == new).count();
-    let [from, to] = [from, to].map(|text| {
-        if is_long && common > CONTEXT_CHARS {
-            one_line(&format!("…{}", String::from_iter(text.chars().skip(common - CONTEXT_CHARS))))
-        } else {
-            one_line(text)
-        }
-    });
+    let [from, to] = excerpts(from, to, MAX_VALUE_CHARS);
     SettingEdit::Value { from, to }
 }
 
 fn one_line(text: &str) -> String {
-    cut(&Vec::from_iter(text.split_whitespace()).join(" "), MAX_VALUE_CHARS).into_owned()
+    job_texts::one_line(text, MAX_VALUE_CHARS)
 }

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::VersionSource;
-pub(crate) use super::job_changes::is_same;
 use super::job_changes::{self, JobChange};
+use super::revealed_values::SecretValues;
 use crate::entry::redact::CredentialVariables;
 use crate::fsm::row::Job;
 use crate::model::JobModel;
@@ -143,11 +143,11 @@ impl<'h, R: VersionRows> HistoryVersion<'h, R> {
     }
 
     /// Returns `None` for a stop, and if the previous version is gone.
-    pub fn changes(self) -> Option<Vec<JobChange>> {
+    pub fn changes(self, secret_values: SecretValues) -> Option<Vec<JobChange>> {
         if self.job().stop {
             return None;
         }
-        Some(job_changes::changes(self.previous()?, self.row()))
+        Some(job_changes::changes_with(self.previous()?, self.row(), secret_values))
     }
 
     /// Returns the time of the version in Unix nanoseconds, or `None` if it can have inherited its time.

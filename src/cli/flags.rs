@@ -17,6 +17,7 @@ use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner};
 use raftscope::fsm::table::TableName;
+use raftscope::history::SecretValues;
 use raftscope::history::subject::Haystack;
 use raftscope::jq::{Expression, Program};
 use raftscope::render::text::{brief, hanging, visible};
@@ -546,6 +547,10 @@ impl Output {
         if self.is_default && !std::io::stdout().is_terminal() {
             reporter.note("this prints a table; for jq, add --json");
         }
+    }
+
+    pub fn secret_values(&self) -> SecretValues {
+        if self.show_secrets { SecretValues::Shown } else { SecretValues::Hidden }
     }
 
     pub fn redactor(&self) -> Redactor {

@@ -43,6 +43,7 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::acts::revealed_values::SecretValues;
 use crate::acts::{ActReader, Scope, Subject, decode, is_launch};
 use crate::coverage::topics;
 use crate::entry::message::Message;
@@ -162,6 +163,13 @@ impl<'b> Doctor<'b> {
             has_resumed: false,
             has_partial_state: replay.state().coverage().is_some(),
         }
+    }
+
+    /// Decides whether causes show the secret values that an update changed. The replay must not have run yet. A doctor
+    /// whose problems reach a metric or a ledger must not show them.
+    #[doc(hidden)]
+    pub fn set_secret_values(&mut self, values: SecretValues) {
+        self.stored.secret_values = values;
     }
 
     /// The last entry or snapshot that was examined.

@@ -6,6 +6,7 @@ use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::acts::revealed_values::SecretValues;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
@@ -23,6 +24,7 @@ pub struct StoredValues<'b> {
     bodies: &'b dyn Bodies,
     /// The credentials that are attached to the rows of jobs. They must be learned before a row is built.
     pub variables: CredentialVariables,
+    pub secret_values: SecretValues,
     /// This must be set before the first demand is read.
     pub accounting: TaskAccounting,
     jobs: Cache<Origin, Option<Rc<Row>>>,
@@ -76,6 +78,7 @@ impl<'b> StoredValues<'b> {
         StoredValues {
             bodies,
             variables: CredentialVariables::default(),
+            secret_values: SecretValues::Hidden,
             accounting: TaskAccounting::default(),
             jobs: Cache::new(256),
             versions: Cache::new(256),

@@ -10,6 +10,7 @@ use super::shortfalls::Shortfalls;
 use super::stretches::{Causes, Folding, Summaries};
 use super::{OperationList, Wanted};
 use crate::acts::object::ObjectKind;
+use crate::acts::revealed_values::SecretValues;
 use crate::acts::senders::Namesakes;
 use crate::acts::{Act, ActReader, Action, Horizon, Scope, Subject};
 use crate::entry::message_type::known_type;
@@ -81,7 +82,13 @@ impl<'b> ActHistory<'b> {
 
     /// The same for somebody's question, with what the snapshot shows of the time before the log.
     pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
-        let mut history = ActHistory::with_older_acts(wanted.subject.as_ref(), replay, bodies, wanted.scope());
+        ActHistory::answering_with(wanted, replay, bodies, SecretValues::Hidden)
+    }
+
+    /// Answers a question as [`ActHistory::answering`] does, and can show the secret values that updates changed.
+    #[doc(hidden)]
+    pub fn answering_with(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies, values: SecretValues) -> Self {
+        let mut history = ActHistory::with_older_acts(wanted.subject.as_ref(), replay, bodies, wanted.scope(), values);
         history.subject.clone_from(&wanted.subject);
         history.folding = Folding::of(wanted, replay.since().unwrap_or_default());
         if let Some(Subject::Job(job)) = &wanted.subject {
@@ -95,7 +102,7 @@ impl<'b> ActHistory<'b> {
 
     /// For a ledger, which has the histories of jobs, nodes, volumes and settings, and the revisions of restarts and shortfalls.
     pub(crate) fn recording(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
-        let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job);
+        let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job, SecretValues::Hidden);
         ActHistory { revisions: Some(SummaryRevisions::default()), ..history }
     }
 
@@ -105,8 +112,15 @@ impl<'b> ActHistory<'b> {
     }
 
     /// Begins with what the base shows of `subject`, or of the versions of all jobs, if the log lacks the entries.
-    fn with_older_acts(subject: Option<&Subject>, replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
+    fn with_older_acts(
+        subject: Option<&Subject>,
+        replay: &Replay,
+        bodies: &'b dyn Bodies,
+        scope: Scope,
+        values: SecretValues,
+    ) -> Self {
         let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope), bodies);
+        history.set_secret_values(values);
         history.reader.before_log(replay.state(), subject);
         history.collect();
         history
@@ -116,6 +130,12 @@ impl<'b> ActHistory<'b> {
     pub fn of_error(text: &str, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let history = ActHistory::of_log(replay, bodies, Scope::Cluster);
         ActHistory { error: Some(ErrorText::new(text)), acts: Vec::new(), ..history }
+    }
+
+    /// Decides whether the updates in later entries show their secret values.
+    #[doc(hidden)]
+    pub fn set_secret_values(&mut self, values: SecretValues) {
+        self.reader.secret_values = values;
     }
 
     /// The tokens that were seen so far and share a name.

@@ -31,6 +31,8 @@ pub mod senders {
 pub use crate::acts::Scope;
 pub use crate::acts::object::ClusterObject;
 #[doc(hidden)]
+pub use crate::acts::revealed_values::SecretValues;
+#[doc(hidden)]
 pub use crate::acts::{Act, ActStanding};
 pub use crate::words::Event;
 #[doc(hidden)]

@@ -8,11 +8,15 @@
 //!   job and builds no row. `resources.rs` adds up the room that a group takes.
 //! - `inputs.rs` says what a task fetches before it starts, and `checks.rs` which health checks a group has.
 //! - `statuses.rs` has the types of jobs, and the statuses of jobs, allocations, evaluations, deployments and nodes.
+//! - `fields/` says what a change of each field can break, and `derived/` what Nomad adds to a submitted job.
+//! - `templates.rs` finds the calls in a template.
 //!
 //! A job that cannot be decoded is unknown, and not empty. It has no view, and no list of groups in its needs.
 
 pub mod checks;
 pub mod constraints;
+pub mod derived;
+pub mod fields;
 mod group;
 pub mod inputs;
 mod job;
@@ -23,6 +27,7 @@ pub mod schedule;
 pub mod settings;
 pub mod statuses;
 mod task;
+pub mod templates;
 pub mod texts;
 
 pub use group::GroupModel;

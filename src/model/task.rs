@@ -33,10 +33,6 @@ impl<'j> TaskModel<'j> {
         resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
     }
 
-    pub fn templates(self) -> &'j [Row] {
-        self.row.list("Templates")
-    }
-
     pub fn logs_in_to_vault(self) -> bool {
         !self.row["Vault"].is_null()
     }

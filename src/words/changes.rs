@@ -3,10 +3,11 @@
 use std::collections::HashSet;
 
 use super::counted;
-use super::settings::setting_change;
+use super::settings::{from_to, setting_change};
 use crate::acts::job_changes::{ChangedBlock, JobChange, JobField, JobMap, MapKeyChange};
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::acts::object_changes::ObjectChange;
+use crate::model::derived::INHERITED_BY_TASKS;
 
 /// One block with many changes must leave room for the other blocks.
 const SETTINGS_PER_BLOCK: usize = 3;
@@ -20,14 +21,14 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
 fn is_inherited(change: &JobChange) -> bool {
     match change {
         JobChange::Block { block, .. } => *block == ChangedBlock::Update,
-        JobChange::Field { name, .. } => name == "RestartPolicy",
+        JobChange::Field { name, .. } => name == INHERITED_BY_TASKS,
         _ => false,
     }
 }
 
 /// Returns at most `shown` phrases, and one more that counts the other fields.
 pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<String> {
-    let mut phrases = Vec::new();
+    let mut blocks = Vec::new();
     let mut seen = HashSet::new();
     let mut unnamed = 0_usize;
     for change in changes {
@@ -35,14 +36,16 @@ pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<Stri
         if is_inherited(change) {
             own.retain(|phrase| seen.insert(phrase.clone()));
         }
-        let room = SETTINGS_PER_BLOCK.min(shown - phrases.len());
-        let unlisted = match change {
+        blocks.push(own);
+        unnamed = unnamed.saturating_add(match change {
             JobChange::Others(count) => *count,
             _ => change.settings().map_or(0, |settings| settings.unlisted),
-        };
-        unnamed = unnamed.saturating_add(unlisted).saturating_add(own.len().saturating_sub(room));
-        phrases.extend(own.into_iter().take(room));
+        });
     }
+    let total: usize = blocks.iter().map(Vec::len).sum();
+    let per_block = if total <= shown { shown } else { SETTINGS_PER_BLOCK };
+    let mut phrases = Vec::from_iter(blocks.into_iter().flat_map(|own| own.into_iter().take(per_block)).take(shown));
+    unnamed = unnamed.saturating_add(total - phrases.len());
     match unnamed {
         0 => {}
         _ if phrases.is_empty() => phrases.push(counted(unnamed, "field")),
@@ -62,12 +65,18 @@ fn job_change(change: &JobChange) -> Vec<String> {
         JobChange::Count { group, from, to } => format!("{group} {from} → {to}"),
         JobChange::Group { name, is_added } => format!("group {name} {}", added(*is_added)),
         JobChange::Task { name, is_added } => format!("task {name} {}", added(*is_added)),
-        JobChange::Value { within, field, from, to, .. } => {
-            let [from, to] = [from, to].map(|value| value.as_deref().unwrap_or("none"));
-            format!("{}{} {from} → {}", at(within), job_field(*field), short_image(from, to))
+        JobChange::Value { within, field, from, to, revealed, .. } => {
+            let [from, to] = match revealed {
+                Some(values) => [&*values.from, &*values.to],
+                None => [from, to].map(|value| value.as_deref().unwrap_or_default()),
+            };
+            format!("{}{} {}", at(within), job_field(*field), from_to(from, short_image(from, to)))
         }
         JobChange::Block { within, block, .. } => at(within) + job_block(*block),
-        JobChange::Key { within, map, key, how } => {
+        JobChange::Key { within, map, key, revealed: Some(values), .. } => {
+            format!("{}{} {key} {}", at(within), job_map(*map), from_to(&values.from, &values.to))
+        }
+        JobChange::Key { within, map, key, how, .. } => {
             let map = job_map(*map);
             let how = match how {
                 MapKeyChange::Added => "added",
@@ -78,6 +87,7 @@ fn job_change(change: &JobChange) -> Vec<String> {
         }
         JobChange::Field { within, name, .. } => at(within) + name,
         JobChange::Submitter => "the same job came from another token, which makes a new version".to_owned(),
+        JobChange::Derived => "settings that Nomad derives changed".to_owned(),
         JobChange::Others(_) => return Vec::new(),
     };
     vec![phrase]

@@ -44,7 +44,7 @@ impl Story {
             task["Name"] = "proxy".into();
             Row::from(json!({"TaskGroups": [{"Name": "main", "Count": 1, "Tasks": [task]}]}))
         };
-        let (changes, values) = changes_and_values(&row(old), &row(new));
+        let (changes, values) = changes_and_values(&row(old), &row(new), Default::default());
         let mut act = self.act(pause, sender, on_job(job, JobAction::Changed(JobEdit::Updated, Some(changes))));
         act.repeated_values = self.values.note(values, act.at.index);
         self.finder.note(&act);

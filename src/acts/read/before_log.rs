@@ -104,7 +104,7 @@ impl ActReader<'_> {
         let history = JobHistory::new(&job.key, state.versions(&fold(&job.key)), rows);
         let versions = Vec::from_iter(history.versions().rev().map(|version| {
             let sender = version.submitter().map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
-            let (made_by, changes) = (version.source(), version.changes());
+            let (made_by, changes) = (version.source(), version.changes(self.secret_values));
             let tag = version.model().version_tag().map(str::to_owned);
             let action = JobAction::Version { number: version.number(), made_by, changes, tag };
             (version.job().job_modify_index, version.time().unwrap_or(0), sender, action)

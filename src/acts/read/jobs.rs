@@ -156,7 +156,7 @@ impl ActReader<'_> {
         let groups = body.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count }).collect();
         let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
         let mut changes = || {
-            Some(compare(
+            Some(self.compare(
                 edit,
                 &self.job_row(before.value()?.spec)?,
                 &self.job_row(self.carried_spec(register, body))?,
@@ -181,7 +181,20 @@ impl ActReader<'_> {
         values: &mut Vec<HiddenValue>,
     ) -> Changes<JobChange> {
         let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
-        Some(compare(edit, &row(before)?, &row(after)?, values))
+        Some(self.compare(edit, &row(before)?, &row(after)?, values))
+    }
+
+    /// Returns the changes between two rows of a job, and adds the new values that they leave out to `values`.
+    fn compare(&self, edit: JobEdit, before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
+        let (changes, hidden) = job_changes::changes_and_values(before, after, self.secret_values);
+        values.extend(hidden);
+        if changes.is_empty()
+            && edit == JobEdit::Updated
+            && JobModel::of(before).token_accessor() != JobModel::of(after).token_accessor()
+        {
+            return vec![JobChange::Submitter];
+        }
+        changes
     }
 
     pub(super) fn scaling_event(&mut self, register: &ScalingEventRegister<'_>, request: &Request<'_>) {
@@ -230,19 +243,6 @@ impl ActReader<'_> {
             self.job_act(job, JobAction::Evaluated, request);
         }
     }
-}
-
-/// Returns the changes between two rows of a job, and adds the new values that they leave out to `values`.
-fn compare(edit: JobEdit, before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
-    let (changes, hidden) = job_changes::changes_and_values(before, after);
-    values.extend(hidden);
-    if changes.is_empty()
-        && edit == JobEdit::Updated
-        && JobModel::of(before).token_accessor() != JobModel::of(after).token_accessor()
-    {
-        return vec![JobChange::Submitter];
-    }
-    changes
 }
 
 fn edit(register: &JobRegister<'_>, body: &JobBody<'_>, was_stopped: bool) -> JobEdit {

@@ -37,6 +37,7 @@ use super::hidden_values::RecentValues;
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
 use super::{Act, ActStanding, Action, ClusterAction, Effect, Scope, Stamp};
+use crate::acts::revealed_values::SecretValues;
 use crate::entry::message::Message;
 use crate::entry::redact::CredentialVariables;
 use crate::evidence::configuration::Server;
@@ -76,6 +77,7 @@ pub(crate) struct ActReader<'b> {
     effect: Effect,
     bodies: &'b dyn Bodies,
     pub variables: CredentialVariables,
+    pub secret_values: SecretValues,
     /// Without it, only replayed entries count.
     evidence: Option<Arc<Evidence>>,
     /// The state machine, not the leader, checks the index that a register enforces.
@@ -123,6 +125,7 @@ impl<'b> ActReader<'b> {
             effect: Effect::Applied,
             bodies,
             variables: CredentialVariables::default(),
+            secret_values: SecretValues::Hidden,
             evidence: None,
             checks_job_index: false,
             first_entry: Index(0),

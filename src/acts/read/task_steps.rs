@@ -8,12 +8,12 @@ use super::ActReader;
 use super::context::AllocContext;
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::tasks::{Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep};
-use crate::acts::templates::variables_that_restart;
 use crate::acts::trouble::{Trouble, quoted};
 use crate::acts::{Act, AllocAction, Effect, ObjectAction, Scope, TaskMessage, TaskRestart, VariableWrite};
 use crate::entry::body::task_events::{self, TaskState};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
+use crate::model::JobModel;
 use crate::rows::Row;
 use crate::types::JobKey;
 
@@ -148,7 +148,8 @@ impl ActReader<'_> {
     /// The last write of a variable that can restart the task, if it is recent and later than `since`.
     fn write_before(&self, task: ReportedTask<'_>, since: Option<i64>) -> Option<VariableWrite> {
         let earliest = (self.time?.time.as_nanosecond() - SHORTLY).max(since.unwrap_or(0).into());
-        let variables = variables_that_restart(task.job?, &self.spec(task)?, &task.context?.group, task.name);
+        let spec = self.spec(task)?;
+        let variables = JobModel::of(&spec).task(&task.context?.group, task.name)?.variables_that_restart(task.job?);
         let writes = variables.iter().filter_map(|key| self.variable_writes.0.get(key));
         let recent = writes.filter(|(time, _)| *time >= earliest).map(|(_, write)| write);
         recent.max_by_key(|write| write.index).cloned()

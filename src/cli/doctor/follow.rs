@@ -36,6 +36,10 @@ impl DoctorCommand {
             feed.start_over(following.cause());
             watch.start_over(following.cause(), &replay);
             let mut doctor = Doctor::new(&replay, &bodies);
+            // The metrics quote the same problems.
+            if server.is_none() {
+                doctor.set_secret_values(self.output.secret_values());
+            }
             let mut audit = Audit::of_log(&replay, &bodies, rows.types.clone(), None);
             let (mut faults, mut revision) = (Vec::new(), None);
             while let Some(turn) = following.advance_or_wait(&mut replay, &mut [&mut doctor, &mut audit])? {

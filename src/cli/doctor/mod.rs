@@ -168,6 +168,7 @@ impl DoctorCommand {
             filter: &rows.filter,
             path,
             wants_stops: false,
+            secret_values: self.output.secret_values(),
             wants_verdict: !wants_metrics,
             wants_metrics,
             id: rows.id.get().map(|id| &id.prefix),

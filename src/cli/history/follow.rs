@@ -108,6 +108,7 @@ impl HistoryCommand {
         }
         loop {
             let mut history = ActHistory::of_log(&replay, &bodies, scope);
+            history.set_secret_values(self.output.secret_values());
             while following.advance(&mut replay, &mut [&mut history])? {
                 let news = feed.news(history.news(replay.state()), &replay);
                 if let Some(id) = news.foreign {

@@ -88,7 +88,7 @@ impl HistoryCommand {
         let wanted = self.wanted(what.as_deref(), Haystack::Log(&replay))?;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut history = ActHistory::answering(&wanted, &replay, &bodies);
+        let mut history = ActHistory::answering_with(&wanted, &replay, &bodies, self.output.secret_values());
         history.operations = Some(OperationList::default());
         if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
             let hint = if self.ask.by.is_some() { "; some entries do not say who sent them" } else { "" };

@@ -9,9 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::steps::RepairStep;
 use super::symptoms::JobSymptoms;
 use crate::acts::job_changes::{JobChange, JobField};
-use crate::acts::templates::names_in_actions;
 use crate::acts::trouble::Trouble;
-use crate::doctor::causes::services_read;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::ActChange;
@@ -23,6 +21,7 @@ use crate::doctor::problems::problem::Problem;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
+use crate::model::templates::{InputKind, TemplateModel};
 use crate::model::{JobModel, TaskModel};
 
 /// Returns what the tasks that a repair starts will need.
@@ -44,7 +43,7 @@ pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<
             needs.extend(registry_for(task));
         }
         needs.extend(systems_of(task));
-        let services = services_read(&spec, task.group().name(), task.name());
+        let services = task.services_read();
         needs.extend(services.iter().filter_map(|service| only_provider(job, service)));
     }
     needs.iter().map(Dependency::id).collect()
@@ -59,12 +58,11 @@ fn registry_for(task: TaskModel<'_>) -> Option<Dependency> {
 fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
     let hosts = task.artifacts().filter_map(|artifact| host(artifact.source()));
     let mut systems = Vec::from_iter(hosts.map(|host| Dependency::FileServer(host.to_owned())));
-    let names = names_in_actions(task.row());
-    let calls_any = |functions: &[&str]| functions.iter().any(|function| names.contains(function));
-    if task.logs_in_to_vault() || calls_any(&["secret", "secrets", "pkiCert"]) {
+    let read = Vec::from_iter(task.templates().flat_map(TemplateModel::calls).filter_map(|call| call.reads()));
+    if task.logs_in_to_vault() || read.contains(&InputKind::VaultSecret) {
         systems.push(Dependency::Vault);
     }
-    if calls_any(&["key", "keyExists", "keyOrDefault", "ls", "tree", "service", "services", "connect"]) {
+    if read.into_iter().any(InputKind::is_in_consul) {
         systems.push(Dependency::Consul);
     }
     systems

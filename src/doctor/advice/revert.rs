@@ -10,13 +10,11 @@ use super::symptoms::JobSymptoms;
 use super::versions::{VersionRecord, changes_without_counts};
 use crate::acts::job_changes::JobChange;
 use crate::acts::trouble::Trouble;
-use crate::acts::versions::is_same;
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::naming::TaskChange;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::ActChange;
-use crate::doctor::cluster::aspects::{Aspect, ChangedField, EXECUTION, PLACEMENT, changed_fields, task_fields};
 use crate::doctor::cluster::errors::FailureReason;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -28,6 +26,7 @@ use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
 use crate::model::JobModel;
+use crate::model::fields::{ChangedField, DriverSetting, FieldClass, changed_fields};
 use crate::model::resources::Resource;
 use crate::model::settings::GroupSettings;
 use crate::model::statuses::{ClientStatus, HasAllocStatus};
@@ -207,14 +206,14 @@ impl Comparison<'_, '_> {
     }
 
     /// Returns the fields of all groups that differ between the two versions.
-    fn changed(&self, aspect: Aspect) -> Vec<ChangedField<'_>> {
+    fn changed(&self, class: FieldClass) -> Vec<ChangedField<'_>> {
         let groups = self.job.row.groups.iter();
-        groups.flat_map(|group| changed_fields(self.old, &self.versions.current, &group.name, aspect)).collect()
+        groups.flat_map(|group| changed_fields(self.old, &self.versions.current, &group.name, class)).collect()
     }
 
-    fn has_changed_config(&self, keys: &[&str]) -> bool {
-        let configs = self.changed(task_fields(&["Config"]));
-        configs.iter().any(|config| keys.iter().any(|key| !is_same(&config.old[key], &config.new[key])))
+    fn has_changed_config(&self, setting: DriverSetting) -> bool {
+        let configs = self.changed(FieldClass::DriverConfig);
+        configs.iter().any(|config| config.differs_in(setting))
     }
 
     fn has_risky_change(&self) -> bool {
@@ -223,9 +222,7 @@ impl Comparison<'_, '_> {
                 [self.old, &self.versions.current].map(|spec| self.job.cluster.stored.demand_in(spec, &group.name));
             Resource::ALL.into_iter().any(|resource| new.of(resource) < old.of(resource))
         });
-        has_less
-            || self.has_changed_config(&["image", "command", "args", "entrypoint"])
-            || !self.changed(task_fields(&["Artifacts"])).is_empty()
+        has_less || self.has_changed_config(DriverSetting::Program) || !self.changed(FieldClass::Download).is_empty()
     }
 
     /// Returns true if the only trouble is that the scheduler finds no node.
@@ -284,7 +281,8 @@ impl Comparison<'_, '_> {
     /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.
     fn would_old_be_placed(&self, inputs: &mut AdviceInputs) -> bool {
         let (job, is_unplaced) = (self.job, self.is_unplaced());
-        if self.changed(PLACEMENT).is_empty() && (is_unplaced || !has_failed_placement(job, self.versions)) {
+        if self.changed(FieldClass::Placement).is_empty() && (is_unplaced || !has_failed_placement(job, self.versions))
+        {
             return !is_unplaced;
         }
         inputs.reads_nodes = true;
@@ -350,9 +348,9 @@ impl Comparison<'_, '_> {
                 let kept = job.version(alloc.version()).and_then(|version| job.cluster.stored.version(version));
                 let spec = kept.or_else(|| job.spec_of(alloc));
                 spec.is_none_or(|spec| {
-                    [EXECUTION, PLACEMENT]
+                    [FieldClass::Execution, FieldClass::Placement]
                         .into_iter()
-                        .any(|aspect| !changed_fields(self.old, &spec, group, aspect).is_empty())
+                        .any(|class| !changed_fields(self.old, &spec, group, class).is_empty())
                 })
             };
             let of_other_group = first_failure.filter(|failing| *failing.alloc.row.task_group != *group);

@@ -10,14 +10,12 @@ use crate::acts::job_changes::JobChange;
 use crate::acts::job_settings::{SettingChange, SettingEdit};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::versions::JobVersion;
+use crate::model::fields::suspects::SuspectFields;
+use crate::model::fields::values_at;
 use crate::model::resources::Resource;
 use crate::model::texts::texts_in;
 use crate::model::{JobModel, TaskModel};
 use crate::rows::Row;
-
-/// These fields follow those that a symptom points at, because they decide what a task does.
-const USUAL_FIELDS: [&str; 9] =
-    ["Driver", "image", "command", "args", "Config", "Tasks", "Artifacts", "Templates", "Env"];
 
 /// The part of a job at which a symptom points.
 #[derive(Clone, Copy)]
@@ -25,8 +23,7 @@ pub struct ChangeFocus<'f> {
     pub group: &'f str,
     /// `None` stands for any task of the group.
     pub task: Option<&'f str>,
-    /// Nomad's names for the fields, at any depth. The most likely field comes first.
-    pub fields: &'f [&'f str],
+    pub fields: SuspectFields,
     /// The names in the error or in the scheduler's reason.
     pub subjects: &'f [String],
 }
@@ -34,24 +31,23 @@ pub struct ChangeFocus<'f> {
 /// The change that bears most on the symptom sorts first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ChangeRank {
-    is_derived: bool,
     is_elsewhere: bool,
     is_unnamed: bool,
     field_position: usize,
 }
 
 impl<'f> ChangeFocus<'f> {
-    pub fn on(group: &'f str, fields: &'f [&'f str]) -> Self {
+    pub fn on(group: &'f str, fields: SuspectFields) -> Self {
         ChangeFocus { group, task: None, fields, subjects: &[] }
     }
 
     /// Points at the fields by which a group asks for more of a resource.
     pub fn on_demand(group: &'f str, resource: Resource) -> Self {
         let fields = match resource {
-            Resource::Memory => &["MemoryMB", "Count", "Tasks"],
-            Resource::Cpu => &["CPU", "Count", "Tasks"],
-            Resource::Cores => &["Cores", "Count", "Tasks"],
-            Resource::Disk => &["SizeMB", "Count", "Tasks"],
+            Resource::Memory => SuspectFields::MemoryDemand,
+            Resource::Cpu => SuspectFields::CpuDemand,
+            Resource::Cores => SuspectFields::CoreDemand,
+            Resource::Disk => SuspectFields::DiskDemand,
         };
         ChangeFocus::on(group, fields)
     }
@@ -92,7 +88,7 @@ impl<'f> ChangeFocus<'f> {
             None => self.rank_of_path(&change.path(), tasks),
         };
         let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.name() == name);
-        ChangeRank { is_derived: change.is_derived(), is_elsewhere: !change.within().is_none_or(is_own), ..rank }
+        ChangeRank { is_elsewhere: !change.within().is_none_or(is_own), ..rank }
     }
 
     fn rank_of_setting(self, setting: &SettingChange, tasks: &[TaskModel<'_>]) -> ChangeRank {
@@ -109,28 +105,15 @@ impl<'f> ChangeFocus<'f> {
 
     /// The tasks' rows show whether an error names a value that is too secret to be in the change.
     fn rank_of_path(self, path: &[&str], tasks: &[TaskModel<'_>]) -> ChangeRank {
-        let is_named = !path.is_empty() && texts_in(values_at(tasks, path)).iter().any(|text| self.has_subject(text));
-        let position = self.fields.iter().chain(&USUAL_FIELDS).position(|field| path.contains(field));
-        let field_position = position.unwrap_or(usize::MAX);
-        ChangeRank { is_derived: false, is_elsewhere: false, is_unnamed: !is_named, field_position }
+        let rows = Vec::from_iter(tasks.iter().map(|task| task.row()));
+        let is_named = !path.is_empty() && texts_in(values_at(&rows, path)).iter().any(|text| self.has_subject(text));
+        let field_position = self.fields.rank(path).unwrap_or(usize::MAX);
+        ChangeRank { is_elsewhere: false, is_unnamed: !is_named, field_position }
     }
 
     fn has_subject(self, text: &str) -> bool {
         self.subjects.iter().any(|subject| text.contains(subject))
     }
-}
-
-/// Follows a path of fields from each task, through every item of the lists on the way.
-fn values_at<'r>(tasks: &[TaskModel<'r>], path: &[&str]) -> Vec<&'r Row> {
-    let mut values = Vec::from_iter(tasks.iter().map(|task| task.row()));
-    for field in path {
-        let inner = values.into_iter().flat_map(|row| match &row[*field] {
-            Row::List(items) => items.as_slice(),
-            value => std::slice::from_ref(value),
-        });
-        values = inner.collect();
-    }
-    values
 }
 
 #[cfg(test)]
@@ -141,7 +124,7 @@ mod tests {
     use crate::acts::job_changes::changes;
     use crate::words::job_changes;
 
-    fn first_change(fields: &[&str], subjects: &[String]) -> String {
+    fn first_change(fields: SuspectFields, subjects: &[String]) -> String {
         let [old, new] = [1, 2].map(|n| {
             let proxy = json!({"Name": "proxy", "Config": {"image": format!("proxy:{n}")}});
             let config = json!({"args": [n], "image": format!("app:{n}"), "mount": [{"source": format!("/srv/{n}")}]});
@@ -155,8 +138,8 @@ mod tests {
 
     #[test]
     fn the_change_at_which_the_symptom_points_comes_first() {
-        assert_eq!(first_change(&[], &[]), "app image app:1 → 2");
-        assert_eq!(first_change(&["MemoryMB"], &[]), "app memory 1 → 2");
-        assert_eq!(first_change(&[], &["/srv/2".to_owned()]), "app config mount changed");
+        assert_eq!(first_change(SuspectFields::Usual, &[]), "app image app:1 → 2");
+        assert_eq!(first_change(SuspectFields::MemoryLimit, &[]), "app memory 1 → 2");
+        assert_eq!(first_change(SuspectFields::Usual, &["/srv/2".to_owned()]), "app config mount changed");
     }
 }

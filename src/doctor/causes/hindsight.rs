@@ -10,7 +10,6 @@ use super::cause::ProblemCause;
 use super::evidence::CauseEvidence;
 use super::room::has_no_room;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
-use crate::doctor::cluster::aspects::{Aspect, HEALTH, PLACEMENT, changed_fields};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, first_refused_group};
 use crate::doctor::cluster::nodes::absence;
@@ -19,6 +18,7 @@ use crate::health::Mark;
 use crate::health::nodes::TrackedNode;
 use crate::health::tasks::{TaskRun, TrackedTask};
 use crate::health::thresholds::TIME_TO_PLACE;
+use crate::model::fields::{FieldClass, changed_fields};
 use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
@@ -135,15 +135,15 @@ impl VersionComparison<'_, '_> {
                 versions.insert(failing.run.version);
             }
         }
-        versions.into_iter().any(|later| undoes(self.job, later, self.version, HEALTH))
+        versions.into_iter().any(|later| undoes(self.job, later, self.version, FieldClass::Health))
     }
 }
 
 /// Returns true if the version `later` has these fields as they were before the version `update`.
-fn undoes(job: &CheckedJob<'_>, later: u64, update: u64, aspect: Aspect) -> bool {
+fn undoes(job: &CheckedJob<'_>, later: u64, update: u64, class: FieldClass) -> bool {
     let rows = [update.saturating_sub(1), later].map(|number| job.cluster.stored.version(job.version(number)?));
     let [Some(before), Some(after)] = rows else { return false };
-    job.row.groups.iter().all(|group| changed_fields(&before, &after, &group.name, aspect).is_empty())
+    job.row.groups.iter().all(|group| changed_fields(&before, &after, &group.name, class).is_empty())
 }
 
 /// Returns true if the cause of a failed placement has been undone, and the group still finds no node.
@@ -157,11 +157,12 @@ pub fn is_undone<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> bool {
 }
 
 fn time_of_undoing<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> Option<Mark> {
-    const COUNT: Aspect = Aspect { job: &[], group: &["Count"], task: &[] };
     if let Some(version) = cause.version {
         let is_later = !job.is_child() && job.row.version > version;
-        let is_undone =
-            is_later && [PLACEMENT, COUNT].into_iter().all(|aspect| undoes(job, job.row.version, version, aspect));
+        let is_undone = is_later
+            && [FieldClass::Placement, FieldClass::Count]
+                .into_iter()
+                .all(|class| undoes(job, job.row.version, version, class));
         return is_undone.then_some(job.tracked.submitted);
     }
     let CauseAct { object: ChangedObject::Node { id, .. }, change } = cause.act.as_deref()? else { return None };

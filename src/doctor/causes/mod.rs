@@ -21,5 +21,3 @@ mod hindsight;
 pub mod naming;
 pub mod room;
 mod words;
-
-pub use finders::services_read;

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::evidence::CauseEvidence;
-use crate::acts::versions::is_same;
-use crate::doctor::cluster::aspects::{Aspect, EXECUTION, IDENTITY, changed_fields, task_fields};
 use crate::doctor::cluster::errors::{ClientError, ErrorKind, FailedStep, FailureReason};
 use crate::model::JobModel;
+use crate::model::fields::{DriverSetting, FieldClass, JobLevel, changed_fields};
 use crate::model::inputs::ArtifactModel;
 use crate::model::texts::texts_in;
 use crate::rows::Row;
@@ -40,12 +39,13 @@ impl TaskChange<'_> {
         }
         // A template or an environment variable can compute a name that neither version spells out.
         let fields = fields_of(step);
-        let sources = if reads_environment(self.new, self.group, fields) { EXECUTION } else { fields };
+        let sources = if reads_environment(self.new, self.group, fields) { FieldClass::Execution } else { fields };
         let may_be_new = kept < error.subjects.len() && self.has_changed(sources);
         match (reason, step) {
             (_, FailedStep::NetworkPlugin) if self.has_new_network_mode() => Some(CauseEvidence::NamedInError),
             (NodeFault | DriverDown, _) => Some(CauseEvidence::FaultOfNode),
-            (Unreachable, FailedStep::Other) if self.has_changed_config("logging") => None,
+            _ if self.has_changed(FieldClass::Unknown) => None,
+            (Unreachable, FailedStep::Other) if self.has_changed_config(DriverSetting::Logging) => None,
             (Unreachable, FailedStep::Pull | FailedStep::Download) if may_be_new => None,
             (Unreachable, _) => Some(CauseEvidence::SameAddress),
             _ if may_be_new || self.has_new_login(step) => None,
@@ -58,13 +58,13 @@ impl TaskChange<'_> {
         }
     }
 
-    fn has_changed(&self, aspect: Aspect) -> bool {
-        !changed_fields(self.old, self.new, self.group, aspect).is_empty()
+    fn has_changed(&self, class: FieldClass) -> bool {
+        !changed_fields(self.old, self.new, self.group, class).is_empty()
     }
 
-    fn has_changed_config(&self, key: &str) -> bool {
-        let configs = changed_fields(self.old, self.new, self.group, task_fields(&["Config"]));
-        configs.iter().any(|config| !is_same(&config.old[key], &config.new[key]))
+    fn has_changed_config(&self, setting: DriverSetting) -> bool {
+        let configs = changed_fields(self.old, self.new, self.group, FieldClass::DriverConfig);
+        configs.iter().any(|config| config.differs_in(setting))
     }
 
     fn has_new_network_mode(&self) -> bool {
@@ -74,10 +74,10 @@ impl TaskChange<'_> {
 
     pub fn has_new_login(&self, step: FailedStep) -> bool {
         match step {
-            FailedStep::Pull => self.has_changed_config("auth"),
+            FailedStep::Pull => self.has_changed_config(DriverSetting::RegistryLogin),
             FailedStep::Download => artifact_logins(self.old, self.group) != artifact_logins(self.new, self.group),
             FailedStep::Mount | FailedStep::NetworkPlugin | FailedStep::Render | FailedStep::Other => false,
-            _ => self.has_changed(IDENTITY),
+            _ => self.has_changed(FieldClass::Identity),
         }
     }
 
@@ -105,6 +105,8 @@ fn whole_name(text: &str, at: usize, length: usize, kind: ErrorKind) -> Option<&
     let (before, rest) = text.split_at_checked(at)?;
     let (name, after) = rest.split_at_checked(length)?;
     let punctuation = match kind.step {
+        // A `secret` block has its path in a field of its own.
+        VariableRead | VaultRead if name == text => return Some(name),
         // A query is quoted, and can end with a qualifier such as a datacenter.
         ConsulRead | ServiceQuery | VariableRead | VaultRead => {
             let is_whole =
@@ -121,28 +123,28 @@ fn whole_name(text: &str, at: usize, length: usize, kind: ErrorKind) -> Option<&
 }
 
 /// Returns the fields in which a job names what this step asks for.
-pub fn fields_of(step: FailedStep) -> Aspect {
+pub fn fields_of(step: FailedStep) -> FieldClass {
     use FailedStep::*;
     match step {
-        Pull | Mount => task_fields(&["Config"]),
-        Download => task_fields(&["Artifacts"]),
-        NetworkPlugin => Aspect { job: &[], group: &["Networks"], task: &[] },
-        VaultLogin | ConsulLogin => IDENTITY,
-        VaultRead | ConsulRead | ServiceQuery | VariableRead | Render => task_fields(&["Templates"]),
-        Other => task_fields(&["Config", "User"]),
+        Pull | Mount => FieldClass::DriverConfig,
+        Download => FieldClass::Download,
+        NetworkPlugin => FieldClass::Network,
+        VaultLogin | ConsulLogin => FieldClass::Identity,
+        VaultRead | ConsulRead | ServiceQuery | VariableRead | Render => FieldClass::Inputs,
+        Other => FieldClass::Launch,
     }
 }
 
 /// Returns true if one of these fields interpolates a variable, or is a template that reads one.
-pub fn reads_environment(job: &Row, group: &str, aspect: Aspect) -> bool {
-    task_texts(job, group, None, aspect).iter().any(|text| text.contains("${") || text.contains("env \""))
+pub fn reads_environment(job: &Row, group: &str, class: FieldClass) -> bool {
+    task_texts(job, group, None, class).iter().any(|text| text.contains("${") || text.contains("env \""))
 }
 
 /// Returns the texts and the keys in these fields of one task, or of all tasks of the group.
-fn task_texts<'r>(job: &'r Row, group: &str, task: Option<&str>, aspect: Aspect) -> Vec<&'r str> {
+fn task_texts<'r>(job: &'r Row, group: &str, task: Option<&str>, class: FieldClass) -> Vec<&'r str> {
     let mut values = Vec::new();
     for own in JobModel::of(job).select_tasks(group, task) {
-        values.extend(aspect.task.iter().map(|field| &own.row()[field]));
+        values.extend(JobLevel::Task.fields_of(class).map(|field| &own.row()[field]));
     }
     texts_in(values)
 }
@@ -182,6 +184,14 @@ mod tests {
                 expected,
                 "{reason} {old}"
             );
+        }
+    }
+
+    #[test]
+    fn a_change_of_an_unknown_field_is_not_cleared() {
+        for reason in ["manifest unknown", "connection refused", "unauthorized"] {
+            let tasks = ["a", "b"].map(|mirror| json!({"Config": {"image": "hub.test/web:2"}, "Mirror": mirror}));
+            assert_eq!(evidence(&format!("Failed to pull `hub.test/web:2`: {reason}"), tasks), None, "{reason}");
         }
     }
 

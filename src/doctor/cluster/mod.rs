@@ -1,7 +1,6 @@
 //! What the cluster looks like now, what was done to it, and what its errors say. Nothing here judges.
 
 pub mod acts;
-pub mod aspects;
 pub mod errors;
 pub mod failures;
 pub mod job;

@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::acts::{ActChange, ChangedObject, KnownAct};
-use super::aspects::{Aspect, ChangedField, changed_fields};
 use super::job::CheckedJob;
 use super::view::ClusterView;
 use crate::acts::job_changes::JobChange;
@@ -15,6 +14,7 @@ use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::rollouts::rollback_target;
+use crate::model::fields::{ChangedField, FieldClass, changed_fields};
 use crate::model::needs::JobNeeds;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
@@ -35,13 +35,13 @@ impl<'e> VersionHistory<'e> {
         JobHistory::new(job, cluster.state.versions(&fold(job)), cluster)
     }
 
-    /// The versions up to an entry that changed this aspect of a group, the newest first. The registration is one.
-    pub fn changes<'v>(&'v self, group: &'v str, aspect: Aspect, by: Index) -> impl Iterator<Item = JobVersion<'v>> {
+    /// The versions up to an entry that changed a field of this class in a group, the newest first. The registration is one.
+    pub fn changes<'v>(&'v self, group: &'v str, class: FieldClass, by: Index) -> impl Iterator<Item = JobVersion<'v>> {
         let history: &'v VersionHistory<'v> = self;
         let mut was_stable = false;
         history.until(by).filter_map(move |mut version| {
             was_stable |= version.was_stable;
-            if version.number() > 0 && version.changed_fields(group, aspect).is_empty() {
+            if version.number() > 0 && version.changed_fields(group, class).is_empty() {
                 return None;
             }
             version.was_stable = std::mem::take(&mut was_stable);
@@ -71,8 +71,8 @@ impl<'v> JobVersion<'v> {
         }
     }
 
-    pub fn changed_fields(self, group: &str, aspect: Aspect) -> Vec<ChangedField<'v>> {
-        changed_fields(self.previous().unwrap_or(&Row::Null), self.row(), group, aspect)
+    pub fn changed_fields(self, group: &str, class: FieldClass) -> Vec<ChangedField<'v>> {
+        changed_fields(self.previous().unwrap_or(&Row::Null), self.row(), group, class)
     }
 
     /// Returns what this version and the one before it need of a node, if both are known.
@@ -92,7 +92,7 @@ impl<'v> JobVersion<'v> {
     }
 
     pub fn act(self) -> KnownAct {
-        let changes = self.changes().unwrap_or_default();
+        let changes = self.changes(self.cluster().stored.secret_values).unwrap_or_default();
         let is_scaling = !changes.is_empty() && changes.iter().all(|change| matches!(change, JobChange::Count { .. }));
         let change = match (self.number(), self.request().and_then(|act| act.reason.as_ref())) {
             (0, _) => ActChange::Created,

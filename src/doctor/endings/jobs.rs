@@ -2,7 +2,6 @@
 
 use super::decision::{EndingCandidate, EndingEvidence, EndingSituation};
 use super::{EndedProblem, objects, versions};
-use crate::acts::templates::variables_read;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -158,7 +157,7 @@ fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingC
     let Some(spec) = job.spec() else { return Vec::new() };
     let mut candidates = Vec::new();
     for task in JobModel::of(spec).tasks() {
-        let read = variables_read(&job.row.key, spec, task.group().name(), task.name());
+        let read = task.variables_read(&job.row.key);
         for write in read.into_iter().filter_map(|key| objects::last_act(ended, &ChangedObject::Variable(key))) {
             let was_awaited = ended.has_stage(CheckId::TemplateWaiting) && write.what.change == ActChange::Created;
             let evidence = if was_awaited { EndingEvidence::MetNeed } else { EndingEvidence::BearsOnSymptom };

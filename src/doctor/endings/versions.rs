@@ -6,15 +6,14 @@ use std::sync::Arc;
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
 use crate::acts::job_changes::JobChange;
-use crate::acts::versions::is_same;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
-use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, PLACEMENT};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::acts::ActTarget;
 use crate::health::thresholds::TIME_TO_PLACE;
+use crate::model::fields::{FieldClass, JobLevel, differences, is_same};
 use crate::rows::Row;
 use crate::types::JobKey;
 
@@ -75,7 +74,7 @@ fn evidence_for(
 ) -> Option<EndingEvidence> {
     let is_outage = ended.problem.is_outage();
     let changes =
-        |aspect: Aspect| job.row.groups.iter().any(|group| !version.changed_fields(&group.name, aspect).is_empty());
+        |class: FieldClass| job.row.groups.iter().any(|group| !version.changed_fields(&group.name, class).is_empty());
     if act.index == ended.until.index {
         let wanted = |number| {
             job.version(number).map_or(0, |job| job.groups.iter().map(|group| group.count).fold(0, i64::saturating_add))
@@ -90,8 +89,8 @@ fn evidence_for(
     if !is_outage && job.has_failed_deployment() {
         return None;
     }
-    let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(PLACEMENT);
-    let changes_cause = (changes(HEALTH) || is_placement) && changes_a_cause(version, act, ended, history);
+    let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(FieldClass::Placement);
+    let changes_cause = (changes(FieldClass::Health) || is_placement) && changes_a_cause(version, act, ended, history);
     if !worked_at_once(version, job) {
         return changes_cause.then_some(EndingEvidence::BearsOnSymptom);
     }
@@ -101,7 +100,7 @@ fn evidence_for(
     if changes_cause {
         return Some(EndingEvidence::ChangedCause);
     }
-    if is_placement || (changes(EXECUTION) && ended.problem.check != CheckId::Unplaceable.name()) {
+    if is_placement || (changes(FieldClass::Execution) && ended.problem.check != CheckId::Unplaceable.name()) {
         return Some(EndingEvidence::BearsOnSymptom);
     }
     job.was_placed_right_after(act.at()).then_some(EndingEvidence::Retried)
@@ -145,8 +144,10 @@ fn changes_a_cause(
             return false;
         };
         let (Some(good), Some(last)) = (suspect.previous(), version.previous()) else { return false };
-        let mut fields = ["TaskGroups"].iter().chain(HEALTH.job).chain(PLACEMENT.job);
-        fields.any(|key| change_same_value([good, suspect.row(), last, version.row()].map(|job| &job[*key])))
+        let classes = [FieldClass::Parts, FieldClass::Health, FieldClass::Placement];
+        let changed = differences(good, suspect.row()).map(|(key, _)| key);
+        let mut fields = changed.filter(|key| classes.iter().any(|class| JobLevel::Job.has_class(key, *class)));
+        fields.any(|key| change_same_value([good, suspect.row(), last, version.row()].map(|job| &job[key])))
     })
 }
 

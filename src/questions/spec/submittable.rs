@@ -3,50 +3,30 @@
 use std::mem::take;
 
 use crate::fsm::row::is_on_every_node;
+use crate::model::derived::prepare_for_submission;
+use crate::model::fields::JobLevel;
 use crate::rows::Row;
-
-/// Fields that servers write into a job, and the tokens of its submitter.
-const NOT_SUBMITTED: &str = "Stop ParentID Dispatched DispatchIdempotencyToken Payload NomadTokenID ConsulToken VaultToken \
-                             Status StatusDescription Stable Version VersionTag SubmitTime CreateIndex ModifyIndex \
-                             JobModifyIndex Update";
 
 /// The row of a job as the API takes it.
 pub(super) fn submitted(row: Row) -> Row {
     // Servers keep two fields of a job's own update block, which pace a system job. The rest is in its groups.
     let pace = ["MaxParallel", "Stagger"].map(|key| (key, row["Update"].int(key)));
-    let mut job = without(row, NOT_SUBMITTED);
+    let mut job = without(row, "Update");
+    if let Row::Object(fields) = &mut job {
+        fields.retain(|(key, _)| !JobLevel::Job.is_set_by_nomad(key));
+    }
     if job.list("TaskGroups").iter().all(|group| group["Update"].is_object()) {
         job.set("Update", Row::object(pace.into_iter().filter(|pair| *pair != ("Stagger", 0))));
     }
     let is_system = is_on_every_node(job.text("Type"));
     for group in job.list_mut("TaskGroups") {
-        drop_identity_constraint(group);
+        prepare_for_submission(group);
         if is_system {
             // Servers write an empty one into sysbatch jobs, and refuse to take it back.
             *group = without(take(group), "ReschedulePolicy");
         }
-        if let Some(scaling) = group.get_mut("Scaling") {
-            *scaling = without(take(scaling), "ID Target CreateIndex ModifyIndex");
-        }
     }
     job
-}
-
-/// Servers add this constraint to a group with workload identities each time, even if it is there already.
-fn drop_identity_constraint(group: &mut Row) {
-    let is_added = |constraint: &Row| {
-        ["LTarget", "Operand", "RTarget"].map(|key| constraint.text(key))
-            == ["${attr.nomad.version}", "semver", ">= 1.7.0-a"]
-    };
-    let has_identity = |owner: &Row| {
-        !owner["Identities"].is_empty() || owner.list("Services").iter().any(|service| service["Identity"].is_object())
-    };
-    if (has_identity(group) || group.list("Tasks").iter().any(has_identity))
-        && let Some(Row::List(constraints)) = group.get_mut("Constraints")
-        && let Some(at) = constraints.iter().rposition(is_added)
-    {
-        constraints.remove(at);
-    }
 }
 
 /// Leaves out these fields, and at any depth those that are null.

@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
 
-use crate::acts::job_changes::{JobChange, changes};
+use crate::acts::job_changes::{JobChange, changes, changes_with};
+use crate::acts::revealed_values::SecretValues;
 use crate::rows::Row;
 use crate::words::{first_job_changes, job_changes};
 
@@ -70,4 +71,65 @@ fn a_long_value_keeps_its_difference_and_a_long_list_is_cut() {
 fn a_block_from_an_earlier_release_keeps_its_name() {
     let stored: JobChange = serde_json::from_value(json!({"block": {"within": null, "block": "config"}})).unwrap();
     assert_eq!(job_changes(&[stored]), ["driver configuration"]);
+}
+
+#[test]
+fn a_tag_is_named_by_its_key_without_any_secret() {
+    let task = |tags: &[&str]| json!({"Env": {"KEY": "sesame=open"}, "Services": [{"Tags": tags}]});
+    for (old, new, expected) in [
+        (&["port=80", "a"][..], &["port=81", "a"][..], r#"service tag "port" 80 → 81"#),
+        (&["a.password=1234"], &["a.password=5678"], r#"service tag "a.password" changed"#),
+        (&[], &["a.sesame=open"], r#"service tag "a.…" added"#),
+        (&[], &["Xk29fjQp0sLm38ZtVb71=x"], r#"service tag "…" added"#),
+        (&["a", "b"], &["b", "a"], "service tags order changed"),
+    ] {
+        assert_eq!(described(&task(old), &task(new)), expected);
+    }
+}
+
+#[test]
+fn what_a_template_reads_is_searched_for_secrets() {
+    let task = |text: &str| json!({"Env": {"KEY": "opensesame"}, "Templates": [{"EmbeddedTmpl": text}]});
+    for (call, expected) in [
+        (r#"keyOrDefault "a/b" "hunter2""#, "key a/b"),
+        (r#"key "a/opensesame/b""#, "key a/…/b"),
+        (r#"secret "a?password=1234""#, "secret a?password=…"),
+        (r#"nomadVar "512c17b8ed411fa608e360ddfcfc69e2/a""#, "variable …/a"),
+    ] {
+        let text = described(&task(&format!("{{{{ {call} }}}}")), &task("plain"));
+        assert_eq!(text, format!("template data changed (no longer reads {expected})"));
+    }
+}
+
+#[test]
+fn shown_values_are_worded_and_never_serialized() {
+    let [old, new] = ["old", "new"].map(|value| {
+        let task = json!({
+            "Config": {"args": [value]},
+            "Env": {"KEY": value},
+            "Services": [{"Tags": [format!("rule={value}")]}],
+            "Templates": [{"EmbeddedTmpl": format!("a\nb\nc={value}")}],
+        });
+        Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}))
+    });
+    let shown = changes_with(&old, &new, SecretValues::Shown);
+    let expected = [
+        r#"config args ["old"] → ["new"]"#,
+        "env KEY old → new",
+        r#"service tag "rule" old → new"#,
+        "template data … c=old → … c=new",
+    ];
+    assert_eq!(job_changes(&shown), expected);
+    assert_eq!(json!(shown), json!(changes(&old, &new)));
+}
+
+#[test]
+fn a_constraint_is_left_out_only_if_a_block_asks_for_it() {
+    let rules = json!([{"LTarget": "${attr.vault.version}", "Operand": "semver", "RTarget": ">= 0.6.1"}]);
+    let vault = json!({"Role": "web"});
+    let both = json!({"Constraints": rules, "Vault": vault});
+    assert_eq!(described(&json!({}), &both), "vault added");
+    assert_eq!(described(&json!({"Vault": vault}), &both), "settings that Nomad derives changed");
+    assert_eq!(described(&both, &json!({"Constraints": rules})), "vault removed");
+    assert!(described(&json!({}), &json!({"Constraints": rules})).starts_with("constraint"));
 }

@@ -129,9 +129,6 @@ fn the_stages_of_the_doctor_import_one_way() {
 /// These modules ask `model/` about jobs and statuses.
 const USERS_OF_THE_MODEL: &[&str] = &["acts", "health", "doctor", "live"];
 
-/// These files compare any field of a job, or parse its templates.
-const GENERIC_DIFFS: &[&str] = &["src/acts/job_changes.rs", "src/acts/job_settings.rs", "src/acts/templates.rs"];
-
 /// These files read other rows than jobs by key, such as nodes, tokens and summaries.
 const READERS_OF_OTHER_ROWS: &[&str] = &[
     "src/acts/node_changes.rs",
@@ -179,22 +176,23 @@ const SHAPES: &str = include_str!("../../../engine/src/types/shapes.txt");
 
 #[test]
 fn only_the_model_reads_the_fields_of_a_job() {
-    let exempt = [GENERIC_DIFFS, READERS_OF_OTHER_ROWS].concat();
-    let mut wrong = lines_matching(USERS_OF_THE_MODEL, &read_by_key(r"[A-Z]\w*"), &exempt);
+    let mut wrong = lines_matching(USERS_OF_THE_MODEL, &read_by_key(r"[A-Z]\w*"), READERS_OF_OTHER_ROWS);
     // The readers of other rows need the keys that those share with a job.
     let shared = ["ID", "Name", "Namespace", "NodePool", "Meta", "StatusDescription", "CreateIndex", "ModifyIndex"];
     let job = SHAPES.split("\n\n").find(|shape| shape.starts_with("Job:")).unwrap();
     let own = Vec::from_iter(fields_in(job).filter(|field| !shared.contains(field)));
     assert!(own.contains(&"TaskGroups"));
-    wrong.extend(lines_matching(USERS_OF_THE_MODEL, &read_by_key(&own.join("|")), GENERIC_DIFFS));
+    wrong.extend(lines_matching(USERS_OF_THE_MODEL, &read_by_key(&own.join("|")), &[]));
     wrong.extend(lines_matching(USERS_OF_THE_MODEL, r"\b(Job|Group|Task)Details\b", &[]));
     assert!(wrong.is_empty(), "add a method to src/model/ instead:\n{}", wrong.join("\n"));
 }
 
 #[test]
 fn the_model_reads_only_fields_that_nomad_has() {
-    let known = Vec::from_iter(SHAPES.split("\n\n").flat_map(fields_in));
-    let read = Regex::new(&read_by_key(r"[A-Z]\w*")).unwrap();
+    let values_in_lists = ["UTC"];
+    let known = Vec::from_iter(SHAPES.split("\n\n").flat_map(fields_in).chain(values_in_lists));
+    // The keys of a path or a list follow a bracket or a comma.
+    let read = Regex::new(r#"(?:\[|, |\.(?:text|int|list|list_mut|get|get_mut|set)\()"([A-Z]\w*)""#).unwrap();
     let lines = lines_matching(&["model"], read.as_str(), &[]);
     assert!(!lines.is_empty());
     for line in lines {

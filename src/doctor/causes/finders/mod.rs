@@ -22,7 +22,6 @@ use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
-pub use services::services_read;
 
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match inquiry {

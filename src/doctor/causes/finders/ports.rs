@@ -5,15 +5,13 @@ use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
-use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::health::Mark;
 use crate::health::acts::ActTarget;
 use crate::health::thresholds::RECENT_CHANGE;
-
-/// These fields decide whether a job asks for a port on one more node.
-const PORT_DEMAND: Aspect = Aspect { group: &["Count", "Constraints", "Networks"], ..NODE_CHOICE };
+use crate::model::fields::FieldClass;
+use crate::model::fields::suspects::SuspectFields;
 
 /// Proposes the act by which another job last took the port on a suitable node. A holder is not proposed if it took the
 /// port before this job existed, or if the group asks for more nodes than fit it.
@@ -55,13 +53,13 @@ pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) 
 fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<KnownAct> {
     let (cluster, row) = (job.cluster, holder.row);
     let history = VersionHistory::of(cluster, &row.job_key);
-    let version = history.changes(&row.task_group, PORT_DEMAND, row.indexes.create).next()?;
+    let version = history.changes(&row.task_group, FieldClass::PortDemand, row.indexes.create).next()?;
     let is_first = match cluster.state.alloc(&row.previous) {
         Some(previous) => {
             previous.indexes.create < version.at().index
-                && !version.changed_fields(&row.task_group, NODE_CHOICE).is_empty()
+                && !version.changed_fields(&row.task_group, FieldClass::NodeChoice).is_empty()
         }
         None => row.previous.is_empty(),
     };
-    is_first.then(|| ChangeFocus::on(&row.task_group, &["ReservedPorts", "Count"]).act(version))
+    is_first.then(|| ChangeFocus::on(&row.task_group, SuspectFields::StaticPorts).act(version))
 }

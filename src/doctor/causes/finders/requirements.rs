@@ -9,7 +9,6 @@ use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::causes::room::exhausted_resource;
 use crate::doctor::checks::support::unfit_node::Unfitness;
-use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE, PLACEMENT};
 use crate::doctor::cluster::errors::SchedulerFilter;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::nodes;
@@ -21,12 +20,11 @@ use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::nodes::TrackedNode;
 use crate::health::thresholds::TIME_TO_PLACE;
+use crate::model::fields::FieldClass;
+use crate::model::fields::suspects::SuspectFields;
 use crate::model::needs::GroupNeeds;
 use crate::model::{GroupModel, JobModel};
 use crate::rows::Row;
-
-/// These fields decide where a group can run, and how many nodes it needs.
-const REQUIREMENTS: Aspect = Aspect { group: &["Count", "Constraints", "Networks", "Volumes"], ..PLACEMENT };
 
 /// Returns true if the nodes that came closest suit the group, but can each hold only so many of its allocations.
 pub fn limits_count(group: &UnplacedGroup) -> bool {
@@ -54,7 +52,7 @@ pub fn of_group<'e>(
         _ => None,
     }));
     let focus = ChangeFocus { subjects: &reasons, ..ChangeFocus::on(&group.name, fields_in_the_way(group)) };
-    for version in history.changes(&group.name, REQUIREMENTS, job.last_version_entry(since)) {
+    for version in history.changes(&group.name, FieldClass::Requirements, job.last_version_entry(since)) {
         let Some(previous) = version.previous() else { break };
         if !is_unplaced(job, &group.name, version, since) {
             break;
@@ -77,16 +75,16 @@ pub fn of_group<'e>(
 }
 
 /// Returns the fields that can have kept a group from the nodes that came closest, the most likely first.
-fn fields_in_the_way(group: &UnplacedGroup) -> &'static [&'static str] {
+fn fields_in_the_way(group: &UnplacedGroup) -> SuspectFields {
     use SchedulerFilter::{Claims, CsiVolume, Devices, Distinct, HostVolume};
     let closest = group.obstacles.first();
     match (closest, closest.and_then(SchedulerFilter::of)) {
-        (Some(Obstacle::PortTaken { .. }), _) => &["ReservedPorts", "Count"],
-        (_, Some(Claims | CsiVolume | HostVolume)) => &["Volumes", "Count"],
-        (_, Some(Devices)) => &["Devices"],
-        (_, Some(Distinct)) => &["Constraints", "Count"],
-        (Some(Obstacle::Constraint { .. }), _) => &["Driver", "Constraints", "Networks", "NodePool", "Datacenters"],
-        _ => &["NodePool", "Datacenters", "Constraints", "Resources", "Count"],
+        (Some(Obstacle::PortTaken { .. }), _) => SuspectFields::StaticPorts,
+        (_, Some(Claims | CsiVolume | HostVolume)) => SuspectFields::Volumes,
+        (_, Some(Devices)) => SuspectFields::Devices,
+        (_, Some(Distinct)) => SuspectFields::DistinctHosts,
+        (Some(Obstacle::Constraint { .. }), _) => SuspectFields::Constraints,
+        _ => SuspectFields::Placement,
     }
 }
 
@@ -113,7 +111,8 @@ impl RequirementChange<'_, '_> {
         let closest = self.group.obstacles.first();
         let is_other_limit = matches!(closest, Some(Obstacle::Exhausted { .. } | Obstacle::Quota(_)))
             && closest.and_then(exhausted_resource).is_none();
-        if is_other_limit { CauseEvidence::NotWorkedSince } else { CauseEvidence::OtherSubject }
+        let has_unknown_change = !self.version.changed_fields(&self.group.name, FieldClass::Unknown).is_empty();
+        if is_other_limit || has_unknown_change { CauseEvidence::NotWorkedSince } else { CauseEvidence::OtherSubject }
     }
 
     fn groups(&self) -> [Option<GroupModel<'_>>; 2] {
@@ -190,7 +189,7 @@ impl RequirementChange<'_, '_> {
                     return Some(CauseEvidence::NamedInError);
                 }
             }
-            let has_changed = !self.version.changed_fields(&self.group.name, NODE_CHOICE).is_empty();
+            let has_changed = !self.version.changed_fields(&self.group.name, FieldClass::NodeChoice).is_empty();
             return has_changed.then_some(CauseEvidence::NotWorkedSince);
         }
         has_lost_node.then_some(CauseEvidence::NarrowedNodes)
@@ -210,7 +209,7 @@ pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) 
     let change = nodes::change_behind(objection, node.into(), job, needs);
     let mut candidates = Vec::from_iter(change.map(super::of_state));
     let history = job.history();
-    let excluding = history.changes(group, NODE_CHOICE, since.index).find(|version| {
+    let excluding = history.changes(group, FieldClass::NodeChoice, since.index).find(|version| {
         let Some([before, _]) = version.needs_before_and_after() else { return false };
         before.group(group).is_some_and(|before| before.exclusion(node.tracked).is_none())
     });
@@ -219,12 +218,12 @@ pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) 
         // The node may have changed after the version, which a snapshot does not show.
         let is_unseen = !job.cluster.has_seen_all_since(version.at().index);
         candidates.extend(
-            ChangeFocus::on(group, NODE_CHOICE.job)
+            ChangeFocus::on(group, SuspectFields::NodeChoice)
                 .update(version, CauseEvidence::SetState)
                 .map(|update| update.with_if(is_unseen, CauseEvidence::UnseenActs)),
         );
     } else if since.index == alloc.indexes.create && !since.or_earlier {
-        candidates.extend(ChangeFocus::on(group, NODE_CHOICE.job).update(version, CauseEvidence::CameBefore));
+        candidates.extend(ChangeFocus::on(group, SuspectFields::NodeChoice).update(version, CauseEvidence::CameBefore));
     }
     candidates
 }

@@ -1,20 +1,15 @@
 //! A task fails because a service that its template reads is down. The cause is whatever took that service down.
 
 use std::cmp::Reverse;
-use std::sync::LazyLock;
-
-use regex_lite::Regex;
 
 use super::placement;
 use super::tasks::{self, TaskSymptom};
 use crate::acts::job_name;
-use crate::acts::templates::actions_of;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::decision::decide;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
-use crate::doctor::cluster::aspects::Aspect;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::table::RowKey;
@@ -23,6 +18,7 @@ use crate::health::services::Provider;
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
 use crate::model::JobModel;
+use crate::model::fields::FieldClass;
 use crate::rows::Row;
 
 /// Jobs can depend on each other in a circle.
@@ -30,14 +26,7 @@ const LONGEST_CHAIN: usize = 4;
 
 /// The services, of Nomad or of Consul, that a task's templates name outright.
 pub fn services_read(spec: &Row, group: &str, task: &str) -> Vec<String> {
-    // Nomad's function can have a number and a key before the name; Consul's a tag before it, and more after it.
-    const CALL: &str = r#"\bnomadService\s+(?:\d+\s+(?:\([^)]*\)|\S+)\s+)?["`]([\w.-]+)["`]|\b(?:service|connect)\s+["`](?:[\w-]+\.)?([\w-]+)["`|]"#;
-    static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(CALL).ok());
-    let Some(task) = JobModel::of(spec).task(group, task) else { return Vec::new() };
-    let actions = task.templates().iter().flat_map(actions_of);
-    let calls = actions.flat_map(|action| PATTERN.iter().flat_map(|call| call.captures_iter(action)));
-    // The name in a call of Nomad's function can have a tag too.
-    calls.filter_map(|call| Some(call.get(1).or(call.get(2))?.as_str().rsplit('.').next()?.to_owned())).collect()
+    JobModel::of(spec).task(group, task).map(|task| task.services_read()).unwrap_or_default()
 }
 
 /// Proposes what took down each of these services, if it was down at the start of the trouble.
@@ -119,8 +108,7 @@ fn of_provider<'e>(cluster: &'e ClusterView<'e>, provider: &Provider, since: Mar
     let job = &CheckedJob::new(cluster, row);
     if provider.withdrawn.is_some() || job.group(group).is_some_and(|group| group.count == 0) {
         let history = job.history();
-        let aspect = Aspect { job: &[], group: &["Count", "Services"], task: &["Services"] };
-        let version = history.changes(group, aspect, since.index).next();
+        let version = history.changes(group, FieldClass::Availability, since.index).next();
         return Vec::from_iter(version.map(|version| super::of_state(version.act())));
     }
     if let Some(&failing) = job.failing_tasks().iter().find(|failing| *failing.alloc.row.task_group == **group) {
@@ -141,20 +129,4 @@ fn of_provider<'e>(cluster: &'e ClusterView<'e>, provider: &Provider, since: Mar
     }
     let lost = allocs.iter().filter(|alloc| alloc.row.indexes.modify >= since.index);
     lost.flat_map(|alloc| placement::displacement(cluster, *alloc, since.index)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn the_forms_in_which_a_template_names_a_service() {
-        let template = r#"{{ range nomadService "db" }} {{ range nomadService 1 (env "NOMAD_ALLOC_ID") "cache" -}}
-                          {{ with service "primary.pg|any" }} {{ nomadServices }} {{ range nomadService $name }}"#;
-        let task = json!({"Name": "t", "Templates": [{"EmbeddedTmpl": template}]});
-        let job = Row::from(json!({"TaskGroups": [{"Name": "g", "Tasks": [task]}]}));
-        assert_eq!(services_read(&job, "g", "t"), ["db", "cache", "pg"]);
-    }
 }

@@ -9,7 +9,6 @@ use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::causes::naming::{TaskChange, fields_of, reads_environment};
-use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, SCHEDULE, START};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::track_record::{has_no_success, last_good_run};
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
@@ -19,6 +18,8 @@ use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
 use crate::model::JobModel;
+use crate::model::fields::FieldClass;
+use crate::model::fields::suspects::SuspectFields;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
@@ -41,20 +42,22 @@ enum TrackRecord {
 
 impl TaskSymptom<'_> {
     /// Returns the fields that bear on the symptom. `spec` is the row of the job.
-    fn aspect(&self, spec: Option<&Row>) -> Aspect {
+    fn class(&self, spec: Option<&Row>) -> FieldClass {
         match self.kind {
-            TroubleKind::Start if spec.is_some_and(|spec| !reads_environment(spec, self.group, START)) => START,
-            TroubleKind::Killed | TroubleKind::Unhealthy => HEALTH,
-            _ => EXECUTION,
+            TroubleKind::Start if spec.is_some_and(|spec| !reads_environment(spec, self.group, FieldClass::Start)) => {
+                FieldClass::Start
+            }
+            TroubleKind::Killed | TroubleKind::Unhealthy => FieldClass::Health,
+            _ => FieldClass::Execution,
         }
     }
 
     fn focus(&self) -> ChangeFocus<'_> {
-        let fields: &[&str] = match (self.kind, &self.error) {
-            (TroubleKind::OutOfMemory, _) => &["MemoryMaxMB", "MemoryMB"],
-            (TroubleKind::Killed | TroubleKind::Unhealthy, _) => &["Checks", "PortLabel", "Networks", "ports"],
-            (TroubleKind::Start, Some(error)) => fields_of(error.kind.step).task,
-            _ => &[],
+        let fields = match (self.kind, &self.error) {
+            (TroubleKind::OutOfMemory, _) => SuspectFields::MemoryLimit,
+            (TroubleKind::Killed | TroubleKind::Unhealthy, _) => SuspectFields::Checks,
+            (TroubleKind::Start, Some(error)) => SuspectFields::OfTask(fields_of(error.kind.step)),
+            _ => SuspectFields::Usual,
         };
         // Any task can keep an allocation from starting or from becoming healthy.
         let is_of_group = self.task.is_empty() || matches!(self.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
@@ -109,14 +112,14 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     if let Some(parent) = job.row.parent() {
         return of_run(job.cluster, &parent, symptom, job.row.indexes.create);
     }
-    let aspect = symptom.aspect(job.spec_of(alloc).as_deref());
+    let class = symptom.class(job.spec_of(alloc).as_deref());
     let history = job.history();
     let allocs = job.all_allocs(symptom.group);
     // A change of the services or of the update strategy reaches an allocation in place.
     let is_about_health = matches!(symptom.kind, TroubleKind::Killed | TroubleKind::Unhealthy);
     let by = if is_about_health { symptom.since.index } else { alloc.row.indexes.create };
     let mut proposed = ProposedUpdates::default();
-    for version in history.changes(symptom.group, aspect, job.cluster.now.index) {
+    for version in history.changes(symptom.group, class, job.cluster.now.index) {
         let at = version.at();
         let has_reached_alloc = at.index <= by && version.number() <= alloc.version();
         if at.is_after(symptom.since) || was_rescheduled_before(job, symptom, at) {
@@ -236,10 +239,9 @@ pub fn of_run<'e>(
     launch: Index,
 ) -> ProposedUpdates {
     let history = VersionHistory::of(cluster, parent);
-    let aspect = history.current_at(launch).map_or(EXECUTION, |version| symptom.aspect(Some(version.row())));
+    let class = history.current_at(launch).map_or(FieldClass::Execution, |version| symptom.class(Some(version.row())));
     let mut proposed = ProposedUpdates::default();
-    for version in
-        history.changes(symptom.group, aspect, launch).take_while(|one| has_no_success(cluster, parent, *one))
+    for version in history.changes(symptom.group, class, launch).take_while(|one| has_no_success(cluster, parent, *one))
     {
         proposed.candidates.extend(symptom.propose(version, TrackRecord::NeverWorked));
         proposed.doubtful_since = Some(version.at().index);
@@ -250,7 +252,7 @@ pub fn of_run<'e>(
 /// Proposes the last version that changed what a periodic job does or when, if no run has succeeded since.
 pub fn of_long_run(job: &CheckedJob<'_>, launch: Index) -> Option<Candidate> {
     let history = VersionHistory::of(job.cluster, &job.row.key);
-    let version = history.changes(&job.row.groups.first()?.name, SCHEDULE, launch).next()?;
+    let version = history.changes(&job.row.groups.first()?.name, FieldClass::Schedule, launch).next()?;
     if !has_no_success(job.cluster, &job.row.key, version) {
         return None;
     }

@@ -2,7 +2,6 @@
 
 use super::tasks::TaskSymptom;
 use crate::acts::job_name;
-use crate::acts::templates::{variable_key, variables_read, variables_that_restart};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -15,6 +14,8 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::thresholds::REPORT_DELAY;
+use crate::model::JobModel;
+use crate::model::templates::variable_key;
 use crate::rows::Row;
 
 /// Returns the suspect writes and deletions of these variables, the newest last.
@@ -59,7 +60,8 @@ pub fn of_task(
     symptom: &TaskSymptom<'_>,
     is_suspect: impl Fn(Mark) -> bool,
 ) -> Vec<Candidate> {
-    let read = variables_read(&job.row.key, spec, symptom.group, symptom.task);
+    let task = JobModel::of(spec).task(symptom.group, symptom.task);
+    let read = task.map(|task| task.variables_read(&job.row.key)).unwrap_or_default();
     let mut candidates = Vec::new();
     for write in writes(job.cluster, &read, is_suspect) {
         let has_restarted = symptom.was_reloaded_by(write.at());
@@ -71,7 +73,8 @@ pub fn of_task(
 /// Proposes the writes just before the first of these restarts that has any. A series by one sender counts once.
 pub fn of_restarts(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, task: &str, restarts: [Mark; 2]) -> Vec<Candidate> {
     let Some(spec) = job.spec_of(alloc) else { return Vec::new() };
-    let read = variables_that_restart(&job.row.key, &spec, &alloc.row.task_group, task);
+    let model = JobModel::of(&spec).task(&alloc.row.task_group, task);
+    let read = model.map(|model| model.variables_that_restart(&job.row.key)).unwrap_or_default();
     for restart in restarts {
         let mut writes =
             writes(job.cluster, &read, |write| restart.is_after(write) && restart.is_within(REPORT_DELAY, write));
