@@ -79,3 +79,22 @@ fn a_forced_drain_is_not_one_without_a_deadline() {
     let log = fixture("incidents/late-arrival/raft.tar.xz");
     assert_says(&["doctor", "--all", "dmz-058"], &log, &["was draining (forced)"]);
 }
+
+#[test]
+fn real_updates_are_described_as_their_authors_would() {
+    let history = run_to(0, &["history", "--format", "ndjson", &fixture("reports/job-updates/raft.tar.xz")]).ndjson();
+    let updates = history.iter().filter(|event| event["kind"] == "updated");
+    let lines = updates.map(|event| [&event["job"], &event["text"]].map(|text| text.as_str().unwrap()).join("\t"));
+    let expected = std::fs::read_to_string(fixture("reports/job-updates/descriptions.tsv")).unwrap();
+    assert_eq!(Vec::from_iter(lines), Vec::from_iter(expected.replace('\t', "\tupdated: ").lines()));
+}
+
+#[test]
+fn a_deploy_is_blamed_for_a_secret_block_or_the_file_of_a_payload() {
+    let phrases = [
+        "nomad job revert secret-path 0",
+        "nomad job revert secret-value-2 1",
+        "payload was updated to version 1: dispatch_payload file",
+    ];
+    assert_says(&["doctor", "--json"], &fixture("reports/unlisted-job-fields/raft.tar.xz"), &phrases);
+}

@@ -36,7 +36,7 @@ fn barrier(server: &mut StandInServer, index: u64, after: u64, seconds: i64) {
 
 pub(super) struct Serving {
     pub(super) following: Following,
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
 }
 
 impl Serving {

@@ -11,6 +11,7 @@ use crate::support::commands::{fixture, refused, run_to};
 mod following;
 #[cfg(target_os = "linux")]
 mod released_recorder;
+mod shown_secrets;
 
 const FLEET: &str = "incidents/fleet-100/raft.tar.zst";
 
