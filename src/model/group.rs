@@ -60,9 +60,15 @@ impl<'j> GroupModel<'j> {
         self.row["Volumes"].fields().map(|(_, volume)| volume.text("Source")).collect()
     }
 
-    /// Returns the `device` blocks of each task that has any, for a comparison with another version.
-    pub fn devices(self) -> BTreeMap<&'j str, &'j [Row]> {
-        let devices = self.tasks().map(|task| (task.name(), task.row()["Resources"].list("Devices")));
+    /// Returns true if a task has other `device` blocks than in an earlier version, which may have lacked the group.
+    pub fn has_other_devices(self, earlier: Option<Self>) -> bool {
+        let old = earlier.map(Self::devices).unwrap_or_default();
+        let new = self.devices();
+        old.keys().ne(new.keys()) || old.values().zip(new.values()).any(|(old, new)| !super::fields::is_same(old, new))
+    }
+
+    fn devices(self) -> BTreeMap<&'j str, &'j Row> {
+        let devices = self.tasks().map(|task| (task.name(), &task.row()["Resources"]["Devices"]));
         devices.filter(|(_, devices)| !devices.is_empty()).collect()
     }
 

@@ -104,6 +104,27 @@ impl JobLevel {
         }
     }
 
+    /// A block has every class of an unknown field if such a field has changed inside it.
+    fn change_has_class(self, field: &str, change: &ChangedField<'_>, class: FieldClass) -> bool {
+        if self.has_class(field, class) {
+            return true;
+        }
+        if !FieldClass::Unknown.is_part_of(class)
+            || self.has_class(field, FieldClass::Parts)
+            || self.is_set_by_nomad(field)
+        {
+            return false;
+        }
+        let owner = match self {
+            JobLevel::Job => "Job",
+            JobLevel::Group => "TaskGroup",
+            JobLevel::Task => "Task",
+        };
+        let [old, new] = [change.old, change.new].map(|block| block.unknown_fields(owner, field));
+        let is_set = |(_, value): &(&str, &Row)| !is_zero(value);
+        old.into_iter().filter(is_set).ne(new.into_iter().filter(is_set))
+    }
+
     /// Returns the known fields that have a class.
     pub fn fields_of(self, class: FieldClass) -> impl Iterator<Item = &'static str> {
         let rows = self.tables().iter().copied().flatten();
@@ -158,7 +179,8 @@ pub(crate) fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, class:
     parts.extend(removed.map(|task| (task, &Row::Null, JobLevel::Task)));
     let mut changed = Vec::new();
     for (old, new, level) in parts {
-        let fields = differences(old, new).filter(|(key, field)| !field.is_unset() && level.has_class(key, class));
+        let fields =
+            differences(old, new).filter(|(key, field)| !field.is_unset() && level.change_has_class(key, field, class));
         changed.extend(fields.map(|(_, field)| field));
     }
     for (path, _) in table::INSIDE_GROUP.iter().filter(|(_, own)| own.is_part_of(class)) {

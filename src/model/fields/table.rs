@@ -117,5 +117,11 @@ pub(super) const TASK: FieldTable = &[
 ];
 
 /// These paths lead from a group to settings that can break more than the rest of their block.
-pub(super) const INSIDE_GROUP: &[(&[&str], FieldClass)] =
-    &[(&["Services", "Connect", "SidecarService", "Proxy", "Upstreams"], Execution)];
+pub(super) const INSIDE_GROUP: &[(&[&str], FieldClass)] = &[
+    (&["Services", "Connect", "SidecarService", "Proxy", "Upstreams"], Execution),
+    (&["Services", "Connect", "SidecarService", "Proxy", "TransparentProxy"], Execution),
+    (&["Services", "Connect", "SidecarService", "Proxy", "Config"], Execution),
+    (&["Services", "Connect", "Gateway"], Execution),
+    (&["Services", "Identity"], Identity),
+    (&["Tasks", "Services", "Identity"], Identity),
+];

@@ -114,6 +114,10 @@ fn a_change_has_the_classes_of_its_field() {
     assert_eq!(of_task(json!({"KillTimeout": 5})), []);
     assert_eq!(of_task(json!({"Sandbox": true})), [Placement, Start, Execution, Health, Schedule, Unknown]);
     assert_eq!(of_task(json!({"Sandbox": false})), []);
+    assert!(of_task(json!({"LogConfig": {"Shipper": "a"}})).contains(&Unknown));
+    assert_eq!(of_task(json!({"LogConfig": {"Shipper": "", "MaxFiles": 3}})), []);
+    assert!(!of_task(json!({"Config": {"sandbox": true}})).contains(&Unknown));
+    assert!(of_task(json!({"Services": [{"Identity": {"Audience": ["a"]}}]})).contains(&Start));
     let upstream = |port| json!({"Services": [{"Connect": {"SidecarService": {"Proxy": {"Upstreams": [{"LocalBindPort": port}]}}}}]});
     assert_eq!(classes_of_change([1, 2].map(upstream)), [Execution, Health, Schedule]);
 }

@@ -138,7 +138,7 @@ impl RequirementChange<'_, '_> {
                 new.volume_sources().difference(&old_volumes).any(is_named)
             }
             Some(SchedulerFilter::HostVolume) => old_volumes.is_empty() && !new.volume_sources().is_empty(),
-            Some(SchedulerFilter::Devices) => old.map(GroupModel::devices).unwrap_or_default() != new.devices(),
+            Some(SchedulerFilter::Devices) => new.has_other_devices(old),
             None => false,
         }
     }

@@ -1,0 +1,37 @@
+//! Finds the fields of a row that `shapes.txt` lacks, such as those of a newer Nomad.
+
+use super::Row;
+use crate::types::shapes::{self, FieldKind, StructShape};
+
+impl Row {
+    /// Takes this row as the value of `field` in the struct `owner`, and returns the unknown fields at any depth in it.
+    #[doc(hidden)]
+    pub fn unknown_fields(&self, owner: &str, field: &str) -> Vec<(&str, &Row)> {
+        let mut found = Vec::new();
+        if let Some(kind) = shapes::named(owner).and_then(|shape| kind_of(shape, field)) {
+            collect(self, kind, &mut found);
+        }
+        found
+    }
+}
+
+fn kind_of<'s>(shape: &'s StructShape, field: &str) -> Option<&'s FieldKind> {
+    Some(&shape.fields.get(shape.position(field.as_bytes())?)?.kind)
+}
+
+fn collect<'r>(row: &'r Row, kind: &FieldKind, found: &mut Vec<(&'r str, &'r Row)>) {
+    match (kind, row) {
+        (FieldKind::Nullable(inner), _) => collect(row, inner, found),
+        (FieldKind::List(inner), Row::List(items)) => items.iter().for_each(|item| collect(item, inner, found)),
+        (FieldKind::Map(inner), _) => row.fields().for_each(|(_, value)| collect(value, inner, found)),
+        (FieldKind::Struct(position), _) => {
+            for (name, value) in row.fields() {
+                match shapes::at(*position).and_then(|shape| kind_of(shape, name)) {
+                    Some(inner) => collect(value, inner, found),
+                    None => found.push((name, value)),
+                }
+            }
+        }
+        _ => {}
+    }
+}
