@@ -36,6 +36,18 @@ impl<'r> PublicTexts<'r> {
 
     /// Returns the name that a template reads, with an ellipsis for any secret.
     pub fn query(&self, query: &str) -> String {
+        // Names rarely have a colon, and logins do.
+        if let Some((start, _)) = query.split_once(':') {
+            let redacted = self.searched_query(query);
+            return format!(
+                "{}…",
+                String::from_iter(start.chars().take(common_length(start.chars(), redacted.chars())))
+            );
+        }
+        self.searched_query(query)
+    }
+
+    fn searched_query(&self, query: &str) -> String {
         // The slash makes the first segment a part of the path, where random words are hidden, and not a host.
         let secrecy = Secrecy::Partly(TemplateModel::TEXT);
         let redacted = self.redacted(&format!("/{}", self.redacted(query, secrecy)), secrecy);

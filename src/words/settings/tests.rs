@@ -93,6 +93,7 @@ fn what_a_template_reads_is_searched_for_secrets() {
     for (call, expected) in [
         (r#"keyOrDefault "a/b" "hunter2""#, "key a/b"),
         (r#"key "a/opensesame/b""#, "key a/…/b"),
+        (r#"key "a/login:hunter2""#, "key a/login…"),
         (r#"secret "a?password=1234""#, "secret a?password=…"),
         (r#"nomadVar "512c17b8ed411fa608e360ddfcfc69e2/a""#, "variable …/a"),
     ] {

@@ -178,7 +178,8 @@ fn labelled_values<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
         // Without quotes, most values are the next words of an error: `vault token: permission denied`.
         let has = |kind: fn(&u8) -> bool| value.as_bytes().iter().any(kind);
         let is_odd = || value.len() >= SHORTEST_COPY && has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic);
-        let is_pin = || value.len() >= SHORTEST_PIN && value.bytes().all(|byte| byte.is_ascii_digit());
+        let number = value.trim_end_matches(['.', ';', ')']);
+        let is_pin = || number.len() >= SHORTEST_PIN && number.bytes().all(|byte| byte.is_ascii_digit());
         let label = || before.trim_end_matches([' ', '"', '\'']).as_bytes().rsplit(|b| !is_word_byte(*b)).next();
         if (is_quoted || (rest.len() < spaced.len() && (is_odd() || is_pin()) && !value.contains('/')))
             && label().is_some_and(name_hints::suggests_credential)
@@ -230,12 +231,12 @@ fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
             let is_bound = key.ends_with(['<', '>'])
                 && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
             let is_syntax = is_bound || value.chars().all(|c| "[]{}()".contains(c));
-            let label = key.rsplit(|c: char| !u8::try_from(c).is_ok_and(is_word_byte)).next().unwrap_or_default();
+            let label = key;
             let key = key.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
             // An operator, or the end of base64.
             let value = value.trim_start_matches('=');
             let is_number = value.len() < 16 && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
-            let is_plain_number = is_number && (value.is_empty() || !name_hints::suggests_credential_variable(label));
+            let is_plain_number = is_number && (value.is_empty() || !name_hints::suggests_numeric_credential(label));
             let is_harmless = HARMLESS.contains(&key) && !value.contains('=');
             if !is_syntax && !is_plain_number && !is_harmless && !matches!(value, "true" | "false") {
                 found.add(name, value);

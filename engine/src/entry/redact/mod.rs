@@ -421,7 +421,18 @@ mod tests {
     fn a_number_is_hidden_only_after_the_name_of_a_credential() {
         let shown = |search, text: &str| Redactor::hiding().searched(search, text.as_bytes()).into_owned();
         for search in [SearchMode::Address("Credential"), SearchMode::Prose, SearchMode::Setting] {
-            for key in ["widget.password=", "pw=", "DB_PASS=", "--secret-id=", "https://a.test/?n=1&token=", "pin = "] {
+            for key in [
+                "widget.password=",
+                "db.password.prod=",
+                "token.0=",
+                "dbpass=",
+                "passcode=",
+                "pw=",
+                "DB_PASS=",
+                "--secret-id=",
+                "https://a.test/?n=1&token=",
+                "pin = ",
+            ] {
                 let text = String::from_utf8(shown(search, &format!("{key}4815"))).unwrap();
                 assert!(text.ends_with("[Credential#1]"), "{text}");
             }

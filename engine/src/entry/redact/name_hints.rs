@@ -59,6 +59,16 @@ pub(super) fn suggests_credential_variable(name: &str) -> bool {
     !is_public && suggests_credential(name.as_bytes())
 }
 
+/// Whether a number after this key, which can have several segments, is probably a credential. Words such as `auth` count
+/// only in the last segment, because they often name a service, as in `routers.auth.priority`.
+pub(super) fn suggests_numeric_credential(key: &str) -> bool {
+    let mut segments = key.rsplit(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+    let last = segments.find(|segment| segment.contains(|c: char| c.is_ascii_alphabetic())).unwrap_or_default();
+    let is_password =
+        |word: &str| ["pass", "passcode", "passwd", "password", "pincode"].iter().any(|end| word.ends_with(end));
+    suggests_credential_variable(last) || words(key.as_bytes()).split(' ').any(is_password)
+}
+
 /// Whether a field with this name is probably a credential, or can hold one as an environment does.
 pub(super) fn suggests_secret(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential, Hint::Carrier])
