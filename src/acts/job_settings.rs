@@ -217,6 +217,8 @@ impl<'r> SettingsDiff<'r> {
             change.inputs = self.input_changes(old, new);
             if label.is_none() {
                 change.revealed = self.secret_values.reveal(&whole_label(old), &whole_label(new));
+            } else {
+                change.revealed = self.secret_values.reveal(&old[TemplateModel::TEXT], &new[TemplateModel::TEXT]);
             }
             return self.found.push(change);
         }

@@ -3,6 +3,8 @@
 use crate::model::fields::values_at;
 use crate::rows::Row;
 
+const BRIDGE_PLUGINS: [&str; 5] = ["bridge", "firewall", "host-local", "loopback", "portmap"];
+
 /// Returns true if the constraint has the form that Nomad gives it, and the group has a block that asks for it.
 pub(super) fn is_derived(constraint: &Row, group: &Row) -> bool {
     let Some(attribute) = constraint.text("LTarget").strip_prefix("${attr.") else { return false };
@@ -13,7 +15,9 @@ pub(super) fn is_derived(constraint: &Row, group: &Row) -> bool {
         | (["nomad", "version"], "semver", ">= 1.8.0-dev") => {
             blocks.has(&["Services", "Connect", "SidecarService", "Proxy", "TransparentProxy"])
         }
-        (["plugins", "cni", "version", _], "semver", ">= 0.4.0") => blocks.has_text(&["Networks", "Mode"], "bridge"),
+        (["plugins", "cni", "version", plugin], "semver", ">= 0.4.0") if BRIDGE_PLUGINS.contains(plugin) => {
+            blocks.has_text(&["Networks", "Mode"], "bridge")
+        }
         (["plugins", "secrets", provider, "version"], "is_set", _) => {
             blocks.has_text(&["Secrets", "Provider"], provider)
         }

@@ -12,6 +12,9 @@ use crate::rows::Row;
 /// Each task without a block of this name gets a copy of its group's.
 pub(crate) const INHERITED_BY_TASKS: &str = "RestartPolicy";
 
+/// In a comparison, this stands for the name that Nomad gives a check.
+const UNNAMED_CHECK: &str = "(unnamed)";
+
 /// Servers fill in these fields of a `scaling` block.
 const SCALING_RECORDS: [&str; 4] = ["ID", "Target", "CreateIndex", "ModifyIndex"];
 
@@ -57,7 +60,7 @@ impl AuthoredUpdate {
 
 /// Nomad calls an unnamed check `service: "web" check`, which only repeats the name of its service.
 pub(crate) fn is_default_check_name(name: &str) -> bool {
-    name.starts_with("service: \"")
+    name == UNNAMED_CHECK || name.starts_with("service: \"")
 }
 
 /// Removes from a stored group what a server would add a second time or refuse, if the group were submitted again.
@@ -192,7 +195,7 @@ fn clear_names_in_service(service: &mut Row) {
     clear(service, &["Identity", "ServiceName"]);
     for check in service.list_mut("Checks") {
         if is_default_check_name(name_of(check)) {
-            check.set("Name", "service: \"\" check");
+            check.set("Name", UNNAMED_CHECK);
         }
         if is_port_of_exposed_check(check.text("PortLabel")) {
             clear(check, &["PortLabel"]);

@@ -134,3 +134,11 @@ fn a_constraint_is_left_out_only_if_a_block_asks_for_it() {
     assert_eq!(described(&both, &json!({"Constraints": rules})), "vault removed");
     assert!(described(&json!({}), &json!({"Constraints": rules})).starts_with("constraint"));
 }
+
+#[test]
+fn an_added_template_shows_its_text_on_request() {
+    let job = |task: Value| Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}));
+    let new = job(json!({"Templates": [{"DestPath": "local/env", "EmbeddedTmpl": "LEVEL=debug"}]}));
+    let text = job_changes(&changes_with(&job(json!({})), &new, SecretValues::Shown)).concat();
+    assert!(text.contains("local/env") && text.contains("LEVEL=debug"), "{text}");
+}
