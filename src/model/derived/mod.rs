@@ -113,7 +113,8 @@ fn clear_derived_constraints(old: &mut Row, new: &mut Row) -> bool {
             remove_items(group, path, |constraint| of_old.contains(constraint) || of_new.contains(constraint));
         }
     }
-    of_old != of_new
+    // Servers add them in a random order.
+    of_old.iter().any(|own| !of_new.contains(own)) || of_new.iter().any(|own| !of_old.contains(own))
 }
 
 /// A proxy's task comes and goes with its `connect` block. While it stays, it shows the changes of `sidecar_task`.

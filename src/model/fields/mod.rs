@@ -97,11 +97,18 @@ impl JobLevel {
         }
     }
 
-    pub fn has_class(self, field: &str, class: FieldClass) -> bool {
-        match self.tables().iter().copied().flatten().find(|(name, _)| *name == field) {
-            Some((_, classes)) => classes.iter().any(|own| own.is_part_of(class)),
-            None => FieldClass::Unknown.is_part_of(class),
+    fn classes_of(self, field: &str) -> &'static [FieldClass] {
+        for table in self.tables() {
+            // The fields that change with every version are at the end.
+            if let Some((_, classes)) = table.iter().rfind(|(name, _)| *name == field) {
+                return classes;
+            }
         }
+        &[FieldClass::Unknown]
+    }
+
+    pub fn has_class(self, field: &str, class: FieldClass) -> bool {
+        self.classes_of(field).iter().any(|own| own.is_part_of(class))
     }
 
     /// A block has every class of an unknown field if such a field has changed inside it.
@@ -133,7 +140,7 @@ impl JobLevel {
 
     /// Returns true if no job file sets the field.
     pub fn is_set_by_nomad(self, field: &str) -> bool {
-        self.has_class(field, FieldClass::Derived) || self.has_class(field, FieldClass::Bookkeeping)
+        self.classes_of(field).iter().any(|class| matches!(class, FieldClass::Derived | FieldClass::Bookkeeping))
     }
 }
 

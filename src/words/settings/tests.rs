@@ -142,3 +142,13 @@ fn an_added_template_shows_its_text_on_request() {
     let text = job_changes(&changes_with(&job(json!({})), &new, SecretValues::Shown)).concat();
     assert!(text.contains("local/env") && text.contains("LEVEL=debug"), "{text}");
 }
+
+#[test]
+fn the_order_of_derived_constraints_is_no_change() {
+    let task = |plugins: [&str; 2]| {
+        let attributes = plugins.map(|name| format!("${{attr.plugins.secrets.{name}.version}}"));
+        let rules = attributes.map(|attribute| json!({"LTarget": attribute, "Operand": "is_set"}));
+        json!({"Constraints": rules, "Secrets": [{"Provider": "a"}, {"Provider": "b"}]})
+    };
+    assert_eq!(described(&task(["a", "b"]), &task(["b", "a"])), "");
+}
