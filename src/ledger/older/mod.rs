@@ -37,7 +37,7 @@ const WITH_RUNNING_COUNTS: i64 = 12;
 /// The first schema whose health of a job has its state, its unknown allocations, and corrections of the past.
 const WITH_STATES: i64 = 13;
 
-/// The first schema with the view `v_negative`, and with repairs for wrong counts.
+/// The first schema with the view `v_negative`, repairs for wrong counts, and updates without what Nomad derives.
 const WITH_NEGATIVES: i64 = 14;
 
 /// The schemas that can be read and migrated.
