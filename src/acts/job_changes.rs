@@ -142,6 +142,10 @@ pub(super) fn changes_and_values(
     after: &Row,
     secret_values: SecretValues,
 ) -> (Vec<JobChange>, Vec<HiddenValue>) {
+    // The search for copies of a version begins with that version itself.
+    if std::ptr::eq(before, after) {
+        return (Vec::new(), Vec::new());
+    }
     let authored = AuthoredUpdate::of(before, after);
     let mut diff = JobDiff {
         changes: Vec::new(),
