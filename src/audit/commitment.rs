@@ -1,4 +1,4 @@
-//! Finds the signs that an entry near the end of a replay was committed (docs/nomad/storage.md 7.3).
+//! Finds the signs that an entry near the end of a replay was committed (docs/nomad/storage.md 7).
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

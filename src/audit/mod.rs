@@ -28,6 +28,7 @@ mod children;
 mod clues;
 mod commitment;
 mod entries;
+mod forecast;
 mod groups;
 mod jobs;
 mod lasting;
@@ -52,8 +53,8 @@ use crate::types::{Index, JobKey, Term};
 use commitment::CommitSigns;
 use fault::{Fault, FaultEnd, WrongCount};
 use finding::{Finding, FindingKind, Until};
+use forecast::RemedyForecast;
 use lasting::{FindingList, Lasting, close};
-use remedy::RemedyForecast;
 
 /// Watches a replay for one kind of fault, or a few that belong together.
 trait Detector {
@@ -286,7 +287,7 @@ impl Subscriber for Audit<'_> {
             self.proven = self.proven.max(proven);
         }
         self.commit_signs.entry(record);
-        if self.forecast.is_outdated_by(&entry) {
+        if self.forecast.update(&entry) {
             self.findings.revision += 1;
         }
         self.findings.senders.entry(&entry);

@@ -1,7 +1,6 @@
 //! Would `nomad system reconcile summaries` repair the counts? The entry that it writes is replayed after the last one.
 
-use std::cell::OnceCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -13,9 +12,7 @@ use crate::coverage::topics::CHILD_COUNTS;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{LogType, Record};
 use crate::fsm::Fsm;
-use crate::fsm::row::Job;
-use crate::fsm::state::State;
-use crate::replay::{Replayed, Subscriber, apply};
+use crate::replay::{Subscriber, apply};
 use crate::types::{Index, JobKey, Term, Version};
 
 pub(super) const RECONCILE: &str = "nomad system reconcile summaries";
@@ -102,61 +99,6 @@ pub(super) fn find(faults: &mut [Fault], live: &Fsm, at: (Index, Term)) {
             namesakes: namesakes.clone(),
         });
     }
-}
-
-/// Predicts the result of the trial in [`find`], which is too slow for a recorder to run after every entry.
-///
-/// A reconcile recounts every job, and goes wrong only if parents in different namespaces share an ID. If any do, the
-/// result depends on which children are alive at that moment, and the forecast gives no remedy.
-#[derive(Default)]
-pub(super) struct RemedyForecast {
-    /// The version of the rules. There is no forecast without it.
-    version: Option<Version>,
-    has_namesakes: OnceCell<bool>,
-}
-
-impl RemedyForecast {
-    pub fn new(version: Version) -> Self {
-        RemedyForecast { version: Some(version), ..RemedyForecast::default() }
-    }
-
-    pub fn forget_jobs(&mut self) {
-        self.has_namesakes.take();
-    }
-
-    /// Returns true if the entry added or removed a parent after a forecast was made, and then forgets that forecast.
-    pub fn is_outdated_by(&mut self, entry: &Replayed<'_>) -> bool {
-        let is_parent = |job: Option<&Arc<Job>>| job.is_some_and(|job| job.is_parent());
-        entry.net.jobs.iter().any(|row| is_parent(row.before) != is_parent(row.after))
-            && self.has_namesakes.take().is_some()
-    }
-
-    pub fn advise(&self, faults: &mut [Fault], state: &State) {
-        let (Some(version), None) = (self.version, state.coverage()) else { return };
-        for fault in faults.iter_mut().filter(|fault| fault.wrong_now && state.job(&fault.key()).is_some()) {
-            if *self.has_namesakes.get_or_init(|| has_namesakes(state)) {
-                return;
-            }
-            fault.remedy = Some(Remedy {
-                command: RECONCILE,
-                checked: RemedyCheck::Repairs,
-                upgrade_first: upgrade(fault, version).map(|version| version.to_string()),
-                breaks: Vec::new(),
-                namesakes: BTreeSet::new(),
-            });
-        }
-    }
-}
-
-/// Returns true if several namespaces have a parent with the same ID, or children that such a parent has left behind.
-fn has_namesakes(state: &State) -> bool {
-    let mut namespaces: HashMap<&str, &str> = HashMap::new();
-    state.jobs().any(|job| {
-        let namespace = &*job.key.namespace;
-        let own_id = if job.is_parent() { &*job.key.id } else { "" };
-        let mut ids = [own_id, &*job.parent_id].into_iter().filter(|id| !id.is_empty());
-        ids.any(|id| *namespaces.entry(id).or_insert(namespace) != namespace)
-    })
 }
 
 impl Fault {
