@@ -94,7 +94,9 @@ impl ParentRemoval {
                 cause::of(Rule::ParentRecreated, at, Some(parent), detail)
             }
         };
-        if let Some(owner) = registration.registrant.filter(|owner| !owner.name.is_empty()) {
+        // The explanation identifies each token once. The finding's `detail` has the second sender in any case.
+        let is_purger = |owner| matches!(self, ParentRemoval::Purged { by: Some(purger), .. } if purger == owner);
+        if let Some(owner) = registration.registrant.filter(|owner| !owner.name.is_empty() && !is_purger(*owner)) {
             cause.detail += &cause::sent_with(registered, owner);
         }
         cause

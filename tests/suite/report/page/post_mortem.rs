@@ -38,7 +38,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             let no_cause = match incident["problems"].as_array().unwrap().len() {
                 _ if problem["never_worked"] == true && problem["open"] == true => " never worked",
                 _ if problem["never_worked"] == true => " had not worked before",
-                1 => "known",
+                1 => problem["explanation"].as_str().map_or("known", |text| text.trim_end_matches('.')),
                 // The headline of several problems says what they share.
                 _ => "",
             };
