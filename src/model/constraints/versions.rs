@@ -1,38 +1,86 @@
-//! The operators `version` and `semver`, for versions without a prerelease part.
+//! The operators `version` and `semver`.
 
 use std::cmp::Ordering;
 
+/// A version such as `1.2`, `v1.2.3+ent` or `1.3.0-beta.1`.
+struct ReleaseNumber<'t> {
+    /// There is at least one number.
+    numbers: Vec<i64>,
+    prerelease: Option<&'t str>,
+}
+
 /// Whether a version meets all of `bounds`, such as `>= 1.2, < 2`. `None` if only Nomad can judge them.
 pub(super) fn meets(version: &str, bounds: &str, is_semver: bool) -> Option<bool> {
-    let version = numbers(version)?;
+    if !version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) {
+        return Some(false);
+    }
+    let version = ReleaseNumber::parse(version)?;
     let mut meets_all = true;
     for bound in bounds.split(',').map(str::trim) {
         let (operator, bound) = bound.split_at(bound.find(|c| !"<>=!~".contains(c))?);
-        let bound = numbers(bound.trim_start())?;
-        let order = compare(&version, &bound, version.len().max(bound.len()));
+        let bound = ReleaseNumber::parse(bound.trim_start())?;
+        let of_numbers = version.compare_numbers(&bound, version.numbers.len().max(bound.numbers.len()));
+        let order = if of_numbers.is_eq() { version.compare_prerelease(&bound)? } else { of_numbers };
+        // The operator `version` orders a prerelease only against other prereleases of the same release.
+        let is_ordered =
+            is_semver || version.prerelease.is_none() || (bound.prerelease.is_some() && of_numbers.is_eq());
         meets_all &= match operator {
             "" | "=" => order.is_eq(),
             "!=" => order.is_ne(),
             // Only the last number of the bound may grow.
-            "~>" if !is_semver => order.is_ge() && compare(&version, &bound, bound.len() - 1).is_eq(),
-            _ => super::satisfies(order, operator)?,
+            "~>" if !is_semver && bound.prerelease.is_none() => {
+                is_ordered && order.is_ge() && version.compare_numbers(&bound, bound.numbers.len() - 1).is_eq()
+            }
+            _ => super::satisfies(order, operator)? && is_ordered,
         };
     }
     Some(meets_all)
 }
 
-/// Compares the first `count` numbers. A missing number is 0.
-fn compare(a: &[i64], b: &[i64], count: usize) -> Ordering {
-    let [a, b] = [a, b].map(|numbers| numbers.iter().chain(std::iter::repeat(&0)).take(count));
-    a.cmp(b)
+impl<'t> ReleaseNumber<'t> {
+    fn parse(text: &'t str) -> Option<Self> {
+        let (release, build) = text.split_once('+').unwrap_or((text, "0"));
+        let (release, prerelease) = release.split_once('-').map_or((release, None), |(own, rest)| (own, Some(rest)));
+        let is_word = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+        if !prerelease.into_iter().chain([build]).flat_map(|parts| parts.split('.')).all(is_word) {
+            return None;
+        }
+        let numbers = release.strip_prefix('v').unwrap_or(release).split('.').map(|number| number.parse().ok());
+        Some(ReleaseNumber { numbers: numbers.collect::<Option<_>>()?, prerelease })
+    }
+
+    /// Compares the first `count` numbers. A missing number is 0.
+    fn compare_numbers(&self, other: &Self, count: usize) -> Ordering {
+        let [a, b] = [self, other].map(|own| own.numbers.iter().chain(std::iter::repeat(&0)).take(count));
+        a.cmp(b)
+    }
+
+    /// Returns `None` if one prerelease only adds parts to the other, as `rc.1` does to `rc`.
+    fn compare_prerelease(&self, other: &Self) -> Option<Ordering> {
+        let (Some(a), Some(b)) = (self.prerelease, other.prerelease) else {
+            return Some(self.prerelease.is_none().cmp(&other.prerelease.is_none()));
+        };
+        if a == b {
+            return Some(Ordering::Equal);
+        }
+        let (a, b) = a.split('.').zip(b.split('.')).find(|(a, b)| a != b)?;
+        // A number sorts before a word.
+        let [a, b] = [a, b].map(|part| part.parse::<u64>().map_err(|_| part));
+        Some(a.cmp(&b))
+    }
 }
 
-/// The numbers of a version such as `1.2`, `v1.2.3` or `1.2.3+ent`. There is at least one.
-fn numbers(text: &str) -> Option<Vec<i64>> {
-    let (release, build) = text.split_once('+').unwrap_or((text, "0"));
-    let is_word = |part: &str| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
-    if release.contains('-') || !build.split('.').all(is_word) {
-        return None;
+#[cfg(test)]
+mod tests {
+    use super::meets;
+
+    #[test]
+    fn only_semver_orders_a_prerelease_against_a_release() {
+        assert_eq!(meets("1.11.3", ">= 1.7.0-a", true), Some(true));
+        assert_eq!(meets("1.8.0-dev", ">= 1.8.0", true), Some(false));
+        assert_eq!(meets("6.1.0-31-amd64", ">= 5.4", true), Some(true));
+        assert_eq!(meets("6.1.0-31-amd64", ">= 5.4", false), Some(false));
+        assert_eq!(meets("1.3.0-rc.10", "> 1.3.0-rc.9", false), Some(true));
+        assert_eq!(meets("latest", "!= 1.0", false), Some(false));
     }
-    release.strip_prefix('v').unwrap_or(release).split('.').map(|number| number.parse().ok()).collect()
 }
