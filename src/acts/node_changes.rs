@@ -247,6 +247,17 @@ pub(crate) fn shown_meta(key: &str, value: &str) -> Option<String> {
     }
 }
 
+/// Returns the value of a node's property, such as `meta.rack` or `attr.cpu.arch`, if output may show it.
+pub(crate) fn shown_property(name: &str, value: &str) -> Option<String> {
+    if let Some(key) = name.strip_prefix("meta.") {
+        return shown_meta(key, value);
+    }
+    match attribute_value(name, Some(&Row::Text(value.to_owned().into()))) {
+        NodeValue::Text(text) => Some(text),
+        NodeValue::Hidden | NodeValue::Unset => None,
+    }
+}
+
 fn meta_value(key: &str, value: Option<&Row>) -> NodeValue {
     match value.and_then(Row::as_text) {
         Some(text) if text.chars().count() > LONGEST_META => NodeValue::Hidden,

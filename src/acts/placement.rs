@@ -42,6 +42,10 @@ pub(crate) enum Obstacle {
 }
 
 impl UnplacedGroup {
+    pub fn without_nodes(name: &str) -> Self {
+        UnplacedGroup { name: name.to_owned(), obstacles: vec![Obstacle::NoNodes] }
+    }
+
     /// True if some nodes were rejected only for lack of resources, a free port or quota.
     pub fn lacks_room(&self) -> bool {
         use Obstacle::{Exhausted, PortTaken, Quota};

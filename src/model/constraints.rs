@@ -14,8 +14,8 @@ use crate::entry::redact::holds_marker;
 #[derive(Debug)]
 pub struct Constraint {
     pub left: String,
-    operator: String,
-    right: String,
+    pub operator: String,
+    pub right: String,
     pattern: Option<Regex>,
 }
 
@@ -49,6 +49,23 @@ impl<'j> JobModel<'j> {
     }
 }
 
+/// The allocations that a `distinct_hosts` constraint keeps apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DistinctHosts {
+    OfJob,
+    OfGroup,
+}
+
+impl DistinctHosts {
+    pub fn of(of_job: &[ConstraintDetails<'_>], of_group: &[ConstraintDetails<'_>]) -> Option<Self> {
+        let is_on = |rule: &ConstraintDetails<'_>| rule.operator == "distinct_hosts" && rule.right != "false";
+        if of_job.iter().any(is_on) {
+            return Some(DistinctHosts::OfJob);
+        }
+        of_group.iter().any(is_on).then_some(DistinctHosts::OfGroup)
+    }
+}
+
 /// A `distinct_property` constraint.
 #[derive(Debug)]
 pub struct DistinctProperty {
@@ -72,10 +89,13 @@ impl DistinctProperty {
 
 /// Looks up a text such as `${meta.rack}`. Other text stands for itself.
 pub fn resolve<'v>(text: &'v str, property: impl Fn(&str) -> Option<&'v str>) -> Option<&'v str> {
-    match text.strip_prefix("${") {
-        Some(name) => property(name.strip_suffix('}').unwrap_or(name)),
-        None => Some(text),
-    }
+    property_in(text).map_or(Some(text), property)
+}
+
+/// Returns `meta.rack` for `${meta.rack}`, and `None` for a text that stands for itself.
+pub fn property_in(text: &str) -> Option<&str> {
+    let name = text.strip_prefix("${")?;
+    Some(name.strip_suffix('}').unwrap_or(name))
 }
 
 /// `None` for a pattern that comes from the node, or that Go's syntax may read in another way than Rust's.
@@ -88,6 +108,20 @@ impl Constraint {
     /// Returns true if either side is this property of a node, such as `meta.rack`.
     pub fn reads(&self, property: &str) -> bool {
         [&self.left, &self.right].contains(&&format!("${{{property}}}"))
+    }
+
+    /// Returns the first property of a node that the constraint reads, such as `meta.rack`.
+    pub fn property(&self) -> Option<&str> {
+        property_in(&self.left).or(property_in(&self.right))
+    }
+
+    /// Judges two sides that are in this order. Returns `None` if the operator is about neither equality nor order.
+    pub fn admits_order(&self, order: Ordering) -> Option<bool> {
+        match &*self.operator {
+            "=" | "==" | "is" => Some(order.is_eq()),
+            "!=" | "not" => Some(order.is_ne()),
+            operator => satisfies(order, operator),
+        }
     }
 
     pub fn of(details: &ConstraintDetails<'_>) -> Self {

@@ -20,13 +20,16 @@ impl Resource {
 
     /// Reads the name that the scheduler gives an exhausted resource.
     pub fn named(name: &str) -> Option<Self> {
-        Some(match name {
-            "memory" => Resource::Memory,
-            "cpu" => Resource::Cpu,
-            "cores" => Resource::Cores,
-            "disk" => Resource::Disk,
-            _ => return None,
-        })
+        Resource::ALL.into_iter().find(|resource| resource.name() == name)
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Resource::Memory => "memory",
+            Resource::Cpu => "cpu",
+            Resource::Cores => "cores",
+            Resource::Disk => "disk",
+        }
     }
 
     /// Returns an amount with its unit, such as `600 MB`.

@@ -5,6 +5,8 @@
 
 mod constraints;
 
+pub use constraints::JobFeature;
+
 use super::fields::blocks::name_of;
 use super::fields::{FieldClass, JobLevel, differences, is_same, part_named, values_at};
 use crate::rows::Row;
