@@ -253,7 +253,8 @@ impl Volume {
         self.past_claims.remove(alloc);
     }
 
-    fn is_writable(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_writable(&self) -> bool {
         let is_writer =
             |mode: &str| matches!(mode, "single-node-writer" | "multi-node-single-writer" | "multi-node-multi-writer");
         match &*self.access_mode {
@@ -262,7 +263,8 @@ impl Volume {
         }
     }
 
-    fn has_room(&self, write: bool) -> bool {
+    #[doc(hidden)]
+    pub fn has_room(&self, write: bool) -> bool {
         match (&*self.access_mode, write) {
             ("single-node-writer", false) => !self.is_in_use(),
             ("single-node-reader-only", false) => self.read_allocs.is_empty(),

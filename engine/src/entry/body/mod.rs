@@ -9,6 +9,8 @@ pub mod alloc;
 pub mod cluster;
 pub mod deployment;
 pub mod details;
+#[doc(hidden)]
+pub mod equipment;
 pub mod eval;
 pub mod job;
 pub mod misc;

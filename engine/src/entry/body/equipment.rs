@@ -1,0 +1,76 @@
+//! The devices, cores and storage that nodes offer, and what an allocation was given of them.
+
+use super::details::AllocPort;
+use crate::entry::wire::{Pairs, Wire, WireText, wire_struct};
+use crate::evidence::msgpack::{Reader, Result, Token};
+
+/// A floating-point number.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct WireFloat(pub f64);
+
+impl<'a> Wire<'a> for WireFloat {
+    fn read(reader: &mut Reader<'a>) -> Result<Self> {
+        // Evidence in JSON has a whole number as an integer.
+        match reader.clone().token()? {
+            Token::Float(number) => reader.skip().map(|()| WireFloat(number)),
+            _ => reader.int().map(|number| WireFloat(number as f64)),
+        }
+    }
+}
+
+wire_struct! {
+    NodeCpu {
+        reservable_cores: Vec<i64> = "ReservableCpuCores",
+        reserved_cores: Vec<i64> = "ReservedCpuCores",
+    }
+    /// The devices of one model on one node.
+    OfferedDevice {
+        vendor: WireText<'a> = "Vendor",
+        kind: WireText<'a> = "Type",
+        model: WireText<'a> = "Name",
+        instances: Vec<DeviceInstance<'a>> = "Instances",
+        attributes: Pairs<WireText<'a>, DeviceAttribute<'a>> = "Attributes",
+    }
+    DeviceInstance {
+        id: WireText<'a> = "ID",
+        is_healthy: bool = "Healthy",
+        description: WireText<'a> = "HealthDescription",
+    }
+    /// Only one of the four values is set.
+    DeviceAttribute {
+        float: Option<WireFloat> = "Float",
+        int: Option<i64> = "Int",
+        text: Option<WireText<'a>> = "String",
+        flag: Option<bool> = "Bool",
+        unit: WireText<'a> = "Unit",
+    }
+    NodePlugin {
+        is_healthy: bool = "Healthy",
+        description: WireText<'a> = "HealthDescription",
+        limits: PluginLimits<'a> = "NodeInfo",
+    }
+    PluginLimits {
+        max_volumes: i64 = "MaxVolumes",
+        topology: TopologyDetails<'a> = "AccessibleTopology",
+    }
+    TopologyDetails {
+        segments: Pairs<WireText<'a>, WireText<'a>> = "Segments",
+    }
+    /// What a CSI volume or a dynamic host volume demands of its users.
+    VolumeTerms {
+        topologies: Vec<TopologyDetails<'a>> = "Topologies",
+        capabilities: Vec<super::volume::CapabilityBody<'a>> = "RequestedCapabilities",
+    }
+    TaskGrant {
+        networks: Vec<GrantedNetwork<'a>> = "Networks",
+        devices: Vec<GrantedDevices<'a>> = "Devices",
+    }
+    GrantedNetwork {
+        address: WireText<'a> = "IP",
+        static_ports: Vec<AllocPort<'a>> = "ReservedPorts",
+        dynamic_ports: Vec<AllocPort<'a>> = "DynamicPorts",
+    }
+    GrantedDevices {
+        ids: Vec<WireText<'a>> = "DeviceIDs",
+    }
+}
