@@ -84,6 +84,8 @@ pub(crate) use limits::DoctorQuestion;
 #[doc(hidden)]
 pub use problems::headline::ViewHeadline;
 pub(crate) use problems::identity::ProblemKey;
+#[doc(hidden)]
+pub use problems::node_table::{NodeTable, NodeTableRow};
 #[cfg(feature = "live")]
 pub(crate) use problems::output::OutputSource;
 #[doc(hidden)]
@@ -425,7 +427,8 @@ impl Subscriber for Doctor<'_> {
         let outdated = self.episodes.follow_operations(&self.tracker, self.now.index);
         self.tracker.touched.extend(outdated);
         self.episodes.note_placements(&entry);
-        let touched = targets::touched(&entry, &mut self.tracker);
+        let mut touched = targets::touched(&entry, &mut self.tracker);
+        touched.extend(self.episodes.outdated_runs(&entry));
         let mut agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
         if self.standings.is_some() {
             agenda.also_count(targets::parents_of_changed_runs(&entry));

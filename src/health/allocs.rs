@@ -46,6 +46,9 @@ pub struct TrackedAlloc {
     #[serde(skip)]
     pub check_verdict: CheckVerdict,
     pub ports: Box<[HeldPort]>,
+    /// The IDs of the devices that its tasks were given.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    pub devices: Box<[String]>,
     pub has_run: bool,
     pub tasks: Vec<TrackedTask>,
     /// How its job counts it; `None` if its job does not.
@@ -63,7 +66,7 @@ pub struct TrackedAlloc {
     pub(super) job: Option<Origin>,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HeldPort {
     pub number: i64,
     pub address: Box<str>,
@@ -200,8 +203,20 @@ impl TrackedAlloc {
     }
 
     fn describe(&mut self, details: &AllocDetails<'_>) {
-        let ports = details.resources.shared.ports.iter();
-        self.ports = ports.map(|port| HeldPort { number: port.number, address: (*port.address).into() }).collect();
+        let of_group = details.resources.shared.ports.iter().filter(|port| !port.is_shared);
+        let mut ports =
+            Vec::from_iter(of_group.map(|port| HeldPort { number: port.number, address: (*port.address).into() }));
+        let tasks = details.resources.tasks.0.iter().map(|(_, task)| task);
+        // The scheduler counts the ports of tasks only if the group has none.
+        if details.resources.shared.ports.is_empty() {
+            for network in tasks.clone().flat_map(|task| &task.networks) {
+                let own = network.static_ports.iter().chain(&network.dynamic_ports);
+                ports.extend(own.map(|port| HeldPort { number: port.number, address: (*network.address).into() }));
+            }
+        }
+        self.ports = ports.into();
+        self.devices =
+            tasks.flat_map(|task| &task.devices).flat_map(|model| &model.ids).map(ToString::to_string).collect();
         self.name = (*details.name).into();
     }
 

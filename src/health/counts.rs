@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::allocs::TrackedAlloc;
-use super::fit::Objection;
+use super::fit::NodeNeed;
 use super::hindsight::Doubt;
 use super::losses::{Loss, Recurrence};
 use super::nodes::TrackedNode;
@@ -433,7 +433,7 @@ impl JobAllocs {
             node.takes_work
                 && needs
                     .objections(node)
-                    .all(|objection| matches!(objection, Objection::Driver(name) if is_broken(name)))
+                    .all(|objection| matches!(objection, NodeNeed::Driver(name) if is_broken(name)))
         });
         let has_changed = if is_wanted { group.nodes.insert(id.clone()) } else { group.nodes.remove(id) };
         if is_wanted && slot.is_none_or(|slot| slot.count.working == 0) {

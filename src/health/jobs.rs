@@ -16,7 +16,7 @@ use super::{HealthRecord, Mark};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::model::needs::JobNeeds;
-use crate::model::statuses::{HasStatus, JobStatus};
+use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -198,7 +198,9 @@ impl HealthRecord {
             } else if !job.parent().is_some_and(is_counted) {
                 self.note_run_end(job, state);
             }
-            if !job.stop && !is_finished_run(job) {
+            // A sysbatch run that finds no node is dead at once.
+            let is_unplaced = || job.job_type().is_on_every_node() && state.allocs_of(&job.key).next().is_none();
+            if !job.stop && (!is_finished_run(job) || is_unplaced()) {
                 self.load_evals(job, state, stored);
             }
             if !is_finished_run(job) {

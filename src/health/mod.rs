@@ -9,6 +9,7 @@
 //! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
 //! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail.
+//! - `fit/` compares what a group needs with what a node has.
 //!
 //! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
 //! snapshot shows of the past. A ledger stores the record in its checkpoints, within the limits of `checkpoint.rs`.
@@ -238,6 +239,9 @@ impl HealthRecord {
 
     /// Notes where an allocation runs, and whether it runs on after it was told to stop.
     fn locate(&mut self, before: Option<&Alloc>, after: Option<&Alloc>) {
+        if let Some(node) = after.or(before).and_then(|alloc| self.nodes.get_mut(&alloc.node_id)) {
+            node.usage.take();
+        }
         match [before, after].map(|alloc| alloc.filter(|alloc| !alloc.is_client_terminal())) {
             [None, Some(alloc)] => _ = self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone()),
             [Some(Alloc { id, node_id: node, .. }), None] => {

@@ -1,11 +1,14 @@
 //! A node's properties, and what its last ten events say.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::Mark;
 use super::capacity::NodeCapacity;
+use super::fit::equipment::NodeEquipment;
+use super::fit::usage::NodeUsage;
 use super::stored::StoredValues;
 use crate::acts::node_changes::{is_version, shown_meta};
 pub use crate::acts::node_events::{NodeTurn, NodeTurnKind};
@@ -23,6 +26,8 @@ pub struct TrackedNode {
     pub datacenter: String,
     pub pool: Arc<str>,
     pub takes_work: bool,
+    /// The word that says why the node takes no work, such as `down` or `draining`.
+    pub standing: String,
     /// True if it is down or disconnected.
     pub is_down: bool,
     /// The last entry by which its client was back, after the node had been down or disconnected.
@@ -39,12 +44,10 @@ pub struct TrackedNode {
     pub drivers: Vec<NodeDriver>,
     /// The name and ID of each.
     pub host_volumes: Arc<[(Arc<str>, Arc<str>)]>,
-    pub read_only_volumes: Vec<String>,
-    /// Such as `bridge` and `cni/blue`.
-    pub network_modes: Vec<String>,
-    pub host_networks: Vec<String>,
-    /// Such as `22,8000-8100`.
-    reserved_ports: String,
+    pub equipment: NodeEquipment,
+    /// Caches what the node's allocations hold, until one of them changes.
+    #[serde(skip)]
+    pub usage: OnceCell<NodeUsage>,
     /// Oldest first.
     pub turns: Vec<NodeTurn>,
 }
@@ -98,7 +101,8 @@ impl TrackedNode {
         let details: NodeDetails<'_> = value.read();
         let (versions, drivers) = (versions(&details), drivers(node.indexes.modify, &details));
         let (version_count, traits) = (versions.len(), traits(node, &details, versions));
-        let NodeDetails { name, datacenter, class, attributes, meta, reserved, resources, host_volumes, .. } = details;
+        let equipment = NodeEquipment::of(&details);
+        let NodeDetails { name, datacenter, class, attributes, meta, .. } = details;
         let own = [
             ("unique.id", node.id.to_string().into()),
             ("unique.name", name.clone()),
@@ -112,8 +116,6 @@ impl TrackedNode {
             properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
         }
         properties.sort();
-        let read_only = host_volumes.0.iter().filter(|(_, volume)| volume.is_read_only);
-        let addresses = resources.networks.iter().flat_map(|network| &network.addresses);
         TrackedNode {
             name: if name.is_empty() { short(&node.id) } else { name.into() },
             datacenter: datacenter.into(),
@@ -121,6 +123,7 @@ impl TrackedNode {
             takes_work: node.status() == NodeStatus::Ready
                 && NodeEligibility::of(node) != NodeEligibility::Ineligible
                 && node.drain.is_none(),
+            standing: standing(node).to_owned(),
             is_down: node.status().is_lost(),
             contact_regained: None,
             is_ineligible: NodeEligibility::of(node) == NodeEligibility::Ineligible,
@@ -130,10 +133,8 @@ impl TrackedNode {
             version_count,
             drivers,
             host_volumes: node.host_volumes.clone(),
-            read_only_volumes: read_only.map(|(name, _)| name.to_string()).collect(),
-            network_modes: resources.modes.iter().map(|network| network.mode.to_string()).collect(),
-            host_networks: addresses.map(|address| address.alias.to_string()).collect(),
-            reserved_ports: reserved.networks.ports.into(),
+            equipment,
+            usage: OnceCell::new(),
             turns: node.events.iter().filter_map(|event| node_events::turn(node, event, stored)).collect(),
         }
     }
@@ -141,6 +142,10 @@ impl TrackedNode {
     pub fn property(&self, name: &str) -> Option<&str> {
         let at = self.properties.values.binary_search_by(|(key, _)| (**key).cmp(name)).ok()?;
         self.properties.values.get(at).map(|(_, value)| &**value)
+    }
+
+    pub fn property_names(&self) -> impl Iterator<Item = &str> {
+        self.properties.values.iter().map(|(name, _)| &**name)
     }
 
     /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.
@@ -169,14 +174,6 @@ impl TrackedNode {
         !self.drivers.is_empty() && self.drivers.iter().all(|driver| !self.can_run(&driver.name))
     }
 
-    pub fn reserves(&self, port: i64) -> bool {
-        self.reserved_ports.split(',').any(|range| {
-            let (first, last) = range.split_once('-').unwrap_or((range, range));
-            first.trim().parse().is_ok_and(|first: i64| first <= port)
-                && last.trim().parse().is_ok_and(|last: i64| port <= last)
-        })
-    }
-
     /// The last event by which it began to take work.
     pub fn last_arrival(&self) -> Option<NodeTurn> {
         self.last(&[
@@ -196,6 +193,14 @@ impl TrackedNode {
     pub fn silences(&self) -> impl Iterator<Item = Mark> {
         let absences = self.turns.split(|turn| turn.kind == NodeTurnKind::Returned);
         absences.filter_map(|turns| Some(turns.iter().find(|turn| turn.kind == NodeTurnKind::MissedHeartbeat)?.at))
+    }
+}
+
+fn standing(node: &Node) -> &str {
+    match node.drain {
+        _ if node.status() != NodeStatus::Ready => node.status.as_str(),
+        Some(_) => "draining",
+        None => node.eligibility.as_str(),
     }
 }
 
@@ -224,7 +229,8 @@ fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
         name: name.to_string(),
         is_detected: driver.is_detected,
         is_healthy: driver.is_healthy,
-        description: (driver.is_detected && !driver.is_healthy).then(|| message(&driver.description)).flatten(),
+        description:
+            (!driver.is_healthy && !driver.description.is_empty()).then(|| message(&driver.description)).flatten(),
         updated: Mark::of_go_time(written, driver.updated),
     }));
     drivers.sort_by(|a, b| a.name.cmp(&b.name));

@@ -21,8 +21,8 @@ use crate::model::needs::JobNeeds;
 use crate::model::statuses::{HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::JobKey;
 
-/// Finished runs are most of a large state, and no check looks into them.
-pub(super) fn is_finished_run(job: &Job) -> bool {
+/// Finished runs are most of a large state, and only those that found no node are examined.
+pub fn is_finished_run(job: &Job) -> bool {
     job.status() == JobStatus::Dead && !job.parent_id.is_empty()
 }
 
@@ -168,7 +168,8 @@ impl HealthRecord {
     /// Finds the jobs that now should run on the node, or should not.
     pub(super) fn node_changed(&mut self, node: &Id, state: &State) {
         for job in Vec::from_iter(self.system_jobs.iter().filter_map(|key| state.job(key))) {
-            if self.cover(job, node) {
+            // A job that belongs on no node has a problem, which depends on the nodes that it does not fit too.
+            if self.cover(job, node) || self.job(&job.key).allocs.groups.iter().all(|group| group.nodes.is_empty()) {
                 self.changes.jobs.push(job.key.clone());
             }
         }

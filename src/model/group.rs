@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::constraints::DistinctRule;
 use super::{JobModel, TaskModel};
 use crate::rows::Row;
 
@@ -70,11 +69,5 @@ impl<'j> GroupModel<'j> {
     fn devices(self) -> BTreeMap<&'j str, &'j Row> {
         let devices = self.tasks().map(|task| (task.name(), &task.row()["Resources"]["Devices"]));
         devices.filter(|(_, devices)| !devices.is_empty()).collect()
-    }
-
-    /// Returns true if a node can hold only one allocation of the group.
-    pub fn is_one_for_each_node(self) -> bool {
-        self.job.distinct_rules(self.name()).iter().any(|rule| matches!(rule, DistinctRule::Hosts { .. }))
-            || self.static_ports().next().is_some()
     }
 }

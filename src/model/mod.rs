@@ -16,6 +16,7 @@
 pub mod checks;
 pub mod constraints;
 pub mod derived;
+pub mod devices;
 pub mod fields;
 mod group;
 pub mod inputs;

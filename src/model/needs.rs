@@ -4,8 +4,9 @@ use jiff::SignedDuration;
 
 use super::TaskStage;
 use super::checks::GroupChecks;
-use super::constraints::{Constraint, DistinctProperty, is_glob_match};
-use super::networks::NetworkNeeds;
+use super::constraints::{Constraint, DistinctHosts, DistinctProperty, is_glob_match};
+use super::devices::DeviceNeed;
+use super::networks::{NetworkNeeds, PortNeeds};
 use super::settings::DEFAULT_HEALTHY_DEADLINE;
 use crate::entry::body::details::{GroupDetails, JobDetails, RequestedVolume};
 use crate::entry::wire::Wire;
@@ -25,7 +26,10 @@ pub struct GroupNeeds {
     pub pool: String,
     pub constraints: Vec<Constraint>,
     pub distinct: Vec<DistinctProperty>,
+    pub distinct_hosts: Option<DistinctHosts>,
     pub tasks: Vec<TaskNeeds>,
+    pub devices: Vec<DeviceNeed>,
+    pub ports: PortNeeds,
     pub networks: NetworkNeeds,
     /// Nomad judges a group without a network by the network of the group that it happened to place before.
     pub borrowed_networks: NetworkNeeds,
@@ -40,8 +44,6 @@ pub struct GroupNeeds {
     pub checks: GroupChecks,
     /// A deployment waits for its checks, and not only for its tasks.
     pub is_judged_by_checks: bool,
-    /// Devices and CSI volumes exclude nodes too, by rules that only Nomad knows.
-    pub has_other_needs: bool,
 }
 
 #[derive(Debug)]
@@ -54,8 +56,12 @@ pub struct TaskNeeds {
 #[derive(Debug)]
 pub struct VolumeNeed {
     pub source: String,
-    is_per_alloc: bool,
+    pub is_per_alloc: bool,
     pub is_read_only: bool,
+    pub is_sticky: bool,
+    /// The modes are empty if the job does not give them.
+    pub access_mode: String,
+    pub attachment_mode: String,
 }
 
 impl JobNeeds {
@@ -98,6 +104,11 @@ impl JobNeeds {
 }
 
 impl VolumeNeed {
+    /// Returns the name of the volume that the allocation with this number needs.
+    pub fn name_for(&self, number: i64) -> String {
+        if self.is_per_alloc { format!("{}[{number}]", self.source) } else { self.source.clone() }
+    }
+
     pub fn is_met_by(&self, name: &str) -> bool {
         name.strip_prefix(&*self.source)
             .is_some_and(|rest| if self.is_per_alloc { rest.starts_with('[') } else { rest.is_empty() })
@@ -120,6 +131,9 @@ impl GroupNeeds {
                 source: volume.source.to_string(),
                 is_per_alloc: volume.is_per_alloc,
                 is_read_only: volume.is_read_only,
+                is_sticky: volume.is_sticky,
+                access_mode: volume.access_mode.to_string(),
+                attachment_mode: volume.attachment_mode.to_string(),
             };
             let mut needs = Vec::from_iter(volumes.map(need));
             needs.sort_by(|a, b| a.source.cmp(&b.source));
@@ -145,7 +159,11 @@ impl GroupNeeds {
                 _ => DEFAULT_HEALTHY_DEADLINE,
             },
             has_manual_health: group.update.health_check == "manual",
-            has_other_needs: !csi_volumes.is_empty() || group.tasks.iter().any(|task| task.resources.devices.0),
+            distinct_hosts: DistinctHosts::of(&job.constraints, &group.constraints),
+            devices: group.tasks.iter().flat_map(|task| &task.resources.devices).map(DeviceNeed::of).collect(),
+            ports: PortNeeds::of(
+                group.networks.iter().chain(group.tasks.iter().flat_map(|task| &task.resources.networks)),
+            ),
             networks: NetworkNeeds::of(group.networks.iter()),
             borrowed_networks: NetworkNeeds::of(lenders.iter().flat_map(|other| &other.networks)),
             host_volumes,

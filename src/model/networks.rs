@@ -1,4 +1,4 @@
-//! The networks that a group needs and that not every node has.
+//! The networks and the ports that a group needs.
 
 use crate::entry::body::details::RequestedNetwork;
 
@@ -18,6 +18,35 @@ impl NetworkNeeds {
             }
             let names = network.static_ports.iter().chain(&network.dynamic_ports).map(|port| &*port.host_network);
             needs.host_networks.extend(names.filter(|name| !["", "default"].contains(name)).map(str::to_owned));
+        }
+        needs.host_networks.sort();
+        needs.host_networks.dedup();
+        needs
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct PortNeeds {
+    /// The static ports, apart from those that other allocations may share.
+    pub fixed: Vec<StaticPort>,
+    pub dynamic: usize,
+}
+
+#[derive(Debug)]
+pub struct StaticPort {
+    pub number: i64,
+    pub host_network: String,
+}
+
+impl PortNeeds {
+    pub(super) fn of<'n>(networks: impl Iterator<Item = &'n RequestedNetwork<'n>>) -> Self {
+        let mut needs = PortNeeds::default();
+        for network in networks {
+            needs.dynamic += network.dynamic_ports.len();
+            for port in network.static_ports.iter().filter(|port| !port.is_shared) {
+                let host_network = if port.host_network.is_empty() { "default" } else { &port.host_network };
+                needs.fixed.push(StaticPort { number: port.number, host_network: host_network.to_owned() });
+            }
         }
         needs
     }

@@ -41,20 +41,6 @@ fn a_task_is_found_only_in_its_own_group() {
 }
 
 #[test]
-fn a_static_port_or_distinct_hosts_allows_one_allocation_on_a_node() {
-    let networks = json!([{"ReservedPorts": [{"Value": 80}]}]);
-    for (group, expected) in [
-        (json!({"Networks": networks}), true),
-        (json!({"Tasks": [{"Resources": {"Networks": networks}}]}), true),
-        (json!({"Constraints": [{"Operand": "distinct_hosts"}]}), true),
-        (json!({"Networks": [{"DynamicPorts": [{"Label": "http"}]}]}), false),
-    ] {
-        let row = job_with(group);
-        assert_eq!(JobModel::of(&row).groups().next().unwrap().is_one_for_each_node(), expected, "{row:?}");
-    }
-}
-
-#[test]
 fn an_image_without_a_fixed_tag_is_pulled_at_each_start() {
     for (image, expected) in [("web:1", false), ("web:latest", true), ("hub:5000/web", true), ("web:${TAG}", true)] {
         let row = job_with(json!({"Tasks": [{"Config": {"image": image}}]}));

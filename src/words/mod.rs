@@ -8,6 +8,7 @@
 mod acts;
 mod changes;
 mod event;
+mod needs;
 mod operations;
 mod placement;
 mod restores;

@@ -1,7 +1,6 @@
 //! The node whose drain or ineligibility has left a job without room.
 
 use super::AdviceInputs;
-use super::room::Footprint;
 use super::symptoms::JobSymptoms;
 use crate::acts::{message, short};
 use crate::doctor::causes::cause::ProblemCause;
@@ -73,7 +72,6 @@ fn drain_message(node: CheckedNode<'_>) -> Option<String> {
 }
 
 fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
-    let Some(spec) = job.spec() else { return false };
     let needs = job.needs();
     job.unplaced_group().is_some()
         && job.groups_below_count().all(|group| {
@@ -82,7 +80,8 @@ fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
             let held = here.filter(|alloc| !alloc.is_terminal()).count() as i64;
             let missing = group.count - job.counts(&group.name).placed();
             needs.has_known_constraints(node.tracked)
-                && Footprint::new(job, spec, needs).room_on(node) >= missing.saturating_add(held)
+                && job.with_next_alloc(job.row.origin, &group.name, |next| next.room_on(node)).unwrap_or(0)
+                    >= missing.saturating_add(held)
         })
 }
 

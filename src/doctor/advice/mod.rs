@@ -1,7 +1,7 @@
 //! What a person should do about a problem: at most one Nomad command for each job, and hints. raftscope runs nothing.
 //!
 //! 1. `situation.rs` turns a job and all its open problems into plain data, with the help of `revert.rs`,
-//!    `eligibility.rs`, `stalled.rs`, `stopped.rs` and `room.rs`. These modules only observe.
+//!    `eligibility.rs`, `stalled.rs` and `stopped.rs`. These modules only observe.
 //! 2. `decision.rs` chooses the repair and the hints from that data alone. If the evidence lacks a table on which the
 //!    repair depends, `precautions.rs` makes a hint of it.
 //! 3. `steps.rs` words the choice as commands and sentences.
@@ -16,7 +16,6 @@ mod eligibility;
 mod precautions;
 mod prerequisites;
 mod revert;
-mod room;
 mod situation;
 mod stalled;
 mod steps;

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use foldhash::HashMap;
 
 use super::AdviceInputs;
-use super::room::Footprint;
 use super::symptoms::JobSymptoms;
 use super::versions::{VersionRecord, changes_without_counts};
 use crate::acts::job_changes::JobChange;
@@ -173,7 +172,7 @@ fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &VersionRecord<'_
     symptoms.is_collected()
         || job.unsettled.iter().any(|alloc| versions.shows_failure(*alloc))
         || symptoms.current().any(|symptom| match symptom {
-            Symptom::Unplaceable(_) => has_failed_placement(job, versions),
+            Symptom::Unplaceable(symptom) => symptom.runs_nowhere || has_failed_placement(job, versions),
             Symptom::DeploymentFailed(_) | Symptom::DeploymentStalled(_) => {
                 job.deployments().pop().is_some_and(|last| last.job_version >= deployed.version)
             }
@@ -286,15 +285,15 @@ impl Comparison<'_, '_> {
             return !is_unplaced;
         }
         inputs.reads_nodes = true;
-        let needs = job.cluster.stored.needs(self.good.origin);
-        let Some(needs) = needs.groups() else { return false };
-        self.good.groups.iter().zip(needs).all(|(group, needs)| {
+        self.good.groups.iter().all(|group| {
             let wanted = job.group(&group.name).unwrap_or(group).count;
             let count = if is_unplaced { wanted } else { job.counts(&group.name).placed().max(1).min(wanted) };
-            let footprint = Footprint::new(job, self.old, needs);
             // A system job cannot move to another node, so it must fit wherever it works now.
             let mut hosts = job.tracked.allocs.working_on.keys().filter_map(|id| job.cluster.node(id));
-            footprint.fits(count) && (!job.is_on_every_node() || hosts.all(|node| footprint.room_on(node) > 0))
+            let fits = job.with_next_alloc(self.good.origin, &group.name, |next| {
+                next.has_room_for(count) && (!job.is_on_every_node() || hosts.all(|node| next.room_on(node) > 0))
+            });
+            fits.unwrap_or(false)
         })
     }
 

@@ -5,7 +5,6 @@ use foldhash::HashSet;
 use super::AdviceInputs;
 use super::eligibility::IneligibleNode;
 use super::revert::RevertCandidate;
-use super::room::Footprint;
 use super::stalled::StalledTasks;
 use super::stopped::StoppedJob;
 use super::symptoms::JobSymptoms;
@@ -196,8 +195,7 @@ fn group_lacks_room<'e>(job: &'e CheckedJob<'e>, group: &TaskGroup) -> bool {
     let live = job.rows().filter(|alloc| alloc.task_group == group.name && !alloc.is_terminal());
     let staying = live.filter(|alloc| job.cluster.node(&alloc.node_id).is_some_and(|node| !node.takes_work())).count();
     let needed = group.count.saturating_sub(staying as i64);
-    let Some(spec) = job.spec() else { return false };
-    job.needs().group(&group.name).is_some_and(|needs| !Footprint::new(job, spec, needs).fits(needed))
+    job.with_next_alloc(job.row.origin, &group.name, |next| !next.has_room_for(needed)).unwrap_or(false)
 }
 
 fn lacks_evaluation(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {

@@ -11,8 +11,9 @@ use super::evidence::CauseEvidence;
 use super::room::has_no_room;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::failures::FailingTask;
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, first_refused_group};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::absence;
+use crate::doctor::cluster::refusal::RefusedGroup;
 use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::nodes::TrackedNode;
@@ -150,7 +151,7 @@ fn undoes(job: &CheckedJob<'_>, later: u64, update: u64, class: FieldClass) -> b
 pub fn is_undone<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> bool {
     let (Some(unplaced), Some(undone)) = (&job.tracked.unplaced, time_of_undoing(job, cause)) else { return false };
     let lacks_room =
-        || cause.version.is_none() && first_refused_group(job).is_some_and(|group| has_no_room(job, &group));
+        || cause.version.is_none() && RefusedGroup::first_of(job).is_some_and(|group| has_no_room(job, &group));
     cause.index < undone.index
         && job.cluster.has_passed(TIME_TO_PLACE, undone)
         && (undone.index < unplaced.last.index || lacks_room())

@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::job_name;
-use crate::acts::placement::{Obstacle, UnplacedGroup};
-use crate::doctor::cluster::job::{CheckedJob, first_refused_group};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::refusal::RefusedGroup;
 use crate::doctor::cluster::view::CheckedNode;
-use crate::fsm::row::Alloc;
+use crate::fsm::table::TableName;
 use crate::health::Mark;
+use crate::health::fit::need::Need;
 use crate::health::thresholds::FAIL_AFTER;
 use crate::model::resources::Resource;
 use crate::types::JobKey;
@@ -51,16 +52,13 @@ impl FreeRoom {
 
     fn measure<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
         let cluster = job.cluster;
-        let group = first_refused_group(job)?;
-        let resource = scarce_resource(job, &group)?;
-        let mut nodes = suitable_nodes(job, &group.name);
-        nodes.retain(|node| node.tracked.capacity.of(resource) > 0);
-        if job.is_on_every_node() {
-            let is_current = |alloc: &Alloc| {
-                alloc.job_key == job.row.key && !alloc.is_terminal() && !job.tracked.allocs.outdated.contains(&alloc.id)
-            };
-            nodes.retain(|node| !node.occupants().any(is_current) && lacks(job, &group.name, *node, resource));
-        }
+        let group = RefusedGroup::first_of(job)?;
+        let resource = group.scarce_resource()?;
+        let mut nodes = suitable_nodes(job, &group.name, resource);
+        nodes.retain(|one| {
+            one.node.tracked.capacity.of(resource) > 0 && (one.lacks_resource || !job.is_on_every_node())
+        });
+        let nodes = Vec::from_iter(nodes.into_iter().map(|one| one.node));
         let roomiest = nodes.iter().min_by_key(|node| (Reverse(node.free(resource)), &node.tracked.name))?;
         let mut holders = holders(&nodes, resource);
         let others = holders.split_off(holders.len().min(MAX_HOLDERS));
@@ -103,40 +101,29 @@ impl FreeRoom {
     }
 }
 
-fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedNode<'e>> {
-    let needs = job.needs();
-    let Some(needs) = needs.group(group) else { return Vec::new() };
-    job.cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)).collect()
+/// A node that would take the group if it were empty.
+struct SuitableNode<'e> {
+    node: CheckedNode<'e>,
+    lacks_resource: bool,
 }
 
-fn lacks(job: &CheckedJob<'_>, group: &str, node: CheckedNode<'_>, resource: Resource) -> bool {
-    job.cluster.stored.demand(job.row.origin, &group.into()).is_some_and(|demand| node.lacks(demand, resource))
-}
-
-/// Returns the resource that the group lacks. The scheduler records no new reason when it blocks an evaluation again, so
-/// if every suitable node has arrived since the last reason, the nodes themselves must show it.
-pub fn scarce_resource<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> Option<Resource> {
-    if group.lacks_room() {
-        return exhausted_resource(group.obstacles.first()?);
-    }
-    let evaluated = job.tracked.unplaced.as_ref()?.last.index;
-    let nodes = suitable_nodes(job, &group.name);
-    if nodes.is_empty()
-        || !nodes.iter().all(|node| node.tracked.last_arrival().is_some_and(|turn| turn.at.index > evaluated))
-    {
-        return None;
-    }
-    Resource::ALL.into_iter().find(|resource| nodes.iter().all(|node| lacks(job, &group.name, *node, *resource)))
+fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, resource: Resource) -> Vec<SuitableNode<'e>> {
+    job.cluster.state.depend_on(TableName::Allocs);
+    let nodes = job.with_next_alloc(job.row.origin, group, |next| {
+        Vec::from_iter(job.cluster.nodes().filter(|node| next.may_be_wanted_on(*node)).filter_map(|node| {
+            let fit = next.compare(node);
+            let lacks_resource =
+                fit.unmet.iter().any(|own| matches!(own.need, Need::Resource { name, .. } if *name == resource));
+            fit.is_usable().then_some(SuitableNode { node, lacks_resource })
+        }))
+    });
+    nodes.unwrap_or_default()
 }
 
 /// Returns true if no suitable node has enough of the scarce resource now.
-pub fn has_no_room<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> bool {
-    let Some(resource) = scarce_resource(job, group) else { return false };
-    suitable_nodes(job, &group.name).into_iter().all(|node| lacks(job, &group.name, node, resource))
-}
-
-pub fn exhausted_resource(obstacle: &Obstacle) -> Option<Resource> {
-    if let Obstacle::Exhausted { resource, .. } = obstacle { Resource::named(resource) } else { None }
+pub fn has_no_room<'e>(job: &'e CheckedJob<'e>, group: &RefusedGroup) -> bool {
+    let Some(resource) = group.scarce_resource() else { return false };
+    suitable_nodes(job, &group.name, resource).iter().all(|one| one.lacks_resource)
 }
 
 /// Returns the jobs on these nodes, the largest first.

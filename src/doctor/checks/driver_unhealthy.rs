@@ -67,7 +67,7 @@ impl Check for DriverUnhealthy {
             let states = NameList::of(drivers.iter().map(|driver| BrokenDriver {
                 name: driver.name.clone(),
                 is_detected: driver.is_detected,
-                description: driver.description.clone(),
+                description: if driver.is_detected { driver.description.clone() } else { None },
             }));
             let text = states.to_string();
             let error = SharedError::reported(&text, &node.cluster.error(&text), &[&node.tracked.name]);

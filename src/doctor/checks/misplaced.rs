@@ -1,14 +1,15 @@
 //! An allocation runs on a node that its job's pool, datacenters or constraints exclude.
 
-use super::support::unfit_node::UnfitNode;
+use super::support::obstacles::UnfitNode;
 use super::*;
 use crate::fsm::table::TableName;
+use crate::health::fit::need::{Hurdle, Need};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Misplaced {
     count: usize,
     /// The node of the first of these allocations, and why it does not fit.
-    unfit: UnfitNode,
+    unfit: Option<UnfitNode>,
 }
 
 impl Check for Misplaced {
@@ -28,9 +29,12 @@ impl Check for Misplaced {
             .alloc(id)
             .filter(|_| cluster.has_lasted(if is_rolled_out { WARN_AFTER } else { TIME_TO_PLACE }, since))?;
         let (node, needs) = (cluster.node(&first.node_id)?, job.tracked.needs.as_ref()?.group(&first.task_group)?);
-        let objection = needs.exclusion(node.tracked)?;
+        needs.exclusion(node.tracked)?;
         found(move || {
-            Diagnosis::new(since, Misplaced { count: misplaced.len(), unfit: UnfitNode::of(node.tracked, objection) })
+            let unfit = UnfitNode::of(job, &first.task_group, node, |unmet| {
+                unmet.hurdle() == Hurdle::Excluded || matches!(unmet.need, Need::Feature { .. })
+            });
+            Diagnosis::new(since, Misplaced { count: misplaced.len(), unfit })
                 .extent(misplaced.len())
                 .about(job, JobInquiry::Misplacement(first))
                 .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
@@ -44,6 +48,6 @@ impl Check for Misplaced {
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        Some(self.unfit.words(tense))
+        Some(self.unfit.as_ref()?.words(tense))
     }
 }

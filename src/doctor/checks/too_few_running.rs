@@ -1,11 +1,13 @@
 //! Less works than a job asks for, and no other check says why. This is what finds the faults that have no check.
 
-use super::support::unfit_node::UnfitNode;
+use super::support::obstacles::UnfitNode;
 use super::support::waits::AllocWait;
 use super::*;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
-use crate::health::fit::Objection;
+use crate::health::fit::NodeNeed;
+use crate::health::fit::need::Hurdle;
+use crate::health::recount::is_finished_run;
 use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -83,7 +85,7 @@ impl Check for TooFewRunning {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        if job.row.stop || job.row.is_parent() {
+        if job.row.stop || job.row.is_parent() || (job.is_on_every_node() && is_finished_run(job.row)) {
             return None;
         }
         let starting = Vec::from_iter(job.starting().filter(|alloc| is_needed(job, *alloc)));
@@ -196,8 +198,12 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         pending.and_then(|eval| cluster.delay_of(eval)).filter(|due| !cluster.has_come(*due)).and_then(|due| due.time);
     let nodes = NameList::of(absent.iter().map(|node| cluster.former_name(node)));
     let deployment = job.deployments().pop().filter(|last| last.is_active() || job.has_failed_deployment());
-    let wait = match (objection, due, pending, deployment) {
-        (Some((node, objection)), ..) => PlacementWait::Node(UnfitNode::of(node.tracked, objection)),
+    // An evaluation that is under way can still make room by preemption.
+    let unfit = node
+        .zip(group)
+        .and_then(|(node, group)| UnfitNode::of(job, group, node, |unmet| !is_busy || unmet.hurdle() != Hurdle::Full));
+    let wait = match (unfit, due, pending, deployment) {
+        (Some(unfit), ..) => PlacementWait::Node(unfit),
         // An evaluation places nothing for a deployment that has failed or is paused.
         (.., Some(halted))
             if halted.status() == DeploymentStatus::Failed || halted.status() == DeploymentStatus::Paused =>
@@ -212,7 +218,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         _ => PlacementWait::Nothing,
     };
     let broken = objection
-        .filter(|(_, objection)| matches!(objection, Objection::Driver(_)))
+        .filter(|(_, objection)| matches!(objection, NodeNeed::Driver(_)))
         .map(|(node, _)| node.tracked.name.clone());
     // An evaluation can come a moment after the loss that it answers.
     let effect = if !is_busy && job.short_since().is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {

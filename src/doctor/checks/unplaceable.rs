@@ -1,16 +1,21 @@
 //! The scheduler finds no node for a task group.
 
+mod nowhere;
+
 use super::support::obstacles::Obstacles;
 use super::*;
-use crate::acts::placement::{self, Obstacle, UnplacedGroup};
-use crate::doctor::cluster::errors::SchedulerFilter;
-use crate::health::fit::Objection;
+use crate::acts::placement::UnplacedGroup;
+use crate::doctor::cluster::refusal::RefusedGroup;
+use crate::health::fit::NodeNeed;
 use crate::model::resources::Resource;
-use crate::model::statuses::{DeploymentStatus, HasStatus};
+use crate::model::statuses::{DeploymentStatus, HasJobType, HasStatus, JobStatus, JobType};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {
     pub(in crate::doctor) obstacles: Obstacles,
+    /// True for a system or sysbatch job that fits no node, although no evaluation has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::doctor) runs_nowhere: bool,
 }
 
 impl Check for Unplaceable {
@@ -20,76 +25,15 @@ impl Check for Unplaceable {
         quotes_nodes: true,
         ..CheckInfo::new(
             "unplaceable",
-            "a group that fits no node, with the resource, constraint or driver, or the holder of the port \
-                    or volume. A reason that later acts have outdated is marked as old",
+            "a group that fits no node, with [what it needs and what the nearest nodes have](#a-job-that-cannot-be-placed)",
         )
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let unplaced = job.tracked.unplaced.as_ref().filter(|_| !job.row.stop)?;
-        let (cluster, last) = (job.cluster, unplaced.last.index);
-        let eval = cluster.state.eval(&unplaced.latest).or_else(|| cluster.state.eval(&unplaced.blocked))?;
-        let groups = move || placement::of_stored(eval.origin, cluster.stored);
-        // An evaluation reports no failure during a pause, because it does not try to place anything.
-        let is_paused_midway = || {
-            !job.tracked.allocs.outdated.is_empty()
-                && job.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Paused)
-        };
-        let is_given_up = || {
-            job.is_service()
-                && job.row.job_modify_index < last
-                && job.tracked.allocs.last_placed < last
-                && (job.unplaced_group().is_some() || is_paused_midway())
-        };
-        // Constraints are how a system job chooses its nodes. They do not explain why it lacks a node that fits.
-        let has_fitting_node = || {
-            let mut lacking =
-                job.tracked.allocs.groups.iter().flat_map(|group| group.lacking.keys().map(move |id| (group, id)));
-            let needs = job.needs();
-            job.rows().any(|alloc| !alloc.is_server_terminal())
-                || lacking.any(|(group, id)| {
-                    needs
-                        .group(&group.name)
-                        .zip(cluster.node(id))
-                        .is_some_and(|(needs, node)| needs.may_fit(node.tracked))
-                })
-        };
-        let only_filters = || has_fitting_node() && !groups().iter().any(UnplacedGroup::lacks_room);
-        if (unplaced.is_superseded && !is_given_up()) || (job.is_on_every_node() && only_filters()) {
+        if job.row.stop || is_outdated_run(job) {
             return None;
         }
-        found(move || {
-            let groups = groups();
-            let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
-            let is_queued =
-                groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
-            let since = unplaced.since;
-            let effect = if is_queued {
-                SymptomEffect::Queued { since }
-            } else if groups.iter().any(|group| cluster.state.known(|| is_hopeless(job, &group.name)) == Some(true)) {
-                SymptomEffect::Stuck
-            } else {
-                SymptomEffect::Unplaced { since }
-            };
-            let closest = groups.first().and_then(|group| group.obstacles.first());
-            let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
-            let with_canary = groups.iter().filter(|group| job.lacks_canary(&group.name) && is_crowded_out(group));
-            let setting = with_canary
-                .filter_map(|group| job.group(&group.name))
-                .find_map(|group| job.setting_of_group(job.row, &group.name, NomadReaction::NeedsRoomForCanary));
-            let obstacles = Obstacles::of(job, groups, unplaced.last);
-            let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
-            let mut diagnosis = Diagnosis::new(unplaced.since, Unplaceable { obstacles })
-                .effect(effect)
-                .decided_by(if matches!(effect, SymptomEffect::Stuck) { None } else { setting })
-                .with_error(error.map(|error| SharedError { is_distinctive: !is_queued, ..error }))
-                .about(job, JobInquiry::Placement)
-                .for_reason(format!("{reason} since {}", unplaced.since.index))
-                .in_eval(&eval.id);
-            diagnosis.needs = needed;
-            diagnosis.evidence.nodes = nodes;
-            if job.tracked.allocs.is_empty() { diagnosis } else { diagnosis.with_counts() }
-        })
+        refused(job).or_else(|| nowhere::check(job))
     }
 
     fn words(&self, tense: Tense) -> String {
@@ -97,14 +41,98 @@ impl Check for Unplaceable {
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
-        Some(self.obstacles.words(wording))
+        Some(self.obstacles.words(wording)).filter(|words| !words.is_empty())
     }
 }
 
-/// Returns true if other allocations are in the way, and not a requirement that the nodes fail to meet.
-fn is_crowded_out(group: &UnplacedGroup) -> bool {
-    let is_limit = |one| matches!(SchedulerFilter::of(one), Some(SchedulerFilter::Distinct | SchedulerFilter::Claims));
-    group.lacks_room() || group.obstacles.iter().any(|one| is_limit(one) || matches!(one, Obstacle::PortTaken { .. }))
+impl Unplaceable {
+    fn diagnosis<'e>(self, since: Mark) -> Diagnosis<'e> {
+        let obstacles = &self.obstacles;
+        let (error, needs, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
+        // The scheduler reports a failure before it places what does fit, so the first description may only quote it.
+        let extent = usize::from(obstacles.is_compared());
+        let mut diagnosis = Diagnosis { needs, ..Diagnosis::new(since, self) }.with_error(error).extent(extent);
+        diagnosis.evidence.nodes = nodes;
+        diagnosis
+    }
+}
+
+/// A sysbatch run that found no node is dead and is never tried again, so the success of a later run ends its problem.
+fn is_outdated_run(job: &CheckedJob<'_>) -> bool {
+    job.is_on_every_node()
+        && job.row.status() == JobStatus::Dead
+        && job
+            .row
+            .parent()
+            .is_some_and(|parent| job.cluster.health.job(&parent).runs().last_success > job.row.indexes.create)
+}
+
+fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+    let unplaced = job.tracked.unplaced.as_ref()?;
+    let (cluster, last) = (job.cluster, unplaced.last.index);
+    let eval = job.refusing_eval()?;
+    let groups = move || job.groups_refused_by(eval);
+    // An evaluation reports no failure during a pause, because it does not try to place anything.
+    let is_paused_midway = || {
+        !job.tracked.allocs.outdated.is_empty()
+            && job.current_deployment().is_some_and(|last| last.status() == DeploymentStatus::Paused)
+    };
+    let is_given_up = || {
+        job.is_service()
+            && job.row.job_modify_index < last
+            && job.tracked.allocs.last_placed < last
+            && (job.unplaced_group().is_some() || is_paused_midway())
+    };
+    // Constraints are how a system job chooses its nodes. They do not explain why it lacks a node that fits.
+    let has_fitting_node = || {
+        let mut lacking =
+            job.tracked.allocs.groups.iter().flat_map(|group| group.lacking.keys().map(move |id| (group, id)));
+        let needs = job.needs();
+        job.rows().any(|alloc| !alloc.is_server_terminal())
+            || lacking.any(|(group, id)| {
+                needs.group(&group.name).zip(cluster.node(id)).is_some_and(|(needs, node)| needs.may_fit(node.tracked))
+            })
+    };
+    let only_filters = || has_fitting_node() && !groups().iter().any(UnplacedGroup::lacks_room);
+    if (unplaced.is_superseded && !is_given_up()) || (job.is_on_every_node() && only_filters()) {
+        return None;
+    }
+    found(move || {
+        let groups = groups();
+        let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
+        let is_queued =
+            groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
+        let since = unplaced.since;
+        let effect = if is_queued {
+            SymptomEffect::Queued { since }
+        } else if (job.row.job_type() == JobType::System && nowhere::has_never_run(job))
+            || groups.iter().any(|group| cluster.state.known(|| is_hopeless(job, &group.name)) == Some(true))
+        {
+            SymptomEffect::Stuck
+        } else {
+            SymptomEffect::Unplaced { since }
+        };
+        let closest = groups.first().and_then(|group| group.obstacles.first());
+        let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
+        let with_canary = groups
+            .iter()
+            .filter(|group| job.lacks_canary(&group.name) && RefusedGroup::of(job, group).is_crowded_out());
+        let setting = with_canary
+            .filter_map(|group| job.group(&group.name))
+            .find_map(|group| job.setting_of_group(job.row, &group.name, NomadReaction::NeedsRoomForCanary));
+        let obstacles = Obstacles::of(job, groups, unplaced.last);
+        let mut diagnosis = Unplaceable { obstacles, runs_nowhere: false }
+            .diagnosis(since)
+            .effect(effect)
+            .decided_by(if matches!(effect, SymptomEffect::Stuck) { None } else { setting })
+            .about(job, JobInquiry::Placement)
+            .for_reason(format!("{reason} since {}", unplaced.since.index))
+            .in_eval(&eval.id);
+        if let Some(error) = &mut diagnosis.error {
+            error.is_distinctive &= !is_queued;
+        }
+        if job.tracked.allocs.is_empty() { diagnosis } else { diagnosis.with_counts() }
+    })
 }
 
 /// Returns true if new nodes cannot be expected to help, because no known node could take the group even if it were up,
@@ -131,10 +159,10 @@ fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
 }
 
 /// Returns true if the objection is about one of the properties by which an autoscaler tells its nodes apart.
-fn is_kind_of_node(objection: Objection<'_>) -> bool {
+fn is_kind_of_node(objection: NodeNeed<'_>) -> bool {
     match objection {
-        Objection::Pool | Objection::Datacenter => true,
-        Objection::Constraint(constraint) => constraint.left == "${node.class}",
+        NodeNeed::Pool | NodeNeed::Datacenter => true,
+        NodeNeed::Constraint(constraint) => constraint.left == "${node.class}",
         _ => false,
     }
 }

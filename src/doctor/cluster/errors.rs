@@ -10,7 +10,6 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 
 use super::view::ClusterView;
-use crate::acts::placement::Obstacle;
 use crate::health::stored::Cache;
 use phrases::{NAMES, REASONS, STEPS};
 
@@ -246,34 +245,6 @@ impl Default for ParsedErrors {
 impl ClusterView<'_> {
     pub fn error(&self, message: &str) -> Rc<ClientError> {
         self.tracker.errors.0.get(message.to_owned(), || Rc::new(ClientError::parse(message)))
-    }
-}
-
-/// A rule of the scheduler's own. Evaluations list these among the job's constraints.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SchedulerFilter {
-    /// The group may have only so many allocations on one node, or for one value of a property.
-    Distinct,
-    HostVolume,
-    /// A CSI volume cannot take another claim.
-    Claims,
-    /// A CSI volume or its plugin is missing or unhealthy.
-    CsiVolume,
-    Devices,
-}
-
-impl SchedulerFilter {
-    /// Only the start of the text counts, because the rest has the user's names.
-    pub fn of(obstacle: &Obstacle) -> Option<Self> {
-        let Obstacle::Constraint { text, .. } = obstacle else { return None };
-        Some(match Vec::from_iter(text.split(' ').take(5))[..] {
-            ["distinct_hosts" | "distinct_property:", ..] => SchedulerFilter::Distinct,
-            ["missing", "compatible", "host", "volumes"] => SchedulerFilter::HostVolume,
-            ["CSI", "volume", _, "has", "exhausted"] => SchedulerFilter::Claims,
-            ["CSI", "volume" | "plugin", ..] | ["missing", "CSI", ..] => SchedulerFilter::CsiVolume,
-            ["missing", "devices"] => SchedulerFilter::Devices,
-            _ => return None,
-        })
     }
 }
 

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::failures::FailingTask;
 use super::view::ClusterView;
-use crate::acts::placement::{UnplacedGroup, of_stored};
 use crate::acts::tasks::TaskWait;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
@@ -409,12 +408,4 @@ pub fn csi_volumes(job: &CheckedJob<'_>, group: &str) -> Vec<RowKey> {
     let Some(needs) = needs.group(group).filter(|needs| !needs.csi_volumes.is_empty()) else { return Vec::new() };
     let keys = job.cluster.state.keys_beside(TableName::CsiVolumes, &job.row.key).into_iter();
     keys.filter(|key| needs.csi_volumes.iter().any(|need| need.is_met_by(&key.id))).cloned().collect()
-}
-
-/// Returns the first group that the job's last evaluation could not place.
-pub fn first_refused_group(job: &CheckedJob<'_>) -> Option<UnplacedGroup> {
-    let state = &job.cluster.state;
-    let unplaced = job.tracked.unplaced.as_ref()?;
-    let eval = state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked))?;
-    of_stored(eval.origin, job.cluster.stored).into_iter().next()
 }

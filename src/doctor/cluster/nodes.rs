@@ -9,7 +9,7 @@ use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::fit::{Objection, property_name};
+use crate::health::fit::{NodeNeed, property_name};
 use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
 use crate::health::nodes::TrackedNode;
 use crate::model::needs::GroupNeeds;
@@ -174,7 +174,7 @@ pub fn unfitness<'e>(node: impl Into<KnownNode<'e>>, job: &CheckedJob<'_>, needs
 /// Returns the change of the node that raised an objection. If the old value is hidden, only an allocation that the
 /// node had before the change shows that it fitted.
 pub fn change_behind(
-    objection: Objection<'_>,
+    objection: NodeNeed<'_>,
     node: KnownNode<'_>,
     job: &CheckedJob<'_>,
     needs: &GroupNeeds,
@@ -182,7 +182,7 @@ pub fn change_behind(
     if let Some(act) = last_change(node, |change| needs.is_due_to(objection, change, node.tracked)) {
         return Some(act);
     }
-    let Objection::Constraint(constraint) = objection else { return None };
+    let NodeNeed::Constraint(constraint) = objection else { return None };
     let act = last_change(node, |change| match change {
         NodeChange::Value { field, from: NodeValue::Hidden, .. } => constraint.reads(&property_name(field)),
         _ => false,

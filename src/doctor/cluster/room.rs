@@ -2,12 +2,27 @@
 
 use super::view::{CheckedNode, ClusterView};
 use crate::fsm::row::Alloc;
+use crate::fsm::table::TableName;
+use crate::health::fit::usage::{NodeUsage, Occupant};
 use crate::model::resources::{Resource, ResourceAmounts};
 
 impl ClusterView<'_> {
     /// Returns what an allocation asks of its node.
     pub fn demand_of(&self, alloc: &Alloc) -> ResourceAmounts {
         alloc.job.as_ref().and_then(|job| self.stored.demand(job.origin, &alloc.task_group)).unwrap_or_default()
+    }
+
+    pub(super) fn occupant(&self, alloc: &Alloc) -> Occupant {
+        let tracked = self.health.alloc(&alloc.id);
+        Occupant {
+            id: alloc.id.clone(),
+            job: alloc.job_key.clone(),
+            group: alloc.task_group.clone(),
+            demand: self.demand_of(alloc),
+            ports: tracked.ports.clone(),
+            devices: tracked.devices.clone(),
+            is_stopping: alloc.is_terminal(),
+        }
     }
 }
 
@@ -23,31 +38,20 @@ impl<'e> CheckedNode<'e> {
         self.cluster.allocs_on(&self.row.id).map(|alloc| alloc.row).filter(move |alloc| !has_given_way(alloc))
     }
 
+    /// The scheduler counts every allocation until its client reports that it has ended.
+    pub fn usage(self) -> &'e NodeUsage {
+        self.cluster.state.depend_on(TableName::Allocs);
+        self.tracked.usage.get_or_init(|| {
+            NodeUsage::new(
+                self.tracked,
+                self.cluster.allocs_on(&self.row.id).map(|alloc| self.cluster.occupant(alloc.row)).collect(),
+            )
+        })
+    }
+
     /// The result is negative if the node has become too small for its allocations.
     pub fn free(self, resource: Resource) -> i64 {
-        self.free_beside(self.occupants(), resource)
-    }
-
-    fn free_beside<'a>(self, allocs: impl IntoIterator<Item = &'a Alloc>, resource: Resource) -> i64 {
-        let held = allocs.into_iter().map(|alloc| self.cluster.demand_of(alloc).of(resource));
+        let held = self.occupants().map(|alloc| self.cluster.demand_of(alloc).of(resource));
         held.fold(self.tracked.capacity.of(resource), i64::saturating_sub)
-    }
-
-    /// Returns true if the node reports this resource, and has too little of it free for one more allocation.
-    pub fn lacks(self, demand: ResourceAmounts, resource: Resource) -> bool {
-        let asked = demand.of(resource);
-        asked > 0 && self.tracked.capacity.of(resource) > 0 && self.free(resource) < asked
-    }
-
-    /// Returns how many allocations with this demand fit beside the `others`.
-    pub fn room_for(self, demand: ResourceAmounts, others: &[&Alloc]) -> i64 {
-        let mut room = i64::MAX;
-        for resource in Resource::ALL {
-            // A node that does not report a resource has a capacity of 0.
-            if self.tracked.capacity.of(resource) > 0 && demand.of(resource) > 0 {
-                room = room.min(self.free_beside(others.iter().copied(), resource).max(0) / demand.of(resource));
-            }
-        }
-        room
     }
 }

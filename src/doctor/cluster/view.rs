@@ -21,7 +21,6 @@ use crate::health::nodes::TrackedNode;
 use crate::health::stored::StoredValues;
 use crate::health::{HealthRecord, Mark};
 use crate::model::JobModel;
-use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
 /// What changed the state.
@@ -209,15 +208,6 @@ impl<'e> ClusterView<'e> {
 impl<'e> CheckedNode<'e> {
     pub fn is_down(&self) -> bool {
         self.tracked.is_down
-    }
-
-    /// Why it takes no work.
-    pub fn standing(&self) -> &str {
-        match self.row.drain {
-            _ if self.row.status() != NodeStatus::Ready => self.row.status.as_str(),
-            Some(_) => "draining",
-            None => self.row.eligibility.as_str(),
-        }
     }
 
     pub fn takes_work(&self) -> bool {

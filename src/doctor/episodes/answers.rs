@@ -8,6 +8,7 @@ use super::results::run_checks;
 use super::revisions::{ProblemRevision, Revisions};
 use super::{EpisodeKey, Episodes};
 use crate::doctor::advice::advise;
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
@@ -79,7 +80,10 @@ impl Episodes {
             if needs_advice {
                 advise(target, &mut problems, cluster);
             }
-            for ((key, episode), problem) in episodes.into_iter().zip(problems) {
+            for ((key, episode), mut problem) in episodes.into_iter().zip(problems) {
+                if let (CheckTarget::Job(job), DescriptionSource::Checks) = (target, source) {
+                    problem.compare_nodes(job, cluster);
+                }
                 open.insert(key, episode.with_aliases(problem));
             }
         }
@@ -115,6 +119,9 @@ impl Episodes {
         if let Some(revisions) = &mut self.revisions {
             let is_live = |alloc: Option<&Arc<Alloc>>| alloc.is_some_and(|alloc| !alloc.is_terminal());
             revisions.has_room_changed = entry.net.allocs.iter().any(|row| is_live(row.before) != is_live(row.after));
+            let holds_room = |alloc: Option<&Arc<Alloc>>| alloc.is_some_and(|alloc| !alloc.is_client_terminal());
+            let moved = entry.net.allocs.iter().filter(|row| holds_room(row.before) != holds_room(row.after));
+            revisions.moved_allocs = moved.filter_map(|row| row.before.or(row.after).cloned()).collect();
         }
     }
 
@@ -123,7 +130,11 @@ impl Episodes {
         let Some(mut revisions) = self.revisions.take() else { return };
         revisions.review_repairs(cluster);
         let mut quoting = revisions.take_dependents(targets);
-        if targets.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
+        quoting.extend(self.affected_by(std::mem::take(&mut revisions.moved_allocs), cluster));
+        if targets
+            .iter()
+            .any(|target| matches!(target.kind(), ProblemObject::Node | ProblemObject::Volume | ProblemObject::Plugin))
+        {
             let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
             let is_affected = |(_, episode): &(&EpisodeKey, &Episode)| {
                 episode.checks().any(|check| check.info().quotes_nodes)

@@ -8,6 +8,7 @@ mod answers;
 mod description;
 mod ended;
 mod episode;
+mod placement;
 mod recall;
 mod results;
 pub mod revisions;

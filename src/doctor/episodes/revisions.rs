@@ -12,6 +12,7 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
+use crate::fsm::row::Alloc;
 use crate::health::Mark;
 use crate::types::Index;
 
@@ -70,6 +71,9 @@ pub(crate) struct Revisions {
     /// The current entry has placed or ended an allocation.
     #[serde(skip)]
     pub has_room_changed: bool,
+    /// The allocations that have taken room or given it back in the current entry.
+    #[serde(skip)]
+    pub moved_allocs: Vec<Arc<Alloc>>,
     /// For each object, the episodes of other objects whose facts depend on it.
     #[serde(with = "crate::acts::pairs")]
     dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,

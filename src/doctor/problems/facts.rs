@@ -281,6 +281,12 @@ impl Problem {
                 facts.described_stages().filter_map(|stage| stage.setting.as_ref()).min_by_key(|one| one.rank());
             self.setting = setting.map(|one| Box::new(WordedSetting { text: one.words(), setting: one.clone() }));
             self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
+            self.placement.clear();
+            for stage in facts.described_stages() {
+                if let Symptom::Unplaceable(symptom) = &stage.symptom {
+                    self.placement.extend(symptom.obstacles.placements(!symptom.runs_nowhere));
+                }
+            }
         }
     }
 }

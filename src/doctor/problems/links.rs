@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::facts::ProblemFacts;
+use super::node_table::NodeTable;
 use super::output::OutputSource;
 use super::repair::{DependentRepair, RepairBasis};
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
@@ -39,6 +40,9 @@ pub(crate) struct ProblemLinks {
     pub(crate) next: Option<NextCommand>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) live_detail: Option<Box<LiveDetail>>,
+    /// Only an open problem of placement has these, and only if it was described from a state.
+    #[serde(skip)]
+    pub(crate) node_tables: Vec<NodeTable>,
     /// Only the problems of a running cluster have one.
     #[serde(skip)]
     pub(crate) output_source: Option<Box<OutputSource>>,

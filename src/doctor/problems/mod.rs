@@ -6,6 +6,7 @@ pub mod facts;
 pub mod headline;
 pub mod identity;
 pub mod links;
+pub mod node_table;
 pub mod older;
 pub mod operations;
 pub mod output;

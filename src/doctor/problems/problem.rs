@@ -6,12 +6,14 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::ending::ProblemEnding;
 use super::facts::WordedSetting;
 use super::links::ProblemLinks;
+use super::node_table::NodeTable;
 use super::output::QuotedOutput;
 use super::reasoning::{Exposure, JudgedCandidate};
 use super::repair::ProblemRepair;
 use crate::acts::is_zero;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
+use crate::doctor::checks::support::obstacles::GroupPlacement;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::fsm::table::RowKey;
@@ -76,6 +78,13 @@ pub struct Problem {
     pub(crate) exposed_by: Option<Exposure>,
     #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub(crate) room: Option<Box<FreeRoom>>,
+    /// For each group that cannot be placed, the unmet needs of the nearest nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]
+    pub(crate) placement: Vec<GroupPlacement>,
+    /// The comparison with every node. It is empty unless somebody has asked for the reasoning.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]
+    pub node_tables: Vec<NodeTable>,
     #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub(crate) setting: Option<Box<WordedSetting>>,
     /// A command to type.
@@ -181,6 +190,8 @@ impl Problem {
             outside_log: None,
             exposed_by: None,
             room: None,
+            placement: Vec::new(),
+            node_tables: Vec::new(),
             setting: None,
             next: String::new(),
             repair: None,

@@ -84,9 +84,10 @@ impl JudgedCandidate {
 }
 
 impl Problem {
-    /// Lists the candidates in each of the problem's stages.
+    /// Lists the candidates in each of the problem's stages, and shows the comparison with the nodes.
     #[doc(hidden)]
     pub fn add_reasoning(&mut self) {
+        self.node_tables.clone_from(&self.links.node_tables);
         let Some(facts) = &self.links.facts else { return };
         for (stage, facts) in self.stages.iter_mut().zip(&facts.stages) {
             // Only the first candidate can be the cause.

@@ -8,7 +8,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Job;
 use crate::health::HealthRecord;
 use crate::health::counts::{AllocPhase, Slot};
-use crate::health::fit::Objection;
+use crate::health::fit::NodeNeed;
 use crate::health::nodes::TrackedNode;
 use crate::model::needs::GroupNeeds;
 
@@ -100,7 +100,7 @@ impl HealthRecord {
             let slot = self.slot_of(job, needs, id);
             let is_live = slot.is_some_and(|slot| self.is_live(slot));
             // A node with a broken driver can still be expected to run the group.
-            let fits = || needs.objections(node).all(|objection| matches!(objection, Objection::Driver(_)));
+            let fits = || needs.objections(node).all(|objection| matches!(objection, NodeNeed::Driver(_)));
             let limits = needs.distinct.iter().filter_map(|rule| {
                 Some(ValueLimit {
                     group: (!rule.is_for_job).then_some(group),

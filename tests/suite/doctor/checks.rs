@@ -218,10 +218,10 @@ fn runs_fail_although_nomad_does_not_link_their_allocations() {
 }
 
 #[test]
-fn a_reason_that_a_later_act_has_outdated_is_marked() {
-    let old = problem("post-mortem/noacl.tar.xz", "unplaceable 1234");
-    says(&old, "no node was available (datacenter *); that reason is old");
-    says(&old, "entry 39, before node nœud-1 joined (entry 64)");
+fn a_node_that_joined_after_the_evaluation_is_compared_too() {
+    let blocked = problem("post-mortem/noacl.tar.xz", "unplaceable 1234");
+    assert_eq!(blocked["placement"][0]["scheduler"][0], "no node is available (datacenter *)");
+    says(&blocked, "(it needs 9999999 MB), and nœud-1 has 24102 MB in all");
 }
 
 #[test]

@@ -32,9 +32,9 @@ fn a_difference_says_what_the_job_waits_for() {
     for (name, since, words) in [
         ("too_few_running reporting", 2792, "task main waits for the prestart task wait-for-db"),
         ("deployment_stalled checkout", 2764, "has not passed its health checks; 0 of 2 healthy"),
-        ("unplaceable log-shipper", 2555, "dogwood has no working driver raw_exec; runs on 3 of 4 nodes"),
+        ("unplaceable log-shipper", 2555, "the driver raw_exec is undetected on dogwood"),
         ("unplaceable trainer", 503, "node pool gpu has no nodes"),
-        ("unplaceable postgres-replica", 1998, "(pgdata-replica)"),
+        ("unplaceable postgres-replica", 1998, "no node has the host volume pgdata-replica; 1 has pgdata"),
         ("crash_loop cart", 2337, "in 1 of 5 allocations"),
     ] {
         let found = problem(LONG_NIGHT, name);

@@ -26,7 +26,11 @@ fn an_unplaced_canary_is_named_and_its_wait_is_not_blamed_on_a_client() {
 
 #[test]
 fn only_the_volume_that_is_missing_or_read_only_is_named() {
-    tells("doctor", "reports/which-host-volume/raft.tar.xz", &["1 node (cache_data)", "(certs is read-only on alder"]);
+    tells(
+        "doctor",
+        "reports/which-host-volume/raft.tar.xz",
+        &["the host volume cache_data, only cache-data", "the host volume certs is read-only on alder"],
+    );
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Fields that the state machine skips, but that explain why a job or a node is in trouble.
 
-use crate::entry::wire::{NotEmpty, Pairs, WireText, wire_struct};
+use super::equipment::{NodeCpu, NodePlugin, OfferedDevice, TaskGrant};
+use crate::entry::wire::{Pairs, WireText, wire_struct};
 use crate::evidence::time::GoTime;
 
 wire_struct! {
@@ -36,6 +37,8 @@ wire_struct! {
     }
     AllocResources {
         shared: SharedResources<'a> = "Shared",
+        #[doc(hidden)]
+        tasks: Pairs<WireText<'a>, TaskGrant<'a>> = "Tasks",
     }
     SharedResources {
         ports: Vec<AllocPort<'a>> = "Ports",
@@ -45,6 +48,8 @@ wire_struct! {
         address: WireText<'a> = "HostIP",
         /// Only in a job.
         host_network: WireText<'a> = "HostNetwork",
+        #[doc(hidden)]
+        is_shared: bool = "IgnoreCollision",
     }
     NodeDetails {
         name: WireText<'a> = "Name",
@@ -57,6 +62,10 @@ wire_struct! {
         resources: NodeResourceDetails<'a> = "NodeResources",
         #[doc(hidden)]
         host_volumes: Pairs<WireText<'a>, OfferedVolume<'a>> = "HostVolumes",
+        #[doc(hidden)]
+        plugins: Pairs<WireText<'a>, NodePlugin<'a>> = "CSINodePlugins",
+        #[doc(hidden)]
+        max_allocs: i64 = "NodeMaxAllocs",
     }
     #[doc(hidden)]
     OfferedVolume {
@@ -67,6 +76,10 @@ wire_struct! {
         networks: Vec<NodeNetwork<'a>> = "NodeNetworks",
         /// The scheduler reads the modes here. `networks` has one entry for each device, and so lacks some.
         modes: Vec<NodeNetwork<'a>> = "Networks",
+        devices: Vec<OfferedDevice<'a>> = "Devices",
+        cpu: NodeCpu<'a> = "Cpu",
+        first_dynamic_port: i64 = "MinDynamicPort",
+        last_dynamic_port: i64 = "MaxDynamicPort",
     }
     #[doc(hidden)]
     NodeNetwork {
@@ -77,6 +90,8 @@ wire_struct! {
     NodeAddress {
         /// The name of its host network.
         alias: WireText<'a> = "Alias",
+        address: WireText<'a> = "Address",
+        reserved_ports: WireText<'a> = "ReservedPorts",
     }
     #[doc(hidden)]
     DriverDetails {
@@ -88,6 +103,7 @@ wire_struct! {
     #[doc(hidden)]
     ReservedDetails {
         networks: ReservedNetworks<'a> = "Networks",
+        cpu: NodeCpu<'a> = "Cpu",
     }
     #[doc(hidden)]
     ReservedNetworks {
@@ -162,6 +178,9 @@ wire_struct! {
         source: WireText<'a> = "Source",
         /// The source is followed by the allocation's number, as in `data[0]`.
         is_per_alloc: bool = "PerAlloc",
+        is_sticky: bool = "Sticky",
+        access_mode: WireText<'a> = "AccessMode",
+        attachment_mode: WireText<'a> = "AttachmentMode",
         is_read_only: bool = "ReadOnly",
     }
     #[doc(hidden)]
@@ -172,7 +191,15 @@ wire_struct! {
     }
     #[doc(hidden)]
     RequestedResources {
-        devices: NotEmpty = "Devices",
+        devices: Vec<RequestedDevice<'a>> = "Devices",
+        networks: Vec<RequestedNetwork<'a>> = "Networks",
+    }
+    #[doc(hidden)]
+    RequestedDevice {
+        /// A type, a vendor and a type, or those and a model, as in `nvidia/gpu/T4`.
+        name: WireText<'a> = "Name",
+        count: i64 = "Count",
+        constraints: Vec<ConstraintDetails<'a>> = "Constraints",
     }
     #[doc(hidden)]
     UpdateDetails {

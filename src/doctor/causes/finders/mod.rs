@@ -45,6 +45,7 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> 
         JobInquiry::Delay(alloc) => tasks::of_delay(job, alloc, since),
         JobInquiry::TemplateRestarts { alloc, task, last } => variables::of_restarts(job, alloc, task, [since, last]),
         JobInquiry::Placement => placement::of_job(job),
+        JobInquiry::NoNode { group } => placement::of_absence(job, group, since),
         JobInquiry::MissingAlloc { group, node: None } => placement::of_loss(job, group),
         JobInquiry::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
         JobInquiry::Displacement(allocs, by) => placement::displacements(job.cluster, &allocs, by),

@@ -4,14 +4,14 @@
 //! obstacle on the nodes that came closest.
 
 use super::{capacity, ports, requirements, storage};
-use crate::acts::placement::Obstacle;
+use crate::acts::placement::UnplacedGroup;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::room::scarce_resource;
 use crate::doctor::cluster::acts::KnownAct;
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, first_refused_group};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::{self, KnownNode};
+use crate::doctor::cluster::refusal::{Blocker, RefusedGroup};
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
@@ -33,21 +33,28 @@ pub fn as_of_now<'e>(job: &'e CheckedJob<'e>) -> Vec<Candidate> {
 }
 
 fn as_of<'e>(job: &'e CheckedJob<'e>, since: Mark) -> Option<Vec<Candidate>> {
-    let group = first_refused_group(job)?;
-    let obstacle = group.obstacles.first()?;
+    of_refusal(job, RefusedGroup::first_of(job)?, since)
+}
+
+/// Proposes the acts by which a group of a system job fits no node, although no evaluation has failed.
+pub fn of_absence<'e>(job: &'e CheckedJob<'e>, group: &str, since: Mark) -> Vec<Candidate> {
+    of_refusal(job, RefusedGroup::of(job, &UnplacedGroup::without_nodes(group)), since).unwrap_or_default()
+}
+
+fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> Option<Vec<Candidate>> {
     let needs = job.needs();
     let needs = needs.group(&group.name)?;
     let displaced = displaced(job, &group.name);
-    let resource = scarce_resource(job, &group);
-    let mut candidates = match (obstacle, resource) {
-        (_, Some(resource)) => capacity::shortage(job, needs, resource, since, &displaced),
-        (Obstacle::PortTaken { port, .. }, _) => Vec::from_iter(ports::holder(job, &group.name, *port, since)),
-        (Obstacle::Exhausted { .. } | Obstacle::Quota(_), _) => Vec::new(),
+    let resource = group.scarce_resource();
+    let mut candidates = match group.closest() {
+        Blocker::Resource(resource) => capacity::shortage(job, needs, *resource, since, &displaced),
+        Blocker::Port(port) => Vec::from_iter(ports::holder(job, &group.name, *port, since)),
+        Blocker::OtherLimit => Vec::new(),
         _ => missing_need(job, needs, since.index),
     };
     // If something else has taken the room, a drain or a higher count only makes the group ask for it.
     let is_room_taken = candidates.iter().any(|other| other.is_suspect() && !other.has(CauseEvidence::ReducedRoom));
-    let lacks_nodes = !is_room_taken && requirements::limits_count(&group);
+    let lacks_nodes = !is_room_taken && group.limits_count();
     let mut more = Vec::new();
     for alloc in displaced {
         let Some(act) = eviction(job.cluster, alloc, since.index).filter(|act| act.index <= since.index) else {

@@ -3,52 +3,42 @@
 //! A version is named by the scheduler's reason only if it added the very thing that is in the way. So each version is
 //! compared with the one before it, on the nodes as they are now.
 
-use crate::acts::placement::{Obstacle, UnplacedGroup};
+use std::mem::discriminant;
+
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
-use crate::doctor::causes::room::exhausted_resource;
-use crate::doctor::checks::support::unfit_node::Unfitness;
-use crate::doctor::cluster::errors::SchedulerFilter;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::nodes;
+use crate::doctor::cluster::refusal::{Blocker, RefusedGroup};
 use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
+use crate::health::fit::need::Need;
 use crate::health::nodes::TrackedNode;
 use crate::health::thresholds::TIME_TO_PLACE;
 use crate::model::fields::FieldClass;
 use crate::model::fields::suspects::SuspectFields;
-use crate::model::needs::GroupNeeds;
+use crate::model::needs::{GroupNeeds, JobNeeds};
 use crate::model::{GroupModel, JobModel};
 use crate::rows::Row;
-
-/// Returns true if the nodes that came closest suit the group, but can each hold only so many of its allocations.
-pub fn limits_count(group: &UnplacedGroup) -> bool {
-    use SchedulerFilter::{Claims, Distinct, HostVolume};
-    match group.obstacles.first() {
-        Some(Obstacle::PortTaken { .. }) => true,
-        Some(Obstacle::Exhausted { .. } | Obstacle::Quota(_)) => false,
-        _ => group.obstacles.iter().any(|one| matches!(SchedulerFilter::of(one), Some(Distinct | Claims | HostVolume))),
-    }
-}
 
 /// Proposes the versions that were never placed in full. `is_count_at_fault` says that the group has too few nodes for
 /// its count, and that nothing has taken them.
 pub fn of_group<'e>(
     job: &'e CheckedJob<'e>,
-    group: &UnplacedGroup,
+    group: &RefusedGroup,
     needs: &GroupNeeds,
     since: Mark,
     is_count_at_fault: bool,
 ) -> Vec<Candidate> {
     let history = job.history();
     let mut candidates = Vec::new();
-    let reasons = Vec::from_iter(group.obstacles.iter().filter_map(|obstacle| match obstacle {
-        Obstacle::Constraint { text, .. } => Some(text.clone()),
+    let reasons = Vec::from_iter(group.blockers.iter().filter_map(|blocker| match blocker {
+        Blocker::Constraint(text) | Blocker::Claims(text) | Blocker::CsiVolume(text) => Some(text.clone()),
         _ => None,
     }));
     let focus = ChangeFocus { subjects: &reasons, ..ChangeFocus::on(&group.name, fields_in_the_way(group)) };
@@ -75,22 +65,20 @@ pub fn of_group<'e>(
 }
 
 /// Returns the fields that can have kept a group from the nodes that came closest, the most likely first.
-fn fields_in_the_way(group: &UnplacedGroup) -> SuspectFields {
-    use SchedulerFilter::{Claims, CsiVolume, Devices, Distinct, HostVolume};
-    let closest = group.obstacles.first();
-    match (closest, closest.and_then(SchedulerFilter::of)) {
-        (Some(Obstacle::PortTaken { .. }), _) => SuspectFields::StaticPorts,
-        (_, Some(Claims | CsiVolume | HostVolume)) => SuspectFields::Volumes,
-        (_, Some(Devices)) => SuspectFields::Devices,
-        (_, Some(Distinct)) => SuspectFields::DistinctHosts,
-        (Some(Obstacle::Constraint { .. }), _) => SuspectFields::Constraints,
+fn fields_in_the_way(group: &RefusedGroup) -> SuspectFields {
+    match group.closest() {
+        Blocker::Port(_) => SuspectFields::StaticPorts,
+        Blocker::Claims(_) | Blocker::CsiVolume(_) | Blocker::HostVolume => SuspectFields::Volumes,
+        Blocker::Device => SuspectFields::Devices,
+        Blocker::Distinct => SuspectFields::DistinctHosts,
+        Blocker::Constraint(_) => SuspectFields::Constraints,
         _ => SuspectFields::Placement,
     }
 }
 
 struct RequirementChange<'c, 'e> {
     job: &'e CheckedJob<'e>,
-    group: &'c UnplacedGroup,
+    group: &'c RefusedGroup,
     /// What the job's current version needs.
     needs: &'c GroupNeeds,
     version: JobVersion<'c>,
@@ -99,18 +87,15 @@ struct RequirementChange<'c, 'e> {
 
 impl RequirementChange<'_, '_> {
     fn evidence(&self, is_count_at_fault: bool) -> CauseEvidence {
-        // A node that lacks room has passed every filter, so the filters of the other nodes are not in the way.
-        let relevant = if self.group.lacks_room() { 1 } else { usize::MAX };
-        let mut obstacles = self.group.obstacles.iter().take(relevant);
-        if obstacles.any(|obstacle| self.has_added(obstacle)) || (is_count_at_fault && self.has_outgrown_nodes()) {
+        if self.group.blockers.iter().any(|blocker| self.has_added(blocker))
+            || (is_count_at_fault && self.has_outgrown_nodes())
+        {
             return CauseEvidence::NamedInError;
         }
         if let Some(evidence) = self.exclusion() {
             return evidence;
         }
-        let closest = self.group.obstacles.first();
-        let is_other_limit = matches!(closest, Some(Obstacle::Exhausted { .. } | Obstacle::Quota(_)))
-            && closest.and_then(exhausted_resource).is_none();
+        let is_other_limit = *self.group.closest() == Blocker::OtherLimit;
         let has_unknown_change = !self.version.changed_fields(&self.group.name, FieldClass::Unknown).is_empty();
         if is_other_limit || has_unknown_change { CauseEvidence::NotWorkedSince } else { CauseEvidence::OtherSubject }
     }
@@ -119,27 +104,31 @@ impl RequirementChange<'_, '_> {
         [self.previous, self.version.row()].map(|job| JobModel::of(job).group(&self.group.name))
     }
 
-    /// Returns true if the version added the port, the volume, the device or the rule that an obstacle is about.
-    fn has_added(&self, obstacle: &Obstacle) -> bool {
+    /// Returns true if the version added the port, the volume, the device or the rule that is in the way.
+    fn has_added(&self, blocker: &Blocker) -> bool {
         let [old, Some(new)] = self.groups() else { return false };
-        let old_volumes = old.map(GroupModel::volume_sources).unwrap_or_default();
-        if let Obstacle::PortTaken { port, .. } = obstacle {
-            let reserves = |group: GroupModel<'_>| group.static_ports().any(|own| own == *port);
-            return !old.is_some_and(reserves) && reserves(new);
-        }
-        match SchedulerFilter::of(obstacle) {
-            Some(SchedulerFilter::Distinct) => {
+        match blocker {
+            Blocker::Port(port) => {
+                let reserves = |group: GroupModel<'_>| group.static_ports().any(|own| own == *port);
+                !old.is_some_and(reserves) && reserves(new)
+            }
+            Blocker::Distinct => {
                 let before = JobModel::of(self.previous).distinct_rules(&self.group.name);
                 new.job().distinct_rules(&self.group.name).iter().any(|rule| !before.contains(rule))
             }
-            Some(SchedulerFilter::Claims | SchedulerFilter::CsiVolume) => {
-                let Obstacle::Constraint { text, .. } = obstacle else { return false };
-                let is_named = |source: &&str| text.split([' ', '[']).any(|word| word == *source);
-                new.volume_sources().difference(&old_volumes).any(is_named)
+            Blocker::Claims(name) | Blocker::CsiVolume(name) => {
+                let asks = |needs: &JobNeeds| {
+                    needs
+                        .group(&self.group.name)
+                        .is_some_and(|own| own.csi_volumes.iter().any(|need| need.is_met_by(name)))
+                };
+                self.version.needs_before_and_after().is_some_and(|[before, after]| !asks(&before) && asks(&after))
             }
-            Some(SchedulerFilter::HostVolume) => old_volumes.is_empty() && !new.volume_sources().is_empty(),
-            Some(SchedulerFilter::Devices) => new.has_other_devices(old),
-            None => false,
+            Blocker::HostVolume => {
+                old.is_none_or(|old| old.volume_sources().is_empty()) && !new.volume_sources().is_empty()
+            }
+            Blocker::Device => new.has_other_devices(old),
+            _ => false,
         }
     }
 
@@ -168,7 +157,9 @@ impl RequirementChange<'_, '_> {
         let reached = nodes.iter().copied().filter(|node| before.reaches(node));
         let (excluded, others): (Vec<_>, Vec<_>) = reached.partition(|node| {
             let [old, new, current] = [before, after, self.needs].map(|needs| objections(needs, node));
-            new.iter().any(|objection| !old.contains(objection) && current.contains(objection))
+            // A later version that names another wrong pool or datacenter still excludes the node in the same way.
+            let is_same = |a: &Need, b: &Need| a == b || (a.is_location() && discriminant(a) == discriminant(b));
+            new.iter().any(|need| !old.contains(need) && current.iter().any(|own| is_same(need, own)))
         });
         let has_lost_node = excluded.iter().any(|node| before.may_fit(node));
         // The old version may have had no node either. The new requirement then counts only if no node at all meets it.
@@ -179,9 +170,9 @@ impl RequirementChange<'_, '_> {
             return Some(CauseEvidence::NamedInError);
         }
         // If a node seems to fit, only the scheduler can judge the constraint that is in the way.
-        if has_node && !self.group.lacks_room() && !limits_count(self.group) {
-            for obstacle in &self.group.obstacles {
-                if let Obstacle::Constraint { text, .. } = obstacle
+        if has_node && !self.group.lacks_room() && !self.group.limits_count() {
+            for blocker in &self.group.blockers {
+                if let Blocker::Constraint(text) = blocker
                     && after.has_constraint(text)
                     && !before.has_constraint(text)
                     && excluded.is_empty()
@@ -196,8 +187,8 @@ impl RequirementChange<'_, '_> {
     }
 }
 
-fn objections(needs: &GroupNeeds, node: &TrackedNode) -> Vec<Unfitness> {
-    needs.objections(node).map(|objection| Unfitness::of(node, objection)).collect()
+fn objections(needs: &GroupNeeds, node: &TrackedNode) -> Vec<Need> {
+    needs.objections(node).map(|objection| needs.name_of(objection, None, 0)).collect()
 }
 
 /// Proposes the change of the node, and the version, by which an allocation's job has come to exclude its node.

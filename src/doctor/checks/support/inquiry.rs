@@ -34,6 +34,10 @@ pub enum JobInquiry<'e> {
     },
     /// The job's last evaluation could not place everything.
     Placement,
+    /// A group of a system job fits no node, and no evaluation says so.
+    NoNode {
+        group: &'e str,
+    },
     /// The group lacks an allocation, although no evaluation has failed. A system job lacks it on `node`.
     MissingAlloc {
         group: &'e str,

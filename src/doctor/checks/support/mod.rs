@@ -13,7 +13,6 @@ mod reactions;
 pub mod schedule;
 pub mod shared_error;
 pub mod terms;
-pub mod unfit_node;
 pub mod unsound_check;
 pub mod waits;
 pub mod wording;

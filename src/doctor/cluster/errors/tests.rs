@@ -1,7 +1,6 @@
 use serde_json::json;
 
 use super::*;
-use crate::acts::placement::Obstacle;
 
 /// Each line has a step, a reason, the subjects and a message. Nomad 1.11.3 recorded the messages with real Docker,
 /// Vault and Consul. Their names and addresses were then replaced, and their lines were joined.
@@ -24,17 +23,4 @@ fn a_full_disk_is_not_the_fault_of_a_registry() {
     let system = |reason| ErrorKind { step: FailedStep::Pull, reason }.system();
     assert_eq!(system(FailureReason::NodeFault), None);
     assert_eq!(system(FailureReason::Unreachable), Some(ExternalSystem::Registry));
-}
-
-#[test]
-fn the_value_of_a_constraint_is_no_rule_of_the_scheduler() {
-    for (text, expected) in [
-        ("${meta.team} = claims", None),
-        ("${meta.role} = distinct_hosts", None),
-        ("distinct_hosts", Some(SchedulerFilter::Distinct)),
-        ("missing CSI Volume claims", Some(SchedulerFilter::CsiVolume)),
-        ("CSI volume data has exhausted its available writer claims", Some(SchedulerFilter::Claims)),
-    ] {
-        assert_eq!(SchedulerFilter::of(&Obstacle::Constraint { text: text.to_owned(), nodes: 1 }), expected, "{text}");
-    }
 }

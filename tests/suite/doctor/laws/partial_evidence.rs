@@ -98,19 +98,12 @@ fn proofs(problem: &Value) -> impl Iterator<Item = &Value> {
     symptoms(problem).filter(|stage| stage["cause"]["basis"] == "proven").map(|stage| &stage["cause"]["index"])
 }
 
-/// The scheduler names a constraint for only some of the nodes that it excludes. Only the nodes show which of its counts
-/// belong together, so their sum is one figure.
+/// Evidence without the nodes quotes the scheduler. Fuller evidence has those words beside its own comparison.
 fn figures(problem: &Value) -> BTreeSet<i64> {
-    let words = Vec::from_iter(problem["text"].as_str().unwrap().split([' ', ',', ';', ':', '(', ')']));
-    let (mut figures, mut excluded_nodes) = (BTreeSet::new(), 0);
-    for pair in words.windows(2) {
-        match pair[1].parse::<i64>() {
-            Ok(nodes) if pair[0] == "excludes" => excluded_nodes += nodes,
-            number => figures.extend(number),
-        }
-    }
-    figures.extend((excluded_nodes > 0).then_some(excluded_nodes));
-    figures
+    let groups = problem["placement"].as_array().into_iter().flatten();
+    let texts = groups.flat_map(|group| group["scheduler"].as_array().unwrap()).chain([&problem["text"]]);
+    let words = texts.flat_map(|text| text.as_str().unwrap().split([' ', ',', ';', ':', '(', ')']).skip(1));
+    words.filter_map(|word| word.parse().ok()).collect()
 }
 
 fn backups_in(folder: &Path) -> Vec<PathBuf> {

@@ -1,21 +1,31 @@
-//! Why the scheduler found no node: its own reasons, the names that they leave out, and what has outdated them.
+//! Why a job finds no node, as the facts of a symptom: the unmet needs of the nearest nodes, or else the scheduler's words.
 
-mod search;
+mod later_acts;
+mod one_node;
+mod quoted;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use one_node::UnfitNode;
+
 use super::name_list::NameList;
 use super::shared_error::SharedError;
-use super::terms::NeededObject;
-use super::unfit_node::Unfitness;
+use super::terms::{NeededObject, ProblemObject};
 use super::wording::Wording;
+use crate::acts::job_name;
 use crate::acts::placement::{Obstacle, UnplacedGroup};
-use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
+use crate::doctor::cluster::refusal::Blocker;
 use crate::fsm::row::Origin;
+use crate::fsm::table::{TableName, global};
 use crate::health::Mark;
-use crate::types::Index;
+use crate::health::fit::nearest::NearestNodes;
+use crate::health::fit::need::{Hurdle, Lack, Need};
+use crate::health::fit::reason::ReasonScope;
+use crate::health::fit::request::NodeFit;
 use crate::words::Tense;
-use search::ClusterSearch;
+use later_acts::LaterAct;
+use quoted::QuotedReason;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Obstacles {
@@ -39,9 +49,12 @@ struct GroupObstacles {
     /// The version of the allocation that found no node, if that allocation is a canary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     canary_of: Option<u64>,
+    /// `None` if the comparison cannot explain the refusal. The scheduler's reasons are then quoted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    compared: Option<ComparedGroup>,
     /// The nodes that would fit, and why each takes no work.
     absent: NameList<AbsentNode>,
-    reasons: Vec<Reason>,
+    reasons: Vec<QuotedReason>,
     pool: String,
 }
 
@@ -52,104 +65,59 @@ struct AbsentNode {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Reason {
-    obstacle: Obstacle,
-    detail: Detail,
+struct ComparedGroup {
+    group: String,
+    #[serde(flatten)]
+    nodes: NearestNodes,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum LaterAct {
-    Version {
-        number: u64,
-        entry: Index,
-    },
-    /// The objection is why the node does not fit all the same.
-    Node {
-        name: String,
-        change: NodeArrival,
-        entry: Index,
-        objection: Option<Unfitness>,
-    },
-    VolumeRegistered {
-        name: String,
-        entry: Index,
-    },
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum NodeArrival {
-    Joined,
-    CameBack,
-    BecameEligible,
-    Changed,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Detail {
-    Nothing,
-    Names(NameList),
-    /// The jobs and reservations that hold a port.
-    Holders(NameList),
-    /// Where the job looked for nodes.
-    Reach {
-        datacenters: Vec<String>,
-        pool: Option<String>,
-    },
-    /// `600 MB`.
-    Demand(String),
-    EmptyPool(String),
+/// Why one group cannot be placed, as JSON has it.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct GroupPlacement {
+    #[serde(flatten)]
+    compared: ComparedGroup,
+    /// The reasons that the scheduler gave.
+    scheduler: Vec<String>,
 }
 
 impl Obstacles {
     pub fn of<'e>(job: &'e CheckedJob<'e>, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
-        // The scheduler may not have seen the newest version yet.
-        let is_outdated = job.row.job_modify_index >= evaluated.index;
-        let history = is_outdated.then(|| job.own_history());
-        let tried = history.and_then(|history| history.jobs().rfind(|one| one.job_modify_index < evaluated.index));
-        let origin = tried.map_or(job.row.origin, |version| version.origin);
-        job.cluster.state.as_far_as_known(|| Obstacles::of_version(job, origin, groups, evaluated))
+        job.cluster.state.as_far_as_known(|| Obstacles::of_version(job, version_at(job, evaluated), groups, evaluated))
     }
 
-    /// Adds the nodes, jobs and volumes that are in the way of the version at `origin`.
     fn of_version<'e>(job: &'e CheckedJob<'e>, origin: Origin, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
         let cluster = job.cluster;
         let all_needs = if origin == job.row.origin { job.needs() } else { cluster.stored.needs(origin) };
-        let spec = cluster.stored.job(origin);
         let (mut found, mut needed, mut later_acts) = (Vec::new(), None, Vec::new());
         if job.row.job_modify_index > evaluated.index {
             later_acts.push(LaterAct::Version { number: job.row.version, entry: job.row.job_modify_index });
         }
         for group in groups {
-            let canary_of = (origin == job.row.origin && job.lacks_canary(&group.name)).then_some(job.row.version);
-            let name = (job.row.groups.len() > 1).then(|| group.name.clone());
-            let (Some(needs), Some(spec)) = (all_needs.group(&group.name), &spec) else {
-                // Without the group's needs, only the scheduler's own reasons are known.
-                let reasons =
-                    group.obstacles.into_iter().map(|obstacle| Reason { obstacle, detail: Detail::Nothing }).collect();
-                found.push(GroupObstacles { name, canary_of, absent: NameList::of([]), reasons, pool: String::new() });
-                continue;
+            let needs = all_needs.group(&group.name);
+            let demand = cluster.stored.demand(origin, &group.name.as_str().into());
+            let mut own = GroupObstacles {
+                name: (job.row.groups.len() > 1).then(|| group.name.clone()),
+                canary_of: (origin == job.row.origin && job.lacks_canary(&group.name)).then_some(job.row.version),
+                compared: None,
+                absent: NameList::of([]),
+                reasons: group.obstacles.iter().map(|one| QuotedReason::new(one.clone(), needs, demand)).collect(),
+                pool: needs.map(|needs| needs.pool.clone()).unwrap_or_default(),
             };
-            let search = ClusterSearch { job, needs, spec, evaluated };
-            later_acts.extend(search.later_acts(&group));
-            needed = needed.or_else(|| search.needed(&group));
-            let absent = cluster.nodes().filter(|node| {
-                !node.takes_work() && needs.may_fit(node.tracked) && needs.has_known_constraints(node.tracked)
+            job.with_next_alloc(origin, &group.name, |next| {
+                let fits = next.compare_all();
+                own.compared = next.nearest(&fits).map(|nodes| ComparedGroup { group: group.name.clone(), nodes });
+                if let (None, Some(needs)) = (&own.compared, needs) {
+                    own.absent = absent_nodes(&fits);
+                    later_acts.extend(later_acts::since(evaluated.index, job, needs, next));
+                }
+                if needed.is_none() {
+                    needed = broken_storage(job, &group.name);
+                }
+                if needed.is_none() && !group.lacks_room() {
+                    needed = broken_node(&fits);
+                }
             });
-            found.push(GroupObstacles {
-                absent: NameList::of(
-                    absent.map(|node| AbsentNode {
-                        name: node.tracked.name.clone(),
-                        standing: node.standing().to_owned(),
-                    }),
-                ),
-                reasons: Reason::all(group.obstacles, &search),
-                canary_of,
-                name,
-                pool: needs.pool.clone(),
-            });
+            found.push(own);
         }
         let lacking = || job.tracked.allocs.groups.iter().flat_map(|group| group.lacking.keys());
         Obstacles {
@@ -188,90 +156,133 @@ impl Obstacles {
         if self.lacking_names.is_empty() { words } else { format!("{words}; missing on {}", self.lacking_names) }
     }
 
-    /// The obstacle of the nodes that came closest.
+    pub fn is_compared(&self) -> bool {
+        self.groups.iter().any(|group| group.compared.is_some())
+    }
+
+    /// Returns the groups that the comparison explains. `has_failed_eval` says whether the scheduler has given reasons.
+    pub fn placements(&self, has_failed_eval: bool) -> impl Iterator<Item = GroupPlacement> {
+        self.groups.iter().filter_map(move |group| {
+            let quoted = if has_failed_eval { &group.reasons[..] } else { &[] };
+            let scheduler = quoted.iter().map(|reason| reason.words(Tense::Present)).collect();
+            Some(GroupPlacement { compared: group.compared.clone()?, scheduler })
+        })
+    }
+
+    /// Returns the names of the groups that found no node.
+    pub fn group_names<'s>(&'s self, job: &CheckedJob<'s>) -> impl Iterator<Item = &'s str> + use<'s> {
+        let only = job.row.groups.first().map(|group| &*group.name);
+        self.groups.iter().filter_map(move |group| group.name.as_deref().or(only))
+    }
+
+    /// Returns the version of the job that the reasons are about.
+    pub fn version(&self, job: &CheckedJob<'_>) -> Origin {
+        version_at(job, self.evaluated)
+    }
+
+    /// Returns the obstacle by which the job can belong to one incident with others.
     pub fn error(&self) -> Option<SharedError> {
-        let group = self.groups.first()?;
-        let Reason { obstacle, detail } = group.reasons.first()?;
-        let detail = if let Detail::Demand(_) = detail { &Detail::Nothing } else { detail };
-        let names_pool = matches!(detail, Detail::EmptyPool(_) | Detail::Reach { pool: Some(_), .. });
-        let pool = Some(&group.pool).filter(|pool| !["", "default"].contains(&pool.as_str()) && !names_pool);
-        let pool = pool.map(|pool| format!(" in node pool {pool}")).unwrap_or_default();
-        let old = if self.later_acts.is_empty() { "" } else { ", but that reason is old" };
-        let text = format!("{}{pool}{old}", detail.added_to(obstacle.without_counts(Tense::Past), Tense::Past));
-        Some(SharedError { is_shortage: matches!(obstacle, Obstacle::Exhausted { .. }), ..SharedError::exact(&text) })
+        let mut error = self.groups.first()?.error()?;
+        if !self.later_acts.is_empty() {
+            for text in [&mut error.text, &mut error.pattern] {
+                text.push_str(", but that reason is old");
+            }
+        }
+        Some(error)
     }
 }
 
-impl Reason {
-    /// The scheduler names a constraint only for the first node of each class. If it is the only one that excludes any
-    /// node, the nodes without a named constraint are added to it.
-    fn all(obstacles: Vec<Obstacle>, search: &ClusterSearch<'_, '_>) -> Vec<Reason> {
-        let mut reasons = Vec::<Reason>::new();
-        for obstacle in obstacles {
-            let detail = search.detail(&obstacle);
-            if let Obstacle::UnnamedConstraint { nodes: more } = obstacle
-                && let Some(Reason { obstacle: Obstacle::Constraint { text, nodes }, .. }) = reasons.last_mut()
-                && detail == Detail::of_names([text.trim().to_owned()])
-            {
-                *nodes = nodes.saturating_add(more);
-            } else {
-                reasons.push(Reason { obstacle, detail });
-            }
+/// The scheduler may not have seen the newest version yet.
+fn version_at(job: &CheckedJob<'_>, evaluated: Mark) -> Origin {
+    let history = (job.row.job_modify_index > evaluated.index).then(|| job.own_history());
+    let tried = history.and_then(|history| history.jobs().rfind(|one| one.job_modify_index < evaluated.index));
+    tried.map_or(job.row.origin, |version| version.origin)
+}
+
+fn absent_nodes(fits: &[NodeFit<'_>]) -> NameList<AbsentNode> {
+    let absent = fits.iter().filter(|fit| !fit.node.takes_work && fit.is_certainly_right_kind());
+    NameList::of(absent.map(|fit| AbsentNode { name: fit.node.name.clone(), standing: fit.node.standing.clone() }))
+}
+
+fn broken_storage(job: &CheckedJob<'_>, group: &str) -> Option<NeededObject> {
+    let (cluster, storage) = (job.cluster, &job.cluster.tracker.storage);
+    for volume in csi_volumes(job, group) {
+        let plugin = global(&cluster.state.row(TableName::CsiVolumes, &volume)?.volume()?.plugin_id);
+        if storage.claims(&volume).any(|(_, claim)| claim.ended.is_some()) {
+            return Some(NeededObject { kind: ProblemObject::Volume, name: job_name(&volume) });
+        } else if storage.unhealthy_plugins.contains_key(&plugin) {
+            return Some(NeededObject { kind: ProblemObject::Plugin, name: plugin.id.to_string() });
         }
-        reasons
     }
+    None
+}
+
+/// Returns a node that would fit if its drivers worked, or else one that would fit if it were up.
+fn broken_node(fits: &[NodeFit<'_>]) -> Option<NeededObject> {
+    let lacks_only_drivers = |fit: &NodeFit<'_>| {
+        !fit.is_usable()
+            && fit.unmet.iter().filter(|own| own.hurdle() != Hurdle::Full).all(|own| {
+                matches!(own.need, Need::Driver { .. })
+                    && (own.has.lack == Lack::Unhealthy || fit.node.lacks_every_driver())
+            })
+    };
+    let broken =
+        fits.iter().filter(|fit| lacks_only_drivers(fit) || (fit.node.is_down && fit.is_certainly_right_kind()));
+    let node = broken.map(|fit| fit.node).min_by_key(|node| (node.is_down, &node.name))?;
+    Some(NeededObject { kind: ProblemObject::Node, name: node.name.clone() })
 }
 
 impl GroupObstacles {
+    fn error(&self) -> Option<SharedError> {
+        let pool =
+            if ["", "default"].contains(&&*self.pool) { String::new() } else { format!(" in node pool {}", self.pool) };
+        let reasons = self.compared.as_ref().map(|compared| compared.nodes.reasons()).unwrap_or_default();
+        // The deciding need is one that no node meets, or else one that is not merely the author's choice of nodes.
+        let deciding = reasons.iter().min_by_key(|own| {
+            (own.scope == ReasonScope::Some, own.scope == ReasonScope::Some && own.hurdle() == Hurdle::Excluded)
+        });
+        let Some(reason) = deciding else { return self.quoted_error(&pool) };
+        if let Need::Resource { name, .. } = reason.need {
+            // Several resources can be short, and the comparison fails whenever an allocation has just ended. The
+            // scheduler's word is steadier.
+            let text = format!("{} was exhausted{pool}", name.name());
+            let own = SharedError { is_shortage: true, ..SharedError::exact(&text) };
+            return Some(self.quoted_error(&pool).filter(|error| error.is_shortage).unwrap_or(own));
+        }
+        let is_on_some = reason.scope == ReasonScope::Some;
+        let nodes = if is_on_some { &reason.nodes.names[..] } else { &[] };
+        Some(SharedError {
+            pattern: format!("{} {:?} {nodes:?}{pool}", reason.need.noun(), reason.lack),
+            is_distinctive: !is_on_some || reason.hurdle() != Hurdle::Excluded,
+            ..SharedError::exact(&reason.shared_words())
+        })
+    }
+
+    fn quoted_error(&self, pool: &str) -> Option<SharedError> {
+        let is_filter =
+            |own: &QuotedReason| matches!(Blocker::quoted(&own.obstacle), Blocker::Constraint(_) | Blocker::Other);
+        let is_named = |own: &&QuotedReason| !matches!(own.obstacle, Obstacle::UnnamedConstraint { .. });
+        let closest = self.reasons.iter().filter(is_named).min_by_key(|own| is_filter(own)).or(self.reasons.first())?;
+        Some(SharedError {
+            is_shortage: matches!(closest.obstacle, Obstacle::Exhausted { .. }),
+            // A constraint is known to exclude every node only if the scheduler names nothing else.
+            is_distinctive: !is_filter(closest) || self.reasons.iter().filter(is_named).count() == 1,
+            ..SharedError::exact(&(closest.shared_words() + pool))
+        })
+    }
+
     fn words(&self, of_reasons: Tense, of_nodes: Tense) -> String {
         let absent = self.absent.words(|node| format!("{} {} {}", node.name, of_nodes.is(), node.standing));
-        let reasons =
-            self.reasons.iter().map(|reason| reason.detail.added_to(reason.obstacle.words(of_reasons), of_reasons));
-        let words = Vec::from_iter(reasons.chain(Some(absent).filter(|absent| !absent.is_empty()))).join(", ");
+        let quoted = self.reasons.iter().map(|reason| reason.words(of_reasons));
+        let words = match &self.compared {
+            Some(compared) => compared.nodes.words(of_reasons),
+            None => Vec::from_iter(quoted.chain(Some(absent).filter(|absent| !absent.is_empty()))).join(", "),
+        };
         match (self.canary_of, &self.name) {
             (Some(version), Some(name)) => format!("for a canary of version {version} in group {name}, {words}"),
             (Some(version), None) => format!("for a canary of version {version}, {words}"),
             (None, Some(name)) => format!("for group {name}, {words}"),
             (None, None) => words,
-        }
-    }
-}
-
-impl LaterAct {
-    fn words(&self, tense: Tense) -> String {
-        match self {
-            LaterAct::Version { number, entry } => format!("the job got version {number} (entry {entry})"),
-            LaterAct::VolumeRegistered { name, entry } => format!("volume {name} was registered (entry {entry})"),
-            LaterAct::Node { name, change, entry, objection } => {
-                let verb = match change {
-                    NodeArrival::Joined => "joined",
-                    NodeArrival::CameBack => "came back",
-                    NodeArrival::BecameEligible => "became eligible",
-                    NodeArrival::Changed => "changed",
-                };
-                let but = objection.as_ref().map(|why| format!(", but that node {}", why.words(tense)));
-                format!("node {name} {verb} (entry {entry}){}", but.unwrap_or_default())
-            }
-        }
-    }
-}
-
-impl Detail {
-    fn of_names(names: impl IntoIterator<Item = String>) -> Self {
-        Some(NameList::of(names)).filter(|names| !names.is_empty()).map_or(Detail::Nothing, Detail::Names)
-    }
-
-    fn added_to(&self, words: String, tense: Tense) -> String {
-        match self {
-            Detail::Nothing => words,
-            Detail::Names(names) => format!("{words} ({names})"),
-            Detail::Holders(names) => format!("{words} (by {names})"),
-            Detail::Reach { datacenters, pool } => {
-                let pool = pool.as_ref().map(|pool| format!("; node pool {pool}")).unwrap_or_default();
-                format!("{words} (datacenter {}{pool})", datacenters.join(", "))
-            }
-            Detail::Demand(demand) => format!("{words} (it {} {demand})", tense.pick("needs", "needed")),
-            Detail::EmptyPool(pool) => format!("node pool {pool} {} no nodes", tense.has()),
         }
     }
 }

@@ -1,17 +1,21 @@
-//! Why a node does not fit a task group, as the facts of a symptom.
+//! Why one node does not fit a group, as the facts of a symptom.
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::fit::Objection;
-use crate::health::nodes::TrackedNode;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::CheckedNode;
+use crate::health::fit::reason::{NeedReason, ReasonScope};
+use crate::health::fit::request::UnmetNeed;
 use crate::words::Tense;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct UnfitNode {
-    node: String,
-    reason: Unfitness,
+#[serde(untagged)]
+pub(crate) enum UnfitNode {
+    Compared { unmet: Vec<NeedReason> },
+    Stored { node: String, reason: Unfitness },
 }
 
+/// A reason in the ledgers of 0.6.0 and earlier.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Unfitness {
@@ -25,30 +29,31 @@ pub(crate) enum Unfitness {
 }
 
 impl UnfitNode {
-    pub fn of(node: &TrackedNode, objection: Objection<'_>) -> Self {
-        UnfitNode { node: node.name.clone(), reason: Unfitness::of(node, objection) }
+    /// Returns `None` if the node meets all needs that matter, as far as that is known.
+    pub fn of<'e>(
+        job: &'e CheckedJob<'e>,
+        group: &str,
+        node: CheckedNode<'_>,
+        matters: impl Fn(&UnmetNeed<'_>) -> bool,
+    ) -> Option<Self> {
+        let unmet = job.with_next_alloc(job.row.origin, group, |next| {
+            let fit = next.compare(node);
+            Vec::from_iter(
+                fit.unmet.iter().filter(|own| matters(own)).map(|own| NeedReason::of(own, [&fit], ReasonScope::Some)),
+            )
+        })?;
+        (!unmet.is_empty()).then_some(UnfitNode::Compared { unmet })
     }
 
     pub fn words(&self, tense: Tense) -> String {
-        format!("{} {}", self.node, self.reason.words(tense))
+        match self {
+            UnfitNode::Compared { unmet } => Vec::from_iter(unmet.iter().map(|one| one.words(tense))).join("; "),
+            UnfitNode::Stored { node, reason } => format!("{node} {}", reason.words(tense)),
+        }
     }
 }
 
 impl Unfitness {
-    pub fn of(node: &TrackedNode, objection: Objection<'_>) -> Self {
-        match objection {
-            Objection::Pool => Unfitness::Pool(node.pool.to_string()),
-            Objection::Datacenter => Unfitness::Datacenter(node.datacenter.clone()),
-            Objection::Constraint(constraint) => Unfitness::Constraint(constraint.to_string()),
-            Objection::Driver(name) => Unfitness::Driver(name.to_owned()),
-            Objection::HostVolume(need) if need.offers(node).next().is_some() => {
-                Unfitness::ReadOnlyHostVolume(need.source.clone())
-            }
-            Objection::HostVolume(need) => Unfitness::HostVolume(need.source.clone()),
-            Objection::Network(name) => Unfitness::Network(name.to_owned()),
-        }
-    }
-
     /// The words that follow the name of the node.
     pub fn words(&self, tense: Tense) -> String {
         match self {

@@ -1,0 +1,95 @@
+//! The acts that have outdated the scheduler's reasons.
+
+use serde::{Deserialize, Serialize};
+
+use super::one_node::Unfitness;
+use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
+use crate::doctor::cluster::placement::NextAlloc;
+use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::table::TableName;
+use crate::health::acts::{ActTarget, RecentAct};
+use crate::health::nodes::NodeTurnKind;
+use crate::model::needs::GroupNeeds;
+use crate::types::Index;
+use crate::words::Tense;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum LaterAct {
+    Version {
+        number: u64,
+        entry: Index,
+    },
+    /// Only the ledgers of 0.6.0 and earlier have an objection, which is why the node does not fit all the same.
+    Node {
+        name: String,
+        change: NodeArrival,
+        entry: Index,
+        objection: Option<Unfitness>,
+    },
+    VolumeRegistered {
+        name: String,
+        entry: Index,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum NodeArrival {
+    Joined,
+    CameBack,
+    BecameEligible,
+    Changed,
+}
+
+/// Returns the nodes that have become usable since an entry, and the volumes that were registered since.
+pub(super) fn since<'e>(
+    evaluated: Index,
+    job: &'e CheckedJob<'e>,
+    needs: &GroupNeeds,
+    next: &NextAlloc<'_, '_>,
+) -> Vec<LaterAct> {
+    let cluster = job.cluster;
+    let arrival = |node: CheckedNode<'_>| {
+        let turn = node.tracked.last_arrival().map(|turn| match turn.kind {
+            NodeTurnKind::Joined => (turn.at.index, NodeArrival::Joined),
+            NodeTurnKind::Returned => (turn.at.index, NodeArrival::CameBack),
+            _ => (turn.at.index, NodeArrival::BecameEligible),
+        });
+        let made_fit =
+            |act: &&RecentAct| act.node_changes().iter().any(|change| needs.was_unfit_before(change, node.tracked));
+        let changes = cluster.health.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));
+        let change = changes.iter().rfind(made_fit).map(|act| (act.at.index, NodeArrival::Changed));
+        let (entry, change) = turn.into_iter().chain(change).max().filter(|(index, _)| *index > evaluated)?;
+        next.compare(node).unmet.is_empty().then(|| LaterAct::Node {
+            name: node.tracked.name.clone(),
+            change,
+            entry,
+            objection: None,
+        })
+    };
+    let registered = csi_volumes(job, &needs.name).into_iter().filter_map(|volume| {
+        let entry = cluster.state.row(TableName::CsiVolumes, &volume)?.indexes.create;
+        (entry > evaluated).then(|| LaterAct::VolumeRegistered { name: volume.id.to_string(), entry })
+    });
+    cluster.nodes().filter(|node| needs.reaches(node.tracked)).filter_map(arrival).chain(registered).collect()
+}
+
+impl LaterAct {
+    pub fn words(&self, tense: Tense) -> String {
+        match self {
+            LaterAct::Version { number, entry } => format!("the job got version {number} (entry {entry})"),
+            LaterAct::VolumeRegistered { name, entry } => format!("volume {name} was registered (entry {entry})"),
+            LaterAct::Node { name, change, entry, objection } => {
+                let verb = match change {
+                    NodeArrival::Joined => "joined",
+                    NodeArrival::CameBack => "came back",
+                    NodeArrival::BecameEligible => "became eligible",
+                    NodeArrival::Changed => "changed",
+                };
+                let but = objection.as_ref().map(|why| format!(", but that node {}", why.words(tense)));
+                format!("node {name} {verb} (entry {entry}){}", but.unwrap_or_default())
+            }
+        }
+    }
+}

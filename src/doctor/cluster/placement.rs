@@ -1,0 +1,197 @@
+//! Hands the cluster's nodes, allocations and volumes to the comparison in `health/fit`.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::job::CheckedJob;
+use super::view::CheckedNode;
+use super::volumes;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Origin};
+use crate::fsm::table::TableName;
+use crate::health::fit::nearest::{ComparedNodes, NearestNodes};
+use crate::health::fit::request::{NodeFit, PlacedPeer, PlacementContext, PlacementRequest};
+use crate::health::fit::usage::{NodeUsage, Occupant};
+use crate::model::JobModel;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
+
+/// The next allocation of a group, in one version of its job.
+pub struct NextAlloc<'p, 'e> {
+    job: &'p CheckedJob<'e>,
+    group: &'p str,
+    request: PlacementRequest<'p>,
+    /// For each node, an allocation of the group that would make room for the next one.
+    replaced: HashMap<&'p Id, &'p Id>,
+    /// The nodes on which a system job needs no further allocation.
+    served: HashSet<&'p Id>,
+}
+
+impl CheckedJob<'_> {
+    /// Calls `read` with the next allocation of a group. Returns `None` if that version is unknown, or lacks the group.
+    pub fn with_next_alloc<T>(
+        &self,
+        version: Origin,
+        group: &str,
+        read: impl FnOnce(&NextAlloc<'_, '_>) -> T,
+    ) -> Option<T> {
+        let cluster = self.cluster;
+        let needs = if version == self.row.origin { self.needs() } else { cluster.stored.needs(version) };
+        let (needs, spec) = (needs.group(group)?, cluster.stored.job(version)?);
+        let is_canary = self.lacks_canary(group);
+        let mut live =
+            Vec::from_iter(self.rows().filter(|alloc| !alloc.is_terminal() || self.has_done_its_work(alloc)));
+        live.sort_by_key(|alloc| &alloc.id);
+        let (leaving, staying): (Vec<_>, Vec<_>) = live.into_iter().partition(|alloc| {
+            let is_outdated = !is_canary && alloc.job.as_ref().is_some_and(|own| own.version < self.row.version);
+            let is_lost = cluster.health.nodes.get(&alloc.node_id).is_some_and(|node| node.is_down);
+            *alloc.task_group == *group && (is_outdated || is_lost || alloc.transition.migrate == Some(true))
+        });
+        let own = Vec::from_iter(staying.iter().copied().filter(|alloc| *alloc.task_group == *group));
+        let numbers = HashSet::from_iter(own.iter().filter_map(|alloc| cluster.health.alloc(&alloc.id).number()));
+        let peers = staying.iter().filter(|alloc| !alloc.is_terminal()).filter_map(|alloc| {
+            Some(PlacedPeer { group: &alloc.task_group, node: cluster.health.nodes.get(&alloc.node_id)? })
+        });
+        let is_on_every_node = self.is_on_every_node();
+        let count = self.group(group).map_or(0, |own| own.count);
+        let context = PlacementContext {
+            job: &self.row.key,
+            number: volumes::deciding_number(self, needs, (0..count).filter(|number| !numbers.contains(number))),
+            demand: cluster.stored.demand(version, &group.into())?,
+            peers: peers.collect(),
+            volumes: volumes::known_to(self, needs, &own),
+            is_on_every_node,
+            knows_all_allocs: cluster.state.has_all(TableName::Allocs),
+        };
+        let next = NextAlloc {
+            job: self,
+            group,
+            request: PlacementRequest::new(JobModel::of(&spec).group(group)?, needs, &context),
+            replaced: leaving.iter().map(|alloc| (&alloc.node_id, &alloc.id)).collect(),
+            served: if is_on_every_node {
+                own.iter().map(|alloc| &alloc.node_id).collect()
+            } else {
+                HashSet::default()
+            },
+        };
+        Some(read(&next))
+    }
+
+    /// Returns true if one of the changes makes a difference to the comparison of a group with its node.
+    pub fn is_affected_by(&self, changes: &[UsageChange<'_>]) -> bool {
+        let (needs, version) = (self.needs(), self.row.origin);
+        self.row.groups.iter().any(|group| {
+            let (Some(needs), Some(demand)) =
+                (needs.group(&group.name), self.cluster.stored.demand(version, &group.name))
+            else {
+                return false;
+            };
+            let mut crowded =
+                changes.iter().filter(|one| needs.may_be_crowded(demand, one.node.tracked, &one.most)).peekable();
+            crowded.peek().is_some()
+                && self.with_next_alloc(version, &group.name, |next| crowded.any(|one| next.is_affected_by(one)))
+                    == Some(true)
+        })
+    }
+
+    /// A batch job does not replace an allocation that has completed.
+    fn has_done_its_work(&self, alloc: &Alloc) -> bool {
+        self.row.job_type().is_batch() && !alloc.is_server_terminal() && alloc.client_status() == ClientStatus::Complete
+    }
+}
+
+impl NextAlloc<'_, '_> {
+    fn usage_of<'n>(&self, node: CheckedNode<'n>) -> Cow<'n, NodeUsage> {
+        match self.replaced.get(&node.row.id) {
+            // The allocations of a node that is down are about to be marked as lost.
+            _ if node.is_down() => Cow::Owned(NodeUsage::default()),
+            Some(replaced) => Cow::Owned(node.usage().without(node.tracked, |one| one.id == **replaced)),
+            None => Cow::Borrowed(node.usage()),
+        }
+    }
+
+    /// A missing row makes the result uncertain, but cannot refute an unmet need.
+    pub fn compare<'n>(&'n self, node: CheckedNode<'n>) -> NodeFit<'n> {
+        let usage = node.cluster.state.as_far_as_known(|| self.usage_of(node));
+        self.request.compare(node.tracked, &usage)
+    }
+
+    pub fn may_be_wanted_on(&self, node: CheckedNode<'_>) -> bool {
+        !self.served.contains(&node.row.id)
+    }
+
+    pub fn compare_all(&self) -> Vec<NodeFit<'_>> {
+        self.job.cluster.state.as_far_as_known(|| {
+            self.job
+                .cluster
+                .nodes()
+                .filter(|node| self.may_be_wanted_on(*node))
+                .map(|node| self.compare(node))
+                .collect()
+        })
+    }
+
+    /// Returns `None` if a node may fit, or if the evidence may lack a node.
+    pub fn nearest(&self, fits: &[NodeFit<'_>]) -> Option<NearestNodes> {
+        if !self.job.cluster.state.has_all(TableName::Nodes) {
+            return None;
+        }
+        let compared = if !self.served.is_empty() {
+            ComparedNodes::Remaining
+        } else if self.job.is_on_every_node() {
+            ComparedNodes::AllForEach
+        } else {
+            ComparedNodes::AllForOne
+        };
+        NearestNodes::among(fits, compared)
+    }
+
+    /// Returns how many allocations of the group the node could hold, including those that it holds already.
+    pub fn room_on(&self, node: CheckedNode<'_>) -> i64 {
+        // An allocation that was told to stop only delays a placement.
+        let is_left_out =
+            |one: &Occupant| one.is_stopping || (one.job == self.job.row.key && *one.group == *self.group);
+        self.request.room_on(node.tracked, || {
+            let usage = node.usage();
+            if usage.occupants.iter().any(is_left_out) {
+                Cow::Owned(usage.without(node.tracked, is_left_out))
+            } else {
+                Cow::Borrowed(usage)
+            }
+        })
+    }
+
+    /// Returns true if the nodes that take work can hold `count` allocations. Unknown nodes may have room.
+    pub fn has_room_for(&self, count: i64) -> bool {
+        let mut missing = count;
+        for node in self.job.cluster.nodes().filter(CheckedNode::takes_work) {
+            if missing <= 0 {
+                break;
+            }
+            missing = missing.saturating_sub(self.room_on(node));
+        }
+        missing <= 0 || !self.job.cluster.state.has_all(TableName::Nodes)
+    }
+
+    fn is_affected_by(&self, change: &UsageChange<'_>) -> bool {
+        let [least, most] = [&change.least, &change.most].map(|usage| self.request.compare(change.node.tracked, usage));
+        self.replaced.contains_key(&change.node.row.id) || !least.is_like(&most) || !least.has_same_values(&most)
+    }
+}
+
+/// The usage of a node without and with the allocations that an entry has placed or ended there.
+pub struct UsageChange<'e> {
+    node: CheckedNode<'e>,
+    least: NodeUsage,
+    most: NodeUsage,
+}
+
+impl<'e> UsageChange<'e> {
+    pub fn new(node: CheckedNode<'e>, changed: &[Arc<Alloc>]) -> Self {
+        let least = node.usage().without(node.tracked, |one| changed.iter().any(|alloc| alloc.id == one.id));
+        let all = least.occupants.iter().cloned().chain(changed.iter().map(|alloc| node.cluster.occupant(alloc)));
+        let most = NodeUsage::new(node.tracked, all.collect());
+        UsageChange { node, least, most }
+    }
+}

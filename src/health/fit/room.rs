@@ -1,0 +1,167 @@
+//! The needs that other allocations can take away: resources, ports, and the limits that keep allocations apart.
+
+use std::borrow::Cow;
+
+use foldhash::HashMap;
+
+use super::need::{Lack, Need};
+use super::request::{NeedAnswer, PlacementRequest};
+use super::usage::{NodeUsage, Occupant};
+use crate::acts::job_name;
+use crate::health::nodes::TrackedNode;
+use crate::model::constraints::{DistinctHosts, property_in};
+use crate::model::needs::GroupNeeds;
+use crate::model::networks::StaticPort;
+use crate::model::resources::{Resource, ResourceAmounts};
+
+impl PlacementRequest<'_> {
+    pub(super) fn require_room(&mut self) {
+        let (needs, demand) = (self.needs, self.context.demand);
+        self.require_distance();
+        for port in &needs.ports.fixed {
+            self.require(Need::Port { number: port.number }, |node, usage| static_port(port, node, usage));
+        }
+        if let count @ 1.. = needs.ports.dynamic {
+            self.require(Need::DynamicPorts { count }, move |node, usage| dynamic_ports(count, node, usage));
+        }
+        self.require(Need::NoPortCollision, collision);
+        for name in Resource::ALL.into_iter().filter(|name| demand.of(*name) > 0) {
+            let need = Need::Resource { name, amount: demand.of(name) };
+            self.require(need, move |node, usage| resource(name, demand, node, usage));
+        }
+        self.require(Need::AllocationSlot, |node, usage| match node.equipment.max_allocs {
+            limit @ 1.. => NeedAnswer::if_enough(1, limit, usage.occupants.len() as i64),
+            _ => NeedAnswer::Met,
+        });
+    }
+
+    fn require_distance(&mut self) {
+        let (needs, context) = (self.needs, self.context);
+        if let Some(rule) = needs.distinct_hosts
+            && !context.is_on_every_node
+        {
+            let is_peer = move |one: &Occupant| {
+                one.job == *context.job
+                    && !one.is_stopping
+                    && (rule == DistinctHosts::OfJob || *one.group == *needs.name)
+            };
+            self.require(Need::DistinctHosts, move |_, usage| {
+                if usage.occupants.iter().any(is_peer) { NeedAnswer::lacking(Lack::InUse) } else { NeedAnswer::Met }
+            });
+        }
+        for rule in &needs.distinct {
+            let Some(property) = property_in(&rule.property) else { continue };
+            let mut used = HashMap::<&str, usize>::default();
+            let peers = context.peers.iter().filter(|peer| rule.is_for_job || peer.group == needs.name);
+            for value in peers.filter_map(|peer| peer.node.property(property)) {
+                *used.entry(value).or_default() += 1;
+            }
+            let need = Need::DistinctProperty { property: property.to_owned(), allowed: rule.allowed };
+            self.require(need, move |node, _| match node.property(property) {
+                Some(value) if used.get(value).is_some_and(|count| *count >= rule.allowed) => {
+                    NeedAnswer::unmet(Lack::InUse, [value])
+                }
+                _ => NeedAnswer::Met,
+            });
+        }
+    }
+
+    /// Estimates how many allocations of the group the node could take if it were ready and eligible.
+    pub fn room_on<'u>(&self, node: &TrackedNode, usage: impl FnOnce() -> Cow<'u, NodeUsage>) -> i64 {
+        if !self.needs.may_fit(node) {
+            return 0;
+        }
+        let usage = usage();
+        let fit = self.compare(node, &usage);
+        // Only the volumes of one allocation were compared, and another allocation can have its own on this node.
+        let has_own_volumes = self.needs.csi_volumes.iter().any(|volume| volume.is_per_alloc);
+        let is_in_the_way = |need: &Need| match need {
+            Need::ReadyNode | Need::DistinctProperty { .. } | Need::HostVolume { per_alloc: true, .. } => false,
+            Need::CsiVolume { .. } | Need::Topology { .. } => !has_own_volumes,
+            _ => true,
+        };
+        if fit.unmet.iter().any(|unmet| is_in_the_way(unmet.need)) {
+            return 0;
+        }
+        if self.needs.distinct_hosts.is_some() || !self.needs.ports.fixed.is_empty() {
+            return 1;
+        }
+        let limits = Resource::ALL.into_iter().filter_map(|name| {
+            capacity(name, node)?.saturating_sub(usage.held(name)).max(0).checked_div(self.context.demand.of(name))
+        });
+        limits.min().unwrap_or(i64::MAX)
+    }
+}
+
+impl GroupNeeds {
+    /// Returns false if the allocations of other jobs certainly leave room on the node. That is far cheaper than a request.
+    pub fn may_be_crowded(&self, demand: ResourceAmounts, node: &TrackedNode, usage: &NodeUsage) -> bool {
+        let equipment = &node.equipment;
+        let resources = Resource::ALL.into_iter().map(|name| resource(name, demand, node, usage));
+        let ports = self.ports.fixed.iter().map(|port| static_port(port, node, usage));
+        let mut answers = resources.chain(ports).chain([dynamic_ports(self.ports.dynamic, node, usage)]);
+        answers.any(|answer| matches!(answer, NeedAnswer::Unmet(_)))
+            || usage.collision.is_some()
+            || equipment.max_allocs > 0
+            || (!self.devices.is_empty() && !equipment.devices.is_empty())
+            || self.has_dynamic_volume(node)
+    }
+}
+
+/// Returns `None` if the node does not report the resource.
+fn capacity(resource: Resource, node: &TrackedNode) -> Option<i64> {
+    match (resource, node.equipment.reservable_cores) {
+        (Resource::Cores, Some(cores)) => Some(cores),
+        _ => Some(node.capacity.of(resource)).filter(|amount| *amount != 0),
+    }
+}
+
+fn resource(name: Resource, demand: ResourceAmounts, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
+    let Some(capacity) = capacity(name, node) else { return NeedAnswer::Unknown };
+    let answer = NeedAnswer::if_enough(demand.of(name), capacity.max(0), usage.held(name));
+    let cores = demand.cores.saturating_add(usage.held(Resource::Cores));
+    if !matches!((name, &answer), (Resource::Cpu | Resource::Cores, NeedAnswer::Met)) || cores == 0 {
+        return answer;
+    }
+    // A reserved core also takes its share of the CPU, which depends on the core that the scheduler picks.
+    let of_cores = cores.saturating_mul(node.capacity.cpu) / node.capacity.cores.max(1);
+    let total = of_cores.saturating_add(demand.cpu).saturating_add(usage.held(Resource::Cpu));
+    if total > node.capacity.cpu || node.equipment.reservable_cores.is_none() { NeedAnswer::Unknown } else { answer }
+}
+
+fn holders(number: i64, address: &str, node: &TrackedNode, usage: &NodeUsage) -> Vec<String> {
+    let holds = |one: &&Occupant| one.ports.iter().any(|port| port.number == number && *port.address == *address);
+    let mut holders = Vec::from_iter(usage.occupants.iter().filter(holds).map(|one| job_name(&one.job)));
+    holders.sort();
+    if node.equipment.reserves(number, address) {
+        holders.push("the node's reservation".to_owned());
+    }
+    holders
+}
+
+fn static_port(port: &StaticPort, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
+    match node.resolve(&port.host_network).and_then(|network| node.equipment.address_in(network)) {
+        Some(own) => NeedAnswer::unless_held(holders(port.number, &own.address, node, usage)),
+        None => NeedAnswer::Unknown,
+    }
+}
+
+fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
+    let Some(range) = &node.equipment.dynamic_ports else { return NeedAnswer::Met };
+    let size = range.end().saturating_sub(*range.start()).saturating_add(1);
+    if size >= (count + usage.port_count) as i64 {
+        return NeedAnswer::Met;
+    }
+    // Each host network has the whole range for itself.
+    if node.equipment.addresses.iter().any(|address| address.network != "default") {
+        return NeedAnswer::Unknown;
+    }
+    let held = usage.occupants.iter().flat_map(|one| &one.ports).filter(|port| range.contains(&port.number));
+    NeedAnswer::if_enough(count as i64, size, held.count() as i64)
+}
+
+fn collision<'n>(node: &'n TrackedNode, usage: &NodeUsage) -> NeedAnswer<'n> {
+    let Some(port) = &usage.collision else { return NeedAnswer::Met };
+    let holders = holders(port.number, &port.address, node, usage).join(" and ");
+    NeedAnswer::unmet(Lack::InUse, [format!("port {} on {}, held by {holders}", port.number, node.name)])
+}

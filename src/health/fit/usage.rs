@@ -1,0 +1,57 @@
+//! What the allocations on a node hold.
+
+use std::sync::Arc;
+
+use crate::fsm::id::Id;
+use crate::health::allocs::HeldPort;
+use crate::health::nodes::TrackedNode;
+use crate::model::resources::{Resource, ResourceAmounts};
+use crate::types::JobKey;
+
+/// An allocation that takes up room.
+#[derive(Clone)]
+pub struct Occupant {
+    pub id: Id,
+    pub job: JobKey,
+    pub group: Arc<str>,
+    pub demand: ResourceAmounts,
+    pub ports: Box<[HeldPort]>,
+    pub devices: Box<[String]>,
+    pub is_stopping: bool,
+}
+
+#[derive(Clone, Default)]
+pub struct NodeUsage {
+    pub occupants: Vec<Occupant>,
+    held: ResourceAmounts,
+    pub(super) port_count: usize,
+    /// A port that two allocations hold, or that one holds although the node reserves it.
+    pub(super) collision: Option<HeldPort>,
+}
+
+impl NodeUsage {
+    pub fn new(node: &TrackedNode, occupants: Vec<Occupant>) -> Self {
+        let [memory, cpu, cores, disk] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk]
+            .map(|resource| occupants.iter().map(|one| one.demand.of(resource)).fold(0, i64::saturating_add));
+        let mut ports = Vec::from_iter(occupants.iter().flat_map(|one| &one.ports));
+        ports.sort_unstable();
+        let collision = ports.chunk_by(|a, b| a == b).find_map(|holders| {
+            let port = *holders.first()?;
+            (holders.len() > 1 || node.equipment.reserves(port.number, &port.address)).then(|| port.clone())
+        });
+        let port_count = ports.len();
+        NodeUsage { occupants, held: ResourceAmounts { memory, cpu, cores, disk }, port_count, collision }
+    }
+
+    pub fn without(&self, node: &TrackedNode, is_left_out: impl Fn(&Occupant) -> bool) -> Self {
+        NodeUsage::new(node, self.occupants.iter().filter(|one| !is_left_out(one)).cloned().collect())
+    }
+
+    pub fn held(&self, resource: Resource) -> i64 {
+        self.held.of(resource)
+    }
+
+    pub(super) fn has(&self, alloc: &Id) -> bool {
+        self.occupants.iter().any(|one| one.id == *alloc)
+    }
+}
