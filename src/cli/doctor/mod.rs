@@ -4,6 +4,7 @@
 //! implements `--follow`.
 
 mod follow;
+mod node_tables;
 pub(super) mod text;
 
 use std::path::Path;
@@ -273,6 +274,7 @@ impl ProblemListing {
                     words.resolved();
                 }
                 if reporter.is_verbose() {
+                    words.text += &node_tables::text(&report.problems, &output.style)?;
                     words.reasoning(self.all);
                 }
                 words.totals(all_open - open(&report), self.all);
