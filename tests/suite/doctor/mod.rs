@@ -20,6 +20,7 @@ mod long_night;
 mod next;
 mod nights;
 mod outages;
+mod placement;
 mod reasoning;
 mod reasons;
 mod recipe;

@@ -72,11 +72,20 @@ impl Story {
     /// The scheduler finds too little memory on every node, and leaves a blocked evaluation.
     pub fn find_no_memory(&mut self, job: &str) -> &mut Self {
         let nodes = self.nodes.len();
+        self.refuse(job, json!({"NodesExhausted": nodes, "DimensionExhausted": {"memory": nodes}}))
+    }
+
+    /// The scheduler refuses every node without saying why, and leaves a blocked evaluation.
+    pub fn find_no_node(&mut self, job: &str) -> &mut Self {
+        let nodes = self.nodes.len();
+        self.refuse(job, json!({"NodesFiltered": nodes, "ConstraintFiltered": {"computed class ineligible": nodes}}))
+    }
+
+    fn refuse(&mut self, job: &str, mut metrics: Value) -> &mut Self {
+        let nodes = self.nodes.len();
+        merge(&mut metrics, json!({"NodesAvailable": {"dc1": nodes}, "NodesInPool": nodes, "NodesEvaluated": nodes}));
         let group = self.jobs[job].spec.group_name().to_owned();
-        let failed = json!({&group: {
-            "NodesAvailable": {"dc1": nodes}, "NodesInPool": nodes, "NodesEvaluated": nodes, "NodesExhausted": nodes,
-            "DimensionExhausted": {"memory": nodes},
-        }});
+        let failed = json!({&group: metrics});
         let mut blocked = self.eval_body(job, "queued-allocs");
         merge(&mut blocked, json!({"Status": "blocked", "FailedTGAllocs": failed}));
         self.write(Request::EvalUpdate, json!({"Evals": [blocked]}));
