@@ -5,7 +5,7 @@ mod driver;
 mod events;
 mod link;
 mod node;
-mod rpc;
+pub mod rpc;
 mod task;
 
 pub use allocation::Allocation;

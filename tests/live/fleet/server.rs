@@ -43,13 +43,14 @@ server {{
     )
 }
 
-fn spawn(ports: Ports, more: &str, dir: &Path) -> AgentProcess {
-    let settings = Settings { version: VERSION, name: "fleet", role: Role::Server, ports, more };
+fn spawn(version: &str, ports: Ports, more: &str, dir: &Path) -> AgentProcess {
+    let settings = Settings { version, name: "fleet", role: Role::Server, ports, more };
     AgentProcess::spawn(&settings, &dir.join("data"))
 }
 
 pub struct Server {
     pub ports: Ports,
+    version: &'static str,
     heartbeat_grace: u32,
     root: String,
     /// The secrets of the tokens, by name.
@@ -61,11 +62,15 @@ pub struct Server {
 impl Server {
     /// A node is down after it has been silent for a little more than `heartbeat_grace` seconds.
     pub fn start(heartbeat_grace: u32) -> Self {
+        Server::of_version(VERSION, heartbeat_grace)
+    }
+
+    pub fn of_version(version: &'static str, heartbeat_grace: u32) -> Self {
         let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
-        let process = spawn(ports, &settings(heartbeat_grace, WHOLE_LOG), dir.path());
+        let process = spawn(version, ports, &settings(heartbeat_grace, WHOLE_LOG), dir.path());
         let root = eventually(|| http::request(ports.http, "", "POST", "acl/bootstrap", &Value::Null).ok());
         let root = text(&root.expect("no leader").body, "SecretID").to_owned();
-        let server = Server { ports, heartbeat_grace, root, tokens: HashMap::new(), process, dir };
+        let server = Server { ports, version, heartbeat_grace, root, tokens: HashMap::new(), process, dir };
         eventually(|| has_active_key(&server.get("operator/keyring/keys").body).then_some(())).expect("no keyring");
         server.configure("acl/policy/operate", &json!({"Name": "operate", "Rules": POLICY}));
         server.configure_scheduler(false);
@@ -85,7 +90,7 @@ impl Server {
     /// After the restart, each snapshot trims the log to `trailing_logs` entries.
     pub fn restart(mut self, trailing_logs: u64) -> Self {
         drop(self.process);
-        self.process = spawn(self.ports, &settings(self.heartbeat_grace, trailing_logs), self.dir.path());
+        self.process = spawn(self.version, self.ports, &settings(self.heartbeat_grace, trailing_logs), self.dir.path());
         self
     }
 
@@ -115,10 +120,10 @@ impl Server {
         self.tokens.insert(name.to_owned(), text(&token, "SecretID").to_owned());
     }
 
-    /// Posts with the bootstrap token.
+    /// Writes with the bootstrap token.
     pub fn configure(&self, path: &str, body: &Value) -> Value {
-        let response = http::request(self.ports.http, &self.root, "POST", path, body);
-        response.unwrap_or_else(|error| panic!("POST {path}: {error}")).body
+        let response = http::request(self.ports.http, &self.root, "PUT", path, body);
+        response.unwrap_or_else(|error| panic!("PUT {path}: {error}")).body
     }
 
     pub fn get(&self, path: &str) -> Response {
@@ -132,7 +137,7 @@ impl Server {
 
     /// A shell that runs `line`. Its `nomad` talks to this server with the bootstrap token.
     pub fn shell(&self, line: &str) -> Command {
-        let path = format!("{}:/usr/bin:/bin", program(VERSION).parent().unwrap().display());
+        let path = format!("{}:/usr/bin:/bin", program(self.version).parent().unwrap().display());
         let mut shell = Command::new("sh");
         shell.args(["-c", line]).stdin(Stdio::null()).env_clear().env("PATH", path);
         shell.env("NOMAD_ADDR", format!("http://127.0.0.1:{}", self.ports.http)).env("NOMAD_TOKEN", &self.root);

@@ -25,7 +25,12 @@ pub fn generate(id: String, dice: &mut Dice, must_start: bool) -> SystemJob {
     SystemJob { id, spec, is_decidable: generator.is_decidable }
 }
 
-fn constraint(left: &str, operator: &str, right: &str) -> Value {
+/// Returns a constraint on the metadata of the generated nodes.
+pub fn any_constraint(dice: &mut Dice) -> Value {
+    Generator { dice, is_decidable: true, must_start: false }.constraint()
+}
+
+pub fn constraint(left: &str, operator: &str, right: &str) -> Value {
     json!({"LTarget": left, "Operand": operator, "RTarget": right})
 }
 

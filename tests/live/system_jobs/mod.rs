@@ -1,9 +1,11 @@
 //! A real scheduler judges which nodes `doctor` expects a system job on.
 //!
-//! A few generated jobs run, and lose an allocation each. Hundreds more are only placed, on frozen clients.
+//! A few generated jobs run, and lose an allocation each. Hundreds more are only placed, on frozen clients. `pairs/`
+//! judges the comparison of any group with a node.
 
 mod jobs;
 mod nodes;
+mod pairs;
 
 use std::collections::BTreeMap;
 use std::process::Command;
