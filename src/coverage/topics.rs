@@ -26,10 +26,14 @@ impl CheckTopic {
 
     /// Returns false if these checks could find nothing that a question about `job`, or about the cluster, asks for.
     pub fn applies(&self, state: &State, job: Option<&JobKey>) -> bool {
-        self.objects.is_none_or(|table| {
-            let has_all_rows = state.coverage().is_none_or(|coverage| coverage.of(table).has_all_rows());
-            job.is_none() && !(has_all_rows && state.rows(table).next().is_none())
-        })
+        let Some(objects) = self.objects else { return true };
+        let has_objects = state.rows(objects).next().is_some();
+        let Some(coverage) = state.coverage() else { return job.is_none() && has_objects };
+        if job.is_some() {
+            // A running cluster is asked for these tables only if they can matter to the job.
+            return has_objects && self.needs.iter().any(|table| coverage.of(*table).missing_right.is_some());
+        }
+        has_objects || !coverage.of(objects).has_all_rows()
     }
 
     /// Returns true if the table is of no use to these checks, whatever the namespace. `job` is the one to be judged.

@@ -126,9 +126,10 @@ impl Doctor<'_> {
             Subject::Object(object) if !known.has_all_in(object.kind.table(), &object.key.namespace) => {
                 CheckGap::OwnSymptoms
             }
-            Subject::Object(object) => {
-                self.worst_gap(|target| matches!(target, CheckTarget::Row(table, _) if *table == object.kind.table()))
-            }
+            Subject::Object(object) => self.worst_gap(|target| {
+                let CheckTarget::Row(table, key) = target else { return false };
+                *table == object.kind.table() && key.namespace == object.key.namespace
+            }),
             Subject::Token(..) => CheckGap::None,
             Subject::Alloc(id) => self.gap_of_owner(state.alloc(id).map(|alloc| &alloc.job_key), state),
             Subject::Eval(id) => self.gap_of_owner(state.eval(id).map(|eval| &eval.job), state),

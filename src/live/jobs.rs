@@ -15,6 +15,7 @@ use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
 use crate::model::checks::declared::DeclaredChecks;
+use crate::model::csi_use::CsiUse;
 use crate::model::statuses::{HasStatus, JobStatus};
 use crate::rows::Row;
 use crate::types::JobKey;
@@ -68,6 +69,8 @@ pub(super) struct JobSpecs {
     pub in_use: HashMap<JobKey, BTreeMap<u64, VersionSpec>>,
     /// The current version of each periodic job.
     pub periodic: HashMap<JobKey, Row>,
+    /// The jobs that ask for a CSI volume or run a plugin.
+    pub csi: HashMap<JobKey, CsiUse>,
 }
 
 type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedAlloc>>;
@@ -157,6 +160,7 @@ impl JobSpecs {
         row.insert("ModifyIndex".into(), job.modify_index.max(newest.job_modify_index).into());
         let row = Value::Object(row);
         state.add(TableName::Jobs, &row)?;
+        self.csi.extend(CsiUse::of(&row).map(|csi| (job.key(), csi)));
         if job.periodic {
             self.periodic.insert(job.key(), Row::from(row));
         }

@@ -45,6 +45,8 @@ pub(super) struct ListedJob {
     #[serde(default)]
     pub periodic: bool,
     #[serde(default)]
+    parameterized_job: bool,
+    #[serde(default)]
     pub job_summary: Value,
     pub create_index: u64,
     pub job_modify_index: u64,
@@ -283,6 +285,15 @@ impl JobLists {
         newest.is_some_and(|eval| eval.failed_groups.as_ref().is_some_and(|groups| !groups.is_empty()))
             || self.evals.iter().any(|eval| eval.status == EvalStatus::Blocked)
             || self.allocs.iter().any(|alloc| !alloc.preempted_by_allocation.is_empty())
+            || self.have_system_job_without_node()
+    }
+
+    /// A system or sysbatch job that fits no node need not have a failed evaluation.
+    fn have_system_job_without_node(&self) -> bool {
+        let wanted = self.allocs.iter().filter(|alloc| alloc.desired_status == DesiredStatus::Run);
+        let placed: HashSet<JobKey> = wanted.map(|alloc| alloc.job()).collect();
+        let mut runnable = self.jobs.iter().filter(|job| !job.stop && !job.periodic && !job.parameterized_job);
+        runnable.any(|job| job.kind.is_on_every_node() && !placed.contains(&job.key()))
     }
 
     pub fn have_job_on_every_node(&self) -> bool {
@@ -302,7 +313,7 @@ fn path_of_rows(job: &JobKey, suffix: &'static str) -> ApiPath {
 }
 
 impl ReadPlan<'_> {
-    fn is_listed(&self, job: &JobKey) -> bool {
+    pub(super) fn is_listed(&self, job: &JobKey) -> bool {
         self.extent.family.as_ref().is_none_or(|root| is_in_family(job, root))
     }
 

@@ -6,7 +6,7 @@
 //! - `api.rs` sends the requests, and `failure.rs` says why one failed.
 //! - `rights.rs` learns what the token may read, and `extent.rs` decides which jobs the question needs.
 //! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs` and `allocs.rs` add what those lack,
-//!   and `others.rs` reads the remaining tables.
+//!   and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
 //! - `checks.rs` reads the results of health checks, and `output.rs` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`.
 //! - `wait.rs` reads one job until the gate has a verdict on its deploy.
@@ -15,6 +15,7 @@ mod allocs;
 mod api;
 mod checks;
 mod clients;
+mod csi;
 mod extent;
 mod failure;
 mod jobs;
@@ -176,7 +177,7 @@ fn read_in_mode(
     let running = allocs::add(&plan, &mut lists, &specs, &mut state)?;
     plan.add_listed_rows(&lists, &mut state)?;
     launches::add(&plan, &lists, &specs, first.time, &mut state)?;
-    let mut warnings = others::add(&plan, &lists, &first.namespaces, &mut state)?;
+    let mut warnings = others::add(&plan, &lists, &specs, &first.namespaces, &mut state)?;
     let checks = match request.purpose {
         LivePurpose::Diagnosis => checks::read(&plan, running, &mut warnings)?,
         _ => LiveChecks::default(),

@@ -9,6 +9,7 @@ use serde_json::value::RawValue;
 use super::api::{ApiPath, ListedRow, NamedRow};
 use super::extent::in_namespaces;
 use super::failure::{LiveError, RequestFailure, unless};
+use super::jobs::JobSpecs;
 use super::lists::JobLists;
 use super::rights::NamespaceRight;
 use super::{LivePurpose, ReadMode, ReadPlan};
@@ -16,12 +17,14 @@ use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
 
+const READ_POOLS: &str = "node_pool read";
+
 #[derive(Deserialize)]
-struct RowAddress {
+pub(super) struct RowAddress {
     #[serde(rename = "ID", default)]
-    id: String,
+    pub id: String,
     #[serde(rename = "Namespace", default)]
-    namespace: String,
+    pub namespace: String,
 }
 
 #[derive(Deserialize)]
@@ -31,9 +34,9 @@ struct SchedulerAnswer {
 }
 
 /// The rows of one table as JSON, and how much of the table they are.
-struct ReadTable {
-    rows: Vec<String>,
-    coverage: TableCoverage,
+pub(super) struct ReadTable {
+    pub rows: Vec<String>,
+    pub coverage: TableCoverage,
 }
 
 impl ReadTable {
@@ -55,14 +58,24 @@ fn whole() -> TableCoverage {
 pub(super) fn add(
     plan: &ReadPlan<'_>,
     lists: &JobLists,
+    specs: &JobSpecs,
     namespaces: &[ListedRow<NamedRow>],
     state: &mut AnsweredState,
 ) -> Result<Vec<String>, LiveError> {
     use TableName::*;
     let mut warnings = Vec::new();
-    for table in
-        [Namespaces, Nodes, SchedulerConfig, Variables, RootKeys, HostVolumes, CsiVolumes, CsiPlugins, AclTokens]
-    {
+    for table in [
+        Namespaces,
+        Nodes,
+        NodePools,
+        SchedulerConfig,
+        Variables,
+        RootKeys,
+        HostVolumes,
+        CsiVolumes,
+        CsiPlugins,
+        AclTokens,
+    ] {
         let is_needed = match plan.mode {
             ReadMode::Once => plan.purpose.needs(table),
             ReadMode::Polling => table == Nodes && lists.have_job_on_every_node(),
@@ -73,15 +86,12 @@ pub(super) fn add(
         let (read, right) = match table {
             Namespaces => (Ok(plan.namespaces(namespaces)), None),
             Nodes => (plan.nodes(lists), Some("node read")),
+            NodePools => (plan.node_pools(), Some(READ_POOLS)),
             SchedulerConfig => (plan.scheduler(), Some("operator read")),
             Variables => (plan.variables(), Some(NamespaceRight::ListVariables.name())),
             HostVolumes => (plan.host_volumes(), Some(NamespaceRight::ReadHostVolumes.name())),
-            CsiVolumes => (plan.csi_volumes(), Some("csi-list-volume")),
-            CsiPlugins if plan.extent.family.is_some() && *plan.purpose == LivePurpose::Diagnosis => continue,
-            CsiPlugins => (
-                plan.plain(&ApiPath::new("plugins").with("type", "csi")).map(ReadTable::into_stubs),
-                Some("plugin read"),
-            ),
+            CsiVolumes => (plan.csi_volumes(lists, specs), Some("csi-read-volume")),
+            CsiPlugins if !plan.can_skip_csi(specs) => (plan.csi_plugins(), Some("plugin read")),
             AclTokens if plan.rights.is_management() => {
                 (plan.plain(&ApiPath::new("acl/tokens")).map(ReadTable::into_stubs), None)
             }
@@ -137,6 +147,18 @@ impl ReadPlan<'_> {
         Ok(ReadTable { rows: self.each_whole("nodes", &paths)?, coverage })
     }
 
+    /// Nomad filters this list without saying so.
+    fn node_pools(&self) -> Result<ReadTable, LiveError> {
+        if self.rights.sees_all_pools() {
+            return self.plain(&ApiPath::new("node/pools"));
+        }
+        let missing_right = Some(READ_POOLS.to_owned());
+        Ok(ReadTable {
+            rows: Vec::new(),
+            coverage: TableCoverage { missing_right, ..TableCoverage::of(CoveredRows::Missing) },
+        })
+    }
+
     fn scheduler(&self) -> Result<ReadTable, LiveError> {
         let answer: SchedulerAnswer = self.api.get(&ApiPath::new("operator/scheduler/configuration"))?;
         Ok(ReadTable { rows: vec![answer.scheduler_config.get().to_owned()], coverage: whole() })
@@ -179,12 +201,5 @@ impl ReadPlan<'_> {
             Vec::from_iter(readable.map(|row| ApiPath::of("volume/host", &row.id, "").in_namespace(&*row.namespace)));
         let coverage = self.coverage_by(NamespaceRight::ReadHostVolumes, !paths.is_empty());
         Ok(ReadTable { rows: self.each_whole("volumes", &paths)?, coverage })
-    }
-
-    /// No endpoint gives the claims of a volume in full.
-    fn csi_volumes(&self) -> Result<ReadTable, LiveError> {
-        let path = ApiPath::new("volumes").with("type", "csi").in_namespace(self.extent.listed_namespace());
-        let listed = self.api.list::<IgnoredAny>("volumes", &path)?;
-        Ok(ReadTable::of(&listed, TableCoverage::of(self.access.details.rows.clone())).into_stubs())
     }
 }

@@ -15,6 +15,8 @@
 
 pub mod checks;
 pub mod constraints;
+#[cfg(feature = "live")]
+pub mod csi_use;
 pub mod derived;
 pub mod devices;
 pub mod fields;

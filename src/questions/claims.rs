@@ -41,7 +41,7 @@ pub struct HeldVolume {
     /// Empty if the allocation is deleted.
     #[serde(rename = "JobID")]
     pub job_id: String,
-    /// Its client status, or `deleted`.
+    /// Its client status, or `deleted`. It is empty if partial evidence lacks the allocation.
     pub alloc_status: String,
     #[serde(rename = "NodeID")]
     pub node_id: String,
@@ -136,6 +136,8 @@ fn holder(
         let name = body.as_ref().and_then(|body| text_at(&body.bytes, body.offset as u64, b"Name"));
         Ok(name.unwrap_or_default().into_owned())
     };
+    let has_allocs = state.coverage().is_none_or(|coverage| coverage.of(TableName::Allocs).covers(&key.namespace));
+    let absence = if has_allocs { "deleted" } else { "" };
     Ok(HeldVolume {
         namespace: key.namespace.to_string(),
         volume_id: key.id.to_string(),
@@ -143,7 +145,7 @@ fn holder(
         kind: if table == TableName::CsiVolumes { "csi" } else { "host" },
         alloc_id: id.to_string(),
         job_id: alloc.map(|alloc| alloc.job_key.id.to_string()).unwrap_or_default(),
-        alloc_status: alloc.map_or("deleted", |alloc| alloc.client_status.as_str()).to_owned(),
+        alloc_status: alloc.map_or(absence, |alloc| alloc.client_status.as_str()).to_owned(),
         node_id: node.map(Id::to_string).unwrap_or_default(),
         node_name: name(node.and_then(|id| state.node(id)).map(|node| node.origin))?,
         mode: "",

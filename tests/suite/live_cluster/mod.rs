@@ -4,6 +4,7 @@ mod answers;
 mod checks;
 mod connections;
 pub mod server;
+mod storage;
 mod waiting;
 
 use serde_json::Value;

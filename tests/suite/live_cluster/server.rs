@@ -11,28 +11,37 @@ use crate::support::commands::fixture;
 use crate::support::run::{Output, run_with_variables};
 
 /// For each token, the answer to each request.
-static RECORDING: LazyLock<Value> = LazyLock::new(|| {
-    let (packed, mut text) = (std::fs::read(recorded("answers.json.xz")).unwrap(), String::new());
+static RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&recorded("answers.json.xz")));
+static CSI_RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&fixture("servers/live-csi/answers.json.xz")));
+
+fn unpacked(path: &str) -> Value {
+    let (packed, mut text) = (std::fs::read(path).unwrap(), String::new());
     lzma_rust2::XzReader::new(&packed[..], true).read_to_string(&mut text).unwrap();
     serde_json::from_str(&text).unwrap()
-});
+}
 
 pub fn recorded(name: &str) -> String {
     fixture(&format!("servers/live-answers/{name}"))
 }
 
-/// The tokens with which the recording was made.
+/// The tokens with which the recordings were made.
 #[derive(Clone, Copy)]
 pub enum Token {
     /// It has the recommended policy.
     Recommended,
     /// It has the policy `read` in the namespace `shop`.
     Shop,
+    /// It has the recommended policy, in the cluster with CSI plugins.
+    OfCsiCluster,
 }
 
 impl Token {
+    fn cluster(self) -> &'static Value {
+        if matches!(self, Token::OfCsiCluster) { &CSI_RECORDING } else { &RECORDING }
+    }
+
     fn recording(self) -> &'static Value {
-        &RECORDING[["recommended", "shop"][self as usize]]
+        &self.cluster()[if matches!(self, Token::Shop) { "shop" } else { "recommended" }]
     }
 
     pub fn secret(self) -> &'static str {
@@ -158,7 +167,7 @@ pub fn recorded_answer(token: Token, path: &str) -> Answer {
     let answers = &token.recording()["answers"];
     let plain = |path: &str| path.replace("&stale=true", "").replace("?stale=true", "");
     let answer = answers.as_object().unwrap().iter().find(|(known, _)| plain(known) == plain(path)).map(|(_, own)| own);
-    let headers = vec![format!("Date: {}", RECORDING["date"].as_str().unwrap())];
+    let headers = vec![format!("Date: {}", token.cluster()["date"].as_str().unwrap())];
     let (status, body) = match answer {
         Some(answer) => (answer["status"].as_u64().unwrap() as u16, answer["body"].as_str().unwrap().to_owned()),
         None => (501, format!("{path} was not recorded")),

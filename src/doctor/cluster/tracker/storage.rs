@@ -106,7 +106,9 @@ impl Tracker {
                 first_release: None,
                 releases: 0,
             });
-            if alloc.is_none_or(|alloc| alloc.is_client_terminal()) {
+            // A holder that partial evidence lacks may still run.
+            let has_allocs = state.coverage().is_none_or(|known| known.of(TableName::Allocs).covers(&key.namespace));
+            if alloc.map_or(has_allocs, |alloc| alloc.is_client_terminal()) {
                 let written = state
                     .row(TableName::CsiVolumes, key)
                     .zip(volume)

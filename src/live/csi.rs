@@ -1,0 +1,113 @@
+//! Reads CSI plugins and volumes. Their lists have only counts, so each row that matters is read by itself.
+
+use std::collections::{HashMap, HashSet};
+
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::api::{ApiPath, ListedRow};
+use super::failure::{LiveError, unless};
+use super::jobs::JobSpecs;
+use super::lists::{JobLists, ListedAlloc, OfJob};
+use super::others::{ReadTable, RowAddress};
+use super::{LivePurpose, ReadPlan};
+use crate::evidence::coverage::{CoveredRows, TableCoverage};
+use crate::fsm::table::TableName;
+
+/// A plugin or a volume. The API adds the allocations that run or claim it, unless they have been deleted.
+#[derive(Deserialize)]
+struct CsiAnswer {
+    #[serde(rename = "Allocations")]
+    allocs: Option<Vec<ListedAlloc>>,
+    #[serde(flatten)]
+    row: Map<String, Value>,
+}
+
+struct CsiAnswers {
+    answers: Vec<CsiAnswer>,
+    /// It is false if the cluster has refused to give a row.
+    are_all: bool,
+}
+
+impl ReadPlan<'_> {
+    /// Returns true if the question is about one job, which neither asks for a CSI volume nor runs a plugin.
+    pub(super) fn can_skip_csi(&self, specs: &JobSpecs) -> bool {
+        *self.purpose == LivePurpose::Diagnosis && self.extent.family.is_some() && specs.csi.is_empty()
+    }
+
+    pub(super) fn csi_plugins(&self) -> Result<ReadTable, LiveError> {
+        let listed = self.api.list::<RowAddress>("plugins", &ApiPath::new("plugins").with("type", "csi"))?;
+        let paths = Vec::from_iter(listed.iter().map(|plugin| ApiPath::of("plugin/csi", &plugin.id, "")));
+        let CsiAnswers { answers, are_all } = self.csi_answers("plugins", &paths)?;
+        Ok(ReadTable {
+            rows: answers.into_iter().map(|answer| Value::Object(answer.row).to_string()).collect(),
+            coverage: TableCoverage::of(if are_all { CoveredRows::All } else { CoveredRows::Filtered }),
+        })
+    }
+
+    pub(super) fn csi_volumes(&self, lists: &JobLists, specs: &JobSpecs) -> Result<ReadTable, LiveError> {
+        if self.can_skip_csi(specs) {
+            return Ok(ReadTable { rows: Vec::new(), coverage: self.coverage_of(&self.access.details, lists) });
+        }
+        // How much an unhealthy plugin matters depends on its volumes in all namespaces.
+        let (namespace, covered) = if *self.purpose == LivePurpose::Diagnosis && self.rights.sees_all_namespaces() {
+            (None, TableCoverage::of(CoveredRows::All))
+        } else {
+            (self.extent.listed_namespace(), self.access.details.clone())
+        };
+        let path = ApiPath::new("volumes").with("type", "csi").in_namespace(namespace);
+        let listed = self.api.list::<RowAddress>("volumes", &path)?;
+        let (detailed, stubs): (Vec<&ListedRow<_>>, Vec<_>) =
+            listed.iter().partition(|volume| self.needs_claims(volume, specs));
+        let paths = detailed.iter().map(|one| ApiPath::of("volume/csi", &one.id, "").in_namespace(&*one.namespace));
+        let CsiAnswers { answers, are_all } = self.csi_answers("volumes", &Vec::from_iter(paths))?;
+
+        let listed_allocs = HashSet::from_iter(lists.allocs.iter().map(|alloc| &*alloc.id));
+        let mut rows = Vec::from_iter(answers.into_iter().map(|answer| self.volume_row(answer, &listed_allocs)));
+        rows.extend(stubs.iter().map(|volume| volume.text().to_owned()));
+        // A diagnosis judges no volume without the allocations of its namespace, so the stubs need no mark there.
+        let stubs = !stubs.is_empty() && *self.purpose != LivePurpose::Diagnosis;
+        let covered = if are_all { covered } else { TableCoverage::of(CoveredRows::Filtered) };
+        Ok(ReadTable { rows, coverage: TableCoverage { stubs, ..covered } })
+    }
+
+    fn needs_claims(&self, volume: &RowAddress, specs: &JobSpecs) -> bool {
+        if !self.access.details.covers(&volume.namespace) {
+            return false;
+        }
+        if self.extent.family.is_none() || *self.purpose != LivePurpose::Diagnosis {
+            return true;
+        }
+        specs.csi.iter().any(|(job, csi)| *job.namespace == *volume.namespace && csi.may_ask_for(&volume.id))
+    }
+
+    /// Leaves out the rows that have been deleted since they were listed.
+    fn csi_answers(&self, what: &'static str, paths: &[ApiPath]) -> Result<CsiAnswers, LiveError> {
+        let answers = self.api.each(what, paths, |path| match unless(self.api.get(path), LiveError::is_missing) {
+            Err(error) if error.is_denied() => Err(error),
+            answer => self.tolerate(answer),
+        })?;
+        let are_all = answers.iter().all(Option::is_some);
+        Ok(CsiAnswers { answers: answers.into_iter().flatten().flatten().collect(), are_all })
+    }
+
+    /// Returns the row as a backup from the moment of the list of allocations would have it.
+    fn volume_row(&self, answer: CsiAnswer, listed_allocs: &HashSet<&str>) -> String {
+        let CsiAnswer { allocs, mut row } = answer;
+        let holders: HashMap<_, _> = allocs.iter().flatten().map(|alloc| (&alloc.id, alloc)).collect();
+        let is_newer_than_list = |alloc: &&ListedAlloc| {
+            self.purpose.needs(TableName::Allocs) && self.is_listed(&alloc.job()) && !listed_allocs.contains(&*alloc.id)
+        };
+        // The API omits how far a release has come. Nomad begins one as soon as the holder has ended.
+        let mut past_claims = Map::new();
+        for mode in ["ReadAllocs", "WriteAllocs"] {
+            let Some(Value::Object(claims)) = row.get_mut(mode) else { continue };
+            // A holder that the list lacks would seem to be deleted, and its claim to be stuck.
+            claims.retain(|id, _| !holders.get(id).is_some_and(is_newer_than_list));
+            let ended = claims.keys().filter(|id| !holders.get(id).is_some_and(|alloc| alloc.is_live()));
+            past_claims.extend(ended.map(|id| (id.clone(), json!({}))));
+        }
+        row.insert("PastClaims".into(), past_claims.into());
+        Value::Object(row).to_string()
+    }
+}
