@@ -9,6 +9,7 @@ use serde_json::Value;
 use ureq::http::{HeaderMap, HeaderValue, Request};
 
 use crate::connect::{self, Connection, Tls};
+use crate::consul::ConsulTransport;
 
 /// Reads are answered at once; a server that takes longer is as good as gone.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
@@ -104,6 +105,15 @@ impl Client {
         let address = &self.connection.shown;
         serde_json::from_str(&answer.text)
             .map_err(|e| Error::Other(format!("{address} answered /v1/{path} with something else: {e}")))
+    }
+}
+
+impl ConsulTransport for Client {
+    type Error = Error;
+
+    fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+        let without_query = path.split('?').next().unwrap_or(path);
+        self.read(without_query, &self.send("GET", path, None, TIMEOUT)?)
     }
 }
 

@@ -3,11 +3,13 @@
 //!
 //! `connect` and `proxy` open connections as the `nomad` command does, and `environment` reads the variables of that
 //! command and of `consul`. `http` sends any request. raftscope uses only `read_only`, which sends nothing but GET.
+//! `consul` reads the health of allocations through either of them.
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 
 pub mod connect;
+pub mod consul;
 mod environment;
 pub mod http;
 mod proxy;
