@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::model::{Check, ConsulCheck, Group, Provider, ServiceCheck};
+use crate::consul::{AllocHealth, CheckOrigin, ConsulStatus, ExpectedCheck, OnUpdate, SeenCheck};
+use crate::model::{Check, Group, Provider};
 use crate::say::excerpt;
 
 /// How long a Consul agent may take to pass a result on to its servers.
@@ -78,59 +79,58 @@ pub fn of_nomad(group: &Group, checks: &[Check], started: Option<Timestamp>) -> 
 /// of the check, or if the check has recovered: `was_critical` has the IDs of those seen critical since the start.
 pub fn of_consul(
     group: &Group,
-    checks: &[ConsulCheck],
+    health: &AllocHealth<'_>,
     age: Duration,
     was_critical: &BTreeSet<String>,
 ) -> Vec<CheckResult> {
-    let is_of = |spec: &ServiceCheck, check: &ConsulCheck| {
-        fits(&spec.service.name, &check.service_name) && fits(&spec.check.name, &check.name)
-    };
-    let result = |check: &ConsulCheck| {
-        let specs: Vec<_> = group.checks(Provider::Consul).filter(|spec| is_of(spec, check)).collect();
-        let on_update = |mode: &str| !specs.is_empty() && specs.iter().all(|spec| spec.check.on_update == mode);
-        let lag = specs.iter().map(|spec| spec.check.lag()).max().unwrap_or_default();
+    let result = |seen: &SeenCheck<'_>| {
+        let check = &seen.result;
+        let lag = seen.declarations.iter().filter_map(|own| Some(own.spec?.lag())).max().unwrap_or_default();
         let has_run = age >= lag.saturating_add(CONSUL_SYNC);
         // An `initial_status` has no output.
         let has_recovered = was_critical.contains(&check.id) && !check.output.is_empty();
-        let is_passing = check.status == "passing" || (check.status == "warning" && on_update("ignore_warnings"));
+        let is_passing =
+            check.passes() || (check.status == ConsulStatus::Warning && seen.has(OnUpdate::IgnoreWarnings));
         let name = format!("Consul's check {}", check.name);
-        let problem = describe(&name, &check.status, &check.output);
+        let problem = describe(&name, check.status.name(), &check.output);
         let verdict = match is_passing {
             true if has_run || has_recovered => Verdict::Passing,
             true => Verdict::Unknown(format!("{name} may not have run since the start")),
             false if !has_run => Verdict::Unknown(problem),
-            false if check.status == "critical" && !specs.is_empty() => Verdict::Failing(problem),
+            false if check.status == ConsulStatus::Critical && seen.origin() == CheckOrigin::Job => {
+                Verdict::Failing(problem)
+            }
             false => Verdict::Warning(problem),
         };
         CheckResult {
             key: format!("{}/{}/{}", group.name, check.service_name, check.name),
-            task: specs.iter().find_map(|spec| spec.task).map(str::to_owned),
-            is_readiness: on_update("ignore"),
+            task: seen.task().map(str::to_owned),
+            is_readiness: seen.has(OnUpdate::Ignore),
             verdict,
         }
     };
-    let missing = group.checks(Provider::Consul).filter(|spec| !checks.iter().any(|check| is_of(spec, check)));
-    let missing = missing.map(|ServiceCheck { service, check, .. }| {
+    let missing = health.unseen.iter().map(|ExpectedCheck { service, name, .. }| {
         CheckResult::missing(format!(
-            "Consul has no check {} of {}, or its token cannot read it",
-            check.name, service.name
+            "Consul has no check {name} of {service}, or its token cannot read it, or it is in another datacenter or \
+             Consul namespace"
         ))
     });
-    checks.iter().map(result).chain(missing).collect()
+    health.seen.iter().filter(|seen| matters_to_restart(seen)).map(result).chain(missing).collect()
+}
+
+/// A node that only warns still serves, and a brief task is not expected to.
+fn matters_to_restart(seen: &SeenCheck<'_>) -> bool {
+    match seen.origin() {
+        CheckOrigin::Node => seen.result.status == ConsulStatus::Critical,
+        CheckOrigin::Job => seen.declarations.iter().any(|check| check.is_lasting),
+        CheckOrigin::Sidecar | CheckOrigin::Service => true,
+    }
 }
 
 fn describe(name: &str, status: &str, output: &str) -> String {
     match output.trim() {
         "" => format!("{name} is {status}"),
         output => format!("{name} is {status}: {}", excerpt(output, OUTPUT_BYTES)),
-    }
-}
-
-/// Whether interpolating the `${…}` in a template can give this name.
-fn fits(template: &str, name: &str) -> bool {
-    match template.split_once("${").zip(template.rsplit_once('}')) {
-        Some(((head, _), (_, tail))) => name.starts_with(head) && name.ends_with(tail),
-        None => template == name,
     }
 }
 
@@ -143,16 +143,14 @@ mod tests {
     #[test]
     fn a_pass_in_consul_counts_only_if_it_is_of_the_new_process() {
         let spec = json!({ "Name": "alive", "Interval": 10_000_000_000_u64, "FailuresBeforeCritical": 3 });
-        let group =
+        let group: Group =
             from_value(json!({ "Services": [{ "Name": "web-${NOMAD_ALLOC_INDEX}", "Checks": [spec] }] })).unwrap();
         let passes = |service: &str, output: &str, age: u64, was_critical: &str| {
-            let check = json!({ "CheckID": "c", "Name": "alive", "ServiceName": service, "Status": "passing", "Output": output });
-            let results = of_consul(
-                &group,
-                &[from_value(check).unwrap()],
-                Duration::from_secs(age),
-                &[was_critical.into()].into(),
-            );
+            let check = json!({ "CheckID": "_nomad-check-c", "Node": "oak", "Name": "alive", "ServiceID": service,
+                                "ServiceName": service, "Status": "passing", "Output": output });
+            let health = AllocHealth::of(&group.consul_services(), &[from_value(check).unwrap()]);
+            let was_critical = [format!("_nomad-check-{was_critical}")].into();
+            let results = of_consul(&group, &health, Duration::from_secs(age), &was_critical);
             results.iter().all(|result| result.verdict == Verdict::Passing)
         };
         assert!(!passes("web-0", "200 OK", 29, ""));

@@ -15,7 +15,7 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::Parser;
-use raftscope_client::{connect, http};
+use raftscope_client::{connect, consul, http};
 
 use crate::api::Api;
 use crate::args::Args;
@@ -30,7 +30,6 @@ mod api;
 mod args;
 mod attach;
 mod checks;
-mod consul;
 mod delay;
 mod drain;
 mod health;

@@ -1,10 +1,12 @@
-//! The parts of Nomad's and Consul's answers that a restart needs.
+//! The parts of Nomad's answers that a restart needs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Deserialize;
+
+use crate::consul::{CheckSpec, ConsulBlock, PlacedService, ServiceSpec};
 
 /// Declares structs that are read from Nomad's JSON, in which every field can be missing.
 macro_rules! answers {
@@ -85,18 +87,6 @@ answers! {
         /// Seconds since 1970.
         pub timestamp: i64,
     }
-    pub struct ConsulCheck {
-        #[serde(rename = "CheckID")]
-        pub id: String,
-        pub name: String,
-        pub node: String,
-        /// Empty for a check of the node.
-        #[serde(rename = "ServiceID")]
-        pub service_id: String,
-        pub service_name: String,
-        pub status: String,
-        pub output: String,
-    }
     pub struct Deployment {
         pub modify_index: u64,
         #[serde(rename = "ID")]
@@ -126,38 +116,20 @@ answers! {
         pub name: String,
         pub count: usize,
         shutdown_delay: Option<u64>,
-        services: Option<Vec<Service>>,
+        services: Option<Vec<ServiceSpec>>,
         tasks: Vec<Task>,
         consul: Option<ConsulBlock>,
-    }
-    struct ConsulBlock {
-        namespace: String,
     }
     struct Task {
         name: String,
         kill_timeout: u64,
         shutdown_delay: u64,
         lifecycle: Option<Lifecycle>,
-        services: Option<Vec<Service>>,
+        services: Option<Vec<ServiceSpec>>,
+        consul: Option<ConsulBlock>,
     }
     struct Lifecycle {
         sidecar: bool,
-    }
-    pub struct Service {
-        pub name: String,
-        connect: Option<Connect>,
-        provider: String,
-        checks: Option<Vec<CheckSpec>>,
-    }
-    struct Connect {
-        sidecar_service: Option<serde::de::IgnoredAny>,
-    }
-    pub struct CheckSpec {
-        pub name: String,
-        pub on_update: String,
-        interval: u64,
-        timeout: u64,
-        failures_before_critical: u32,
     }
 }
 
@@ -171,21 +143,12 @@ pub enum Provider {
 pub struct ServiceCheck<'g> {
     /// `None` for a service of the group.
     pub task: Option<&'g str>,
-    pub service: &'g Service,
     pub check: &'g CheckSpec,
 }
 
-impl Service {
-    fn provider(&self) -> Provider {
-        if self.provider == "nomad" { Provider::Nomad } else { Provider::Consul }
-    }
-}
-
-impl CheckSpec {
-    /// How long it can take to notice that a service is down.
-    pub fn lag(&self) -> Duration {
-        Duration::from_nanos(self.interval.saturating_add(self.timeout))
-            .saturating_mul(self.failures_before_critical.max(1))
+impl Provider {
+    fn of(service: &ServiceSpec) -> Provider {
+        if service.provider == "nomad" { Provider::Nomad } else { Provider::Consul }
     }
 }
 
@@ -304,7 +267,7 @@ impl Job {
 
 impl Group {
     /// The services that last as long as the allocation, each with its task.
-    fn services(&self) -> impl Iterator<Item = (Option<&str>, &Service)> {
+    fn services(&self) -> impl Iterator<Item = (Option<&str>, &ServiceSpec)> {
         let tasks = self.tasks.iter().filter(|task| !self.is_brief(&task.name));
         let of_tasks =
             tasks.flat_map(|task| task.services.iter().flatten().map(|service| (Some(&*task.name), service)));
@@ -312,10 +275,8 @@ impl Group {
     }
 
     pub fn checks(&self, provider: Provider) -> impl Iterator<Item = ServiceCheck<'_>> {
-        let services = self.services().filter(move |(_, service)| service.provider() == provider);
-        services.flat_map(|(task, service)| {
-            service.checks.iter().flatten().map(move |check| ServiceCheck { task, service, check })
-        })
+        let services = self.services().filter(move |(_, service)| Provider::of(service) == provider);
+        services.flat_map(|(task, service)| service.checks().iter().map(move |check| ServiceCheck { task, check }))
     }
 
     pub fn has_checks(&self, provider: Provider) -> bool {
@@ -324,11 +285,7 @@ impl Group {
 
     /// The longest [`CheckSpec::lag`] of its checks.
     pub fn check_lag(&self) -> Duration {
-        self.services()
-            .flat_map(|(_, service)| service.checks.iter().flatten())
-            .map(CheckSpec::lag)
-            .max()
-            .unwrap_or_default()
+        self.services().flat_map(|(_, service)| service.checks().iter()).map(CheckSpec::lag).max().unwrap_or_default()
     }
 
     pub fn has_any_checks(&self) -> bool {
@@ -337,27 +294,27 @@ impl Group {
 
     /// Whether the group itself, not one of its tasks, has a service in Nomad's catalog.
     pub fn has_own_nomad_service(&self) -> bool {
-        self.services.iter().flatten().any(|service| service.provider() == Provider::Nomad)
+        self.services.iter().flatten().any(|service| Provider::of(service) == Provider::Nomad)
     }
 
     pub fn has_unchecked_service(&self) -> bool {
-        self.services().any(|(_, service)| service.checks.as_ref().is_none_or(Vec::is_empty))
+        self.services().any(|(_, service)| service.checks().is_empty())
     }
 
-    /// The names of its services in Consul, with those of their Connect proxies.
-    pub fn consul_services(&self) -> Vec<String> {
-        let mut names = Vec::new();
-        for (_, service) in self.services().filter(|(_, service)| service.provider() == Provider::Consul) {
-            names.push(service.name.clone());
-            if service.connect.as_ref().is_some_and(|connect| connect.sidecar_service.is_some()) {
-                names.push(format!("{}-sidecar-proxy", service.name));
-            }
+    pub fn consul_services(&self) -> Vec<PlacedService<'_>> {
+        let mut placed = Vec::new();
+        for task in [None].into_iter().chain(self.tasks.iter().map(Some)) {
+            let services = task.map_or(&self.services, |task| &task.services).iter().flatten();
+            placed.extend(services.filter(|spec| Provider::of(spec) == Provider::Consul).map(|spec| PlacedService {
+                group: &self.name,
+                task: task.map(|task| &*task.name),
+                namespace: ConsulBlock::namespace(task.and_then(|task| task.consul.as_ref()), self.consul.as_ref()),
+                is_lasting: task.is_none_or(|task| !self.is_brief(&task.name)),
+                ports: &[],
+                spec,
+            }));
         }
-        names
-    }
-
-    pub fn consul_namespace(&self) -> Option<&str> {
-        Some(&*self.consul.as_ref()?.namespace).filter(|name| !name.is_empty())
+        placed
     }
 
     pub fn has_task(&self, name: &str) -> bool {

@@ -7,11 +7,11 @@ use jiff::Timestamp;
 
 use crate::api::Api;
 use crate::checks::{self, CheckKeys, Verdict};
-use crate::consul::Consul;
+use crate::consul::{self, AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
 use crate::drain::DrainWatch;
 use crate::health::Observation;
-use crate::http::Error;
-use crate::model::{Alloc, Check, ConsulCheck, Group, Job, Provider, RegisteredService, elapsed};
+use crate::http::{Client, Error};
+use crate::model::{Alloc, Check, Group, Job, Provider, RegisteredService, elapsed};
 use crate::registration::{Absence, Registration, is_group_service};
 
 /// A job with all of its allocations.
@@ -94,7 +94,11 @@ pub struct Observer<'a> {
     pub api: &'a Api,
     pub drains: DrainWatch,
     /// Set up on first use, so that Consul's settings do not matter to jobs without its checks.
-    consul: Option<Consul>,
+    consul: Option<Client>,
+    /// The allocations that Consul is asked about in this round.
+    consul_allocs: BTreeSet<String>,
+    /// Consul's answers in this round.
+    consul_reader: Option<ConsulReader<Client>>,
     versions: HashMap<u64, Job>,
     starts: HashMap<String, TaskStart>,
     /// Nodes that have already cost a timeout in this round.
@@ -110,6 +114,8 @@ impl<'a> Observer<'a> {
             api,
             drains: DrainWatch::default(),
             consul: None,
+            consul_allocs: BTreeSet::new(),
+            consul_reader: None,
             versions: HashMap::new(),
             starts: HashMap::new(),
             silent_nodes: HashSet::new(),
@@ -124,12 +130,13 @@ impl<'a> Observer<'a> {
 
     /// Begins a round of observations. `None` if the job does not exist.
     pub fn job(&mut self, id: &str) -> Result<Option<JobNow>, Error> {
-        self.consul.iter_mut().for_each(Consul::forget);
+        self.consul_reader = None;
         self.silent_nodes.clear();
         self.services = None;
         let watched_for = self.first_look.elapsed();
         // In this order, so that the job explains why an allocation was stopped.
         let allocs = self.api.allocs(id)?;
+        self.consul_allocs = allocs.iter().filter(|alloc| alloc.is_live()).map(|alloc| alloc.id.clone()).collect();
         Ok(self.api.job(id)?.map(|job| JobNow { job, allocs, watched_for }))
     }
 
@@ -163,20 +170,20 @@ impl<'a> Observer<'a> {
         if group.has_checks(Provider::Nomad) {
             checks = checks::of_nomad(&group, &self.nomad_checks(alloc)?.unwrap_or_default(), start.time);
         }
-        let has_unseen_checks = group.has_checks(Provider::Consul) && !Consul::is_configured();
+        let has_unseen_checks = group.has_checks(Provider::Consul) && !consul::is_configured();
         let mut is_registered = None;
         if !group.shutdown_delay().is_zero() && group.has_own_nomad_service() {
             is_registered = Some(self.has_nomad_service(alloc)?);
         }
         if group.has_checks(Provider::Consul) && !has_unseen_checks {
-            let results = self.consul_checks(alloc, &group).map_err(|e| Error::Consul(Box::new(e)))?;
+            let health = self.consul_health(alloc, &group).map_err(|e| Error::Consul(Box::new(e)))?;
+            let results = health.seen.iter().map(|seen| &seen.result);
             if group.checks(Provider::Consul).any(|spec| spec.task.is_none()) {
-                is_registered = Some(results.iter().any(|check| is_group_service(&check.service_id, &alloc.id)));
+                is_registered = Some(results.clone().any(|check| is_group_service(&check.service_id, &alloc.id)));
             }
-            checks.extend(checks::of_consul(&group, &results, age, &start.was_critical));
-            start
-                .was_critical
-                .extend(results.into_iter().filter(|check| check.status == "critical").map(|check| check.id));
+            checks.extend(checks::of_consul(&group, &health, age, &start.was_critical));
+            let critical = results.filter(|check| check.status == ConsulStatus::Critical);
+            start.was_critical.extend(critical.map(|check| check.id.clone()));
         }
         let ready = checks.iter().filter(|check| check.is_readiness && check.verdict == Verdict::Passing);
         start.passed.extend(ready.map(|check| check.key.clone()));
@@ -229,8 +236,18 @@ impl<'a> Observer<'a> {
         Ok(self.services.insert(services).iter().any(|service| is_group_service(&service.id, &alloc.id)))
     }
 
-    fn consul_checks(&mut self, alloc: &Alloc, group: &Group) -> Result<Vec<ConsulCheck>, Error> {
-        let consul = self.consul.take().map_or_else(Consul::from_environment, Ok)?;
-        self.consul.insert(consul).checks(&alloc.id, group)
+    fn consul_health<'g>(&mut self, alloc: &Alloc, group: &'g Group) -> Result<AllocHealth<'g>, Error> {
+        if self.consul_allocs.insert(alloc.id.clone()) {
+            self.consul_reader = None;
+        }
+        let reader = self.consul_reader.take().map_or_else(|| self.read_consul(), Ok)?;
+        Ok(self.consul_reader.insert(reader).health_of(&alloc.id, &group.consul_services()))
+    }
+
+    /// Every restart deregisters services for a while, so other datacenters are not searched for them.
+    fn read_consul(&mut self) -> Result<ConsulReader<Client>, Error> {
+        let client = self.consul.take().map_or_else(Client::of_consul, Ok)?;
+        let allocs = Vec::from_iter(self.consul_allocs.iter().map(String::as_str));
+        ConsulReader::read(self.consul.insert(client).clone(), &allocs, ReadOptions::default())
     }
 }

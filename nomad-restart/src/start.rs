@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::api::Api;
 use crate::checks::CheckKeys;
-use crate::consul::Consul;
+use crate::consul;
 use crate::delay::RestartDelay;
 use crate::drain::DrainWait;
 use crate::health::{Observation, up_word};
@@ -61,7 +61,7 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     let mut record = stored.record;
     record.settings = options.over(&record.settings);
     check_settings(say, &record.settings)?;
-    if record.consul && !Consul::is_configured() {
+    if record.consul && !consul::is_configured() {
         return Err(Error::Other("this restart waits for Consul's checks; set CONSUL_HTTP_ADDR".into()));
     }
     (record.status, record.driver, record.note) = (Status::Running, record::driver(), String::new());

@@ -8,6 +8,7 @@ use serde_json::{from_value, json};
 
 use super::*;
 use crate::checks;
+use crate::consul::AllocHealth;
 use crate::registration::Registration;
 use crate::settings::tests::settings;
 
@@ -57,10 +58,12 @@ impl Report {
             from_value(check).unwrap()
         });
         let (status, age) = if self.consul == "stale" { ("passing", 0) } else { (self.consul, 60) };
-        let consul = json!({ "ServiceName": "web", "Name": "alive", "Status": status });
+        let consul = json!({ "CheckID": "_nomad-check-c", "Node": "oak", "ServiceID": "web", "ServiceName": "web",
+                             "Name": "alive", "Status": status });
         let (consul, age) = ((status != "missing").then(|| from_value(consul).unwrap()), Duration::from_secs(age));
         let mut checks = checks::of_nomad(&group, &nomad.collect::<Vec<_>>(), started);
-        checks.extend(checks::of_consul(&group, consul.as_slice(), age, &[].into()));
+        let health = AllocHealth::of(&group.consul_services(), consul.as_slice());
+        checks.extend(checks::of_consul(&group, &health, age, &[].into()));
         Observation {
             alloc: from_value(alloc).unwrap(),
             group,
