@@ -39,16 +39,6 @@ impl CheckStatus {
         }
     }
 
-    #[cfg(feature = "live")]
-    pub(crate) fn in_consul(word: &str) -> Self {
-        match word {
-            "passing" => CheckStatus::Passing,
-            "warning" => CheckStatus::Warning,
-            "critical" => CheckStatus::Critical,
-            _ => CheckStatus::Pending,
-        }
-    }
-
     pub fn name(self) -> &'static str {
         match self {
             CheckStatus::Passing => "passing",
@@ -60,12 +50,37 @@ impl CheckStatus {
     }
 }
 
+/// What a result is about. A node is one of Consul's, by its name there.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CheckKind {
+    #[default]
+    OfService,
+    /// The service has several checks that the result can belong to, and deployments ignore only some of them.
+    Ambiguous,
+    ServiceMaintenance,
+    OfNode {
+        node: String,
+    },
+    NodeMaintenance {
+        node: String,
+    },
+}
+
+impl CheckKind {
+    /// Returns false if the result depends neither on the job nor on its tasks.
+    pub fn is_about_job(&self) -> bool {
+        matches!(self, CheckKind::OfService | CheckKind::Ambiguous)
+    }
+}
+
 /// The last result of one check.
 pub struct CheckReport {
     pub name: String,
     pub service: String,
     /// It is empty for a service of the group.
     pub task: String,
+    pub kind: CheckKind,
     pub status: CheckStatus,
     pub http_code: Option<u16>,
     /// False if the job says that an allocation is healthy without this check, by `on_update = "ignore"`.
@@ -86,9 +101,14 @@ impl CheckReport {
 #[serde(rename_all = "snake_case")]
 pub enum UnreadChecks {
     ConsulNotSet,
+    /// Consul lacks a check of an allocation that may not have registered it yet.
     NotInConsul,
     OverBudget,
     SilentConsul,
+    /// Consul lacks a check that should be registered by now.
+    HiddenInConsul,
+    /// A critical result is [`CheckKind::Ambiguous`].
+    Ambiguous,
     Refused,
     SilentClient,
 }
@@ -100,16 +120,22 @@ impl UnreadChecks {
     }
 
     pub fn sentence(self, allocs: usize) -> String {
+        const OUT_OF_SIGHT: &str = "its token may lack the right to read a service or a node, or a service may be in \
+                                    another datacenter or Consul namespace";
         let reason = match self {
             UnreadChecks::ConsulNotSet => "they are in Consul, and CONSUL_HTTP_ADDR is not set".to_owned(),
             UnreadChecks::NotInConsul => {
-                "Consul does not list them; its token may lack the right to read services and nodes".to_owned()
+                format!("Consul does not list them all; a task may have yet to start, {OUT_OF_SIGHT}")
+            }
+            UnreadChecks::HiddenInConsul => format!("Consul does not list them all; {OUT_OF_SIGHT}"),
+            UnreadChecks::Ambiguous => {
+                "a required check and an ignored one look the same in Consul; give them different names".to_owned()
             }
             UnreadChecks::OverBudget => {
                 format!("at most {MOST_CHECKED_ALLOCS} are read, for at most {} seconds", TIME_FOR_CLIENTS.as_secs())
             }
             UnreadChecks::Refused => "Nomad answers the request for them with an error".to_owned(),
-            UnreadChecks::SilentConsul => "Consul or one of its agents does not answer".to_owned(),
+            UnreadChecks::SilentConsul => "Consul does not answer".to_owned(),
             UnreadChecks::SilentClient => "a client does not answer".to_owned(),
         };
         format!("The health checks of {} are unknown, because {reason}.", counted(allocs, "allocation"))
@@ -138,6 +164,10 @@ pub enum CheckVerdict {
 }
 
 impl AllocChecks {
+    pub fn unread(reason: UnreadChecks) -> Self {
+        AllocChecks { reports: Vec::new(), unread: Some(reason) }
+    }
+
     /// Returns the checks that have a result and do not pass, the fatal ones first.
     pub fn unsound(&self) -> impl Iterator<Item = &CheckReport> {
         let is_minor = |report: &&CheckReport| {
@@ -150,7 +180,7 @@ impl AllocChecks {
     pub fn verdict(&self, is_in_grace: bool) -> CheckVerdict {
         let is_pending = |report: &CheckReport| report.is_required && report.status == CheckStatus::Pending;
         match self.unsound().next() {
-            Some(_) if is_in_grace => CheckVerdict::Starting,
+            Some(worst) if is_in_grace && worst.kind.is_about_job() => CheckVerdict::Starting,
             Some(worst) if worst.is_fatal() => CheckVerdict::Failing,
             _ if self.unread.is_some() => CheckVerdict::Unseen,
             _ if self.reports.is_empty() || self.reports.iter().any(is_pending) => CheckVerdict::Starting,
@@ -202,8 +232,8 @@ mod tests {
     /// Each check is its status, and whether it is required.
     fn verdict(checks: &[(CheckStatus, bool)], unread: Option<UnreadChecks>, is_in_grace: bool) -> CheckVerdict {
         let report = |&(status, is_required): &(CheckStatus, bool)| {
-            let (name, service, task, response) = Default::default();
-            CheckReport { name, service, task, status, http_code: None, is_required, response }
+            let (name, service, task, kind, response) = Default::default();
+            CheckReport { name, service, task, kind, status, http_code: None, is_required, response }
         };
         AllocChecks { reports: checks.iter().map(report).collect(), unread }.verdict(is_in_grace)
     }

@@ -5,6 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
@@ -143,6 +144,7 @@ pub(super) fn add(
     plan: &ReadPlan<'_>,
     lists: &mut JobLists,
     specs: &JobSpecs,
+    now: Timestamp,
     state: &mut AnsweredState,
 ) -> Result<Vec<RunningAlloc>, LiveError> {
     let context = AllocContext::new(lists, specs);
@@ -172,7 +174,7 @@ pub(super) fn add(
             state.add_parts(TableName::Allocs, &parts)?;
         }
         if alloc.is_running() && plan.extent.is_asked_about(&alloc.job()) {
-            running.extend(spec.and_then(|spec| RunningAlloc::with_checks(alloc, &spec.checks)));
+            running.extend(spec.and_then(|spec| RunningAlloc::with_services(alloc, &spec.checks, now)));
         }
     }
     let stubs = whole.len() < lists.allocs.len() && *plan.purpose != LivePurpose::Diagnosis;

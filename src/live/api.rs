@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use raftscope_client::connect::{MOST_CONNECTIONS, variable};
+use raftscope_client::consul::ConsulTransport;
 use raftscope_client::http::{escape, with_query};
 use raftscope_client::read_only::{ReadOnlyClient, Reply, ReplyLimits};
 use rayon::prelude::*;
@@ -167,9 +168,21 @@ impl ApiEndpoint {
         };
         RequestFailure::Refused { status: reply.status, text }
     }
+}
 
-    pub fn list_of_consul<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<Vec<ListedRow<T>>, LiveError> {
-        rows_of(self.open(path, OF_CONSUL)?.body).map_err(|failure| self.error(path, failure))
+impl ConsulTransport for &ApiEndpoint {
+    type Error = LiveError;
+
+    fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, LiveError> {
+        let path = ApiPath(path.to_owned());
+        let body = BufReader::new(self.open(&path, ReplyLimits { head: OF_CONSUL.head, ..SMALL })?.body);
+        serde_json::from_reader(body).map_err(|error| self.error(&path, RequestFailure::of_json(error)))
+    }
+
+    fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, LiveError> {
+        let path = ApiPath(path.to_owned());
+        let rows = rows_of(self.open(&path, OF_CONSUL)?.body).map_err(|failure| self.error(&path, failure))?;
+        Ok(rows.into_iter().map(|row| row.fields).collect())
     }
 }
 

@@ -16,7 +16,7 @@ use super::failure::{LiveError, unless};
 use super::{LivePurpose, ReadPlan};
 use crate::fsm::table::TableName;
 use crate::model::statuses::{
-    ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasStatus, JobStatus, JobType,
+    ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasStatus, JobStatus, JobType, TaskStatus,
 };
 use crate::types::JobKey;
 
@@ -123,6 +123,7 @@ pub(super) struct ListedHealth {
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct ListedTask {
+    state: Option<TaskStatus>,
     restarts: u64,
     failed: bool,
 }
@@ -134,6 +135,10 @@ impl ListedAlloc {
 
     pub fn is_running(&self) -> bool {
         self.client_status == ClientStatus::Running && self.desired_status == DesiredStatus::Run
+    }
+
+    pub fn runs_task(&self, name: &str) -> bool {
+        self.task_states.as_ref().and_then(|tasks| tasks.get(name)?.state) == Some(TaskStatus::Running)
     }
 
     pub fn has_succeeded(&self) -> bool {

@@ -8,13 +8,14 @@
 //! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs` and `allocs.rs` add what those lack,
 //!   and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
 //! - `checks.rs` reads the results of health checks, and `output.rs` quotes what failing tasks have printed. Both ask
-//!   the clients through `clients.rs`.
+//!   the clients through `clients.rs`. `consul.rs` adds the checks that Consul runs.
 //! - `wait.rs` reads one job until the gate has a verdict on its deploy.
 
 mod allocs;
 mod api;
 mod checks;
 mod clients;
+mod consul;
 mod csi;
 mod extent;
 mod failure;
@@ -174,7 +175,7 @@ fn read_in_mode(
 
     let mut state = AnsweredState::default();
     let specs = jobs::add(&plan, &mut lists, &mut state)?;
-    let running = allocs::add(&plan, &mut lists, &specs, &mut state)?;
+    let running = allocs::add(&plan, &mut lists, &specs, first.time, &mut state)?;
     plan.add_listed_rows(&lists, &mut state)?;
     launches::add(&plan, &lists, &specs, first.time, &mut state)?;
     let mut warnings = others::add(&plan, &lists, &specs, &first.namespaces, &mut state)?;

@@ -1,5 +1,6 @@
-//! Reads the names of a job's checks from the JSON of Nomad's API, without building the row of the job.
+//! Reads a job's services and their checks from the JSON of Nomad's API, without building the row of the job.
 
+use raftscope_client::consul::{ConsulBlock, PlacedService, ServiceSpec};
 use serde::Deserialize;
 
 use super::ServiceRegistry;
@@ -21,56 +22,52 @@ struct ServiceOwner {
     name: String,
     services: Option<Vec<ServiceSpec>>,
     tasks: Option<Vec<ServiceOwner>>,
+    consul: Option<ConsulBlock>,
+    lifecycle: Option<TaskLifecycle>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct ServiceSpec {
-    pub name: String,
-    #[serde(default)]
-    provider: String,
-    checks: Option<Vec<CheckSpec>>,
+struct TaskLifecycle {
+    hook: String,
+    sidecar: bool,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct CheckSpec {
-    pub name: String,
-    #[serde(default)]
-    on_update: String,
-}
+impl ServiceOwner {
+    fn is_lasting(&self) -> bool {
+        self.lifecycle.as_ref().is_none_or(|lifecycle| lifecycle.sidecar && lifecycle.hook != "poststop")
+    }
 
-/// A service that has checks. `task` is empty for a service of the group.
-pub struct CheckedService<'d> {
-    pub task: &'d str,
-    pub spec: &'d ServiceSpec,
+    /// Returns the services of one task of this group, or those of the group itself.
+    fn services_of<'d>(&'d self, task: Option<&'d ServiceOwner>) -> impl Iterator<Item = PlacedService<'d>> {
+        let owner = task.unwrap_or(self);
+        owner.services.iter().flatten().map(move |spec| PlacedService {
+            group: &self.name,
+            task: task.map(|task| &*task.name),
+            namespace: ConsulBlock::namespace(owner.consul.as_ref(), self.consul.as_ref()),
+            is_lasting: owner.is_lasting(),
+            ports: &[],
+            spec,
+        })
+    }
 }
 
 impl DeclaredChecks {
-    pub fn services_of<'d>(&'d self, group: &'d str) -> impl Iterator<Item = CheckedService<'d>> {
-        let groups = self.task_groups.iter().flatten().filter(move |own| own.name == group);
-        let owners = groups.flat_map(|group| {
-            [("", group)].into_iter().chain(group.tasks.iter().flatten().map(|task| (&*task.name, task)))
+    fn group(&self, name: &str) -> Option<&ServiceOwner> {
+        self.task_groups.iter().flatten().find(|group| group.name == name)
+    }
+
+    pub fn services_in(&self, registry: ServiceRegistry, group: &str) -> impl Iterator<Item = PlacedService<'_>> {
+        let services = self.group(group).into_iter().flat_map(|group| {
+            let of_tasks = group.tasks.iter().flatten().flat_map(|task| group.services_of(Some(task)));
+            group.services_of(None).chain(of_tasks)
         });
-        let services = owners
-            .flat_map(|(task, owner)| owner.services.iter().flatten().map(move |spec| CheckedService { task, spec }));
-        services.filter(|service| !service.spec.checks().is_empty())
-    }
-}
-
-impl ServiceSpec {
-    pub fn registry(&self) -> ServiceRegistry {
-        ServiceRegistry::of(&self.provider)
+        services.filter(move |service| ServiceRegistry::of(&service.spec.provider) == registry)
     }
 
-    pub fn checks(&self) -> &[CheckSpec] {
-        self.checks.as_deref().unwrap_or_default()
-    }
-}
-
-impl CheckSpec {
-    /// Returns false if a deployment ignores the result of the check.
-    pub fn is_required(&self) -> bool {
-        self.on_update != "ignore"
+    /// Returns the names of the group's main tasks and sidecars.
+    pub fn lasting_tasks(&self, group: &str) -> impl Iterator<Item = &str> {
+        let tasks = self.group(group).into_iter().flat_map(|group| group.tasks.iter().flatten());
+        tasks.filter(|task| task.is_lasting()).map(|task| &*task.name)
     }
 }

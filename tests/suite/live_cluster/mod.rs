@@ -3,6 +3,7 @@
 mod answers;
 mod checks;
 mod connections;
+mod consul;
 pub mod server;
 mod storage;
 mod waiting;

@@ -154,18 +154,13 @@ fn serve(mut stream: TcpStream, token: Token, seen: &Mutex<Vec<String>>, change:
     }
 }
 
-/// Returns the checks of all allocations, whichever of them a request would ask for.
-pub fn recorded_consul_answer() -> Answer {
-    let paths = Token::Recommended.recording()["answers"].as_object().unwrap().keys();
-    recorded_answer(
-        Token::Recommended,
-        paths.filter(|path| path.starts_with("health/")).max_by_key(|path| path.len()).unwrap(),
-    )
+/// Leaves out the parameters that do not choose a recorded answer. Consul's has all checks, whatever the filter.
+fn plain(path: &str) -> String {
+    path.split("?filter=").next().unwrap().replace("&stale=true", "").replace("?stale=true", "")
 }
 
 pub fn recorded_answer(token: Token, path: &str) -> Answer {
     let answers = &token.recording()["answers"];
-    let plain = |path: &str| path.replace("&stale=true", "").replace("?stale=true", "");
     let answer = answers.as_object().unwrap().iter().find(|(known, _)| plain(known) == plain(path)).map(|(_, own)| own);
     let headers = vec![format!("Date: {}", token.cluster()["date"].as_str().unwrap())];
     let (status, body) = match answer {

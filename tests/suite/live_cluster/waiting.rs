@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::server::{Answer, Delivery, PlayedCluster, Token, recorded_answer, recorded_consul_answer};
+use super::server::{Answer, Delivery, PlayedCluster, Token, recorded_answer};
 use super::{diagnosis, problem, text};
 
 /// Changes the first answer of each reading. `change` also gets the number of the reading, from 0.
@@ -37,8 +37,6 @@ fn a_check_in_consul_fails_the_deploy_and_is_never_read_from_a_stale_server() {
         ];
         if let Some((_, list)) = whole.iter().find(|(start, _)| path.starts_with(start)) {
             *answer = recorded_answer(Token::Recommended, list);
-        } else if path.starts_with("health/") {
-            *answer = recorded_consul_answer();
         } else if path.starts_with("job/search/services") {
             answer.set(200, "[]");
         }

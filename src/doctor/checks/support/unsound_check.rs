@@ -8,13 +8,15 @@ use super::name_list::NameList;
 use crate::acts::short;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::health::live_checks::CheckStatus;
+use crate::health::live_checks::{CheckKind, CheckStatus};
 use crate::words::{Tense, counted};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnsoundCheck {
     name: String,
     service: String,
+    #[serde(default)]
+    kind: CheckKind,
     status: CheckStatus,
     http_code: Option<u16>,
     is_required: bool,
@@ -30,19 +32,24 @@ impl UnsoundCheck {
         let unsound =
             |alloc: &CheckedAlloc<'e>| job.check_results(*alloc).into_iter().flat_map(|checks| checks.unsound());
         let worst = unsound(allocs.first()?).next()?;
-        let alike = allocs
-            .iter()
-            .filter(|alloc| unsound(alloc).any(|own| own.name == worst.name && own.status == worst.status));
+        let alike = allocs.iter().filter(|alloc| {
+            unsound(alloc).any(|own| own.name == worst.name && own.kind == worst.kind && own.status == worst.status)
+        });
         let others = allocs.iter().flat_map(unsound).filter(|own| own.name != worst.name);
         Some(UnsoundCheck {
             name: worst.name.clone(),
             service: worst.service.clone(),
+            kind: worst.kind.clone(),
             status: worst.status,
             http_code: worst.http_code,
             is_required: worst.is_required,
             allocs: NameList::of(alike.map(|alloc| short(&alloc.row.id))),
             others: NameList::of(others.map(|own| own.name.clone())),
         })
+    }
+
+    pub fn is_about_job(&self) -> bool {
+        self.kind.is_about_job()
     }
 
     /// `check "alive" of service web has the status failure (HTTP 503) in allocation 0a1b2c3d`.
@@ -52,8 +59,22 @@ impl UnsoundCheck {
         let place =
             if allocs.len() == 1 { format!("allocation {allocs}") } else { counted(allocs.len(), "allocation") };
         let (has, status) = (tense.has(), self.status.name());
-        let mut text = format!("check \"{name}\" of service {service} {has} the status {status}{code} in {place}");
-        if !self.is_required {
+        let is = tense.is();
+        let mut text = match &self.kind {
+            CheckKind::OfService | CheckKind::Ambiguous => {
+                format!("check \"{name}\" of service {service} {has} the status {status}{code} in {place}")
+            }
+            CheckKind::ServiceMaintenance => format!("service {service} {is} in maintenance in Consul for {place}"),
+            CheckKind::OfNode { node } => {
+                format!("check \"{name}\" of the Consul node {node} {has} the status {status}, which affects {place}")
+            }
+            CheckKind::NodeMaintenance { node } => {
+                format!("the Consul node {node} {is} in maintenance, which affects {place}")
+            }
+        };
+        if self.kind == CheckKind::Ambiguous {
+            text += ", which deployments may ignore";
+        } else if !self.is_required {
             text += ", which deployments ignore";
         }
         if !others.is_empty() {
@@ -71,9 +92,12 @@ impl<'e> CheckedJob<'e> {
         allocs: &[CheckedAlloc<'e>],
         symptom: impl Into<Symptom>,
     ) -> Diagnosis<'e> {
+        let worst = self.check_results(first).and_then(|checks| checks.unsound().next());
+        // No act in Nomad explains maintenance in Consul, or a check of its node.
+        let is_about_job = worst.is_none_or(|check| check.kind.is_about_job());
         Diagnosis::new(first.tracked.failing_checks_since(self.cluster.now), symptom)
             .extent(allocs.len())
-            .about(self, JobInquiry::Delay(first))
+            .about(self, is_about_job.then_some(JobInquiry::Delay(first)))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
     }

@@ -116,6 +116,8 @@ enum WorkingChecks {
     },
     InConsul,
     Passing,
+    /// Every allocation works, but a check warns, or fails and is ignored by deployments.
+    PartlyPassing,
     /// Some have no result yet, or fail in an allocation that still has time to become healthy.
     Starting,
     /// The cluster was asked, but some results could not be read.

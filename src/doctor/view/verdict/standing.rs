@@ -192,7 +192,10 @@ fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
         );
         return match &verdicts[..] {
             [] => WorkingChecks::None,
-            all if all.iter().all(|verdict| *verdict == CheckVerdict::Passing) => WorkingChecks::Passing,
+            all if all.iter().all(|verdict| *verdict == CheckVerdict::Passing) => {
+                let mut unsound = job.allocs().filter_map(|alloc| job.check_results(alloc)?.unsound().next());
+                if unsound.next().is_some() { WorkingChecks::PartlyPassing } else { WorkingChecks::Passing }
+            }
             all if all.contains(&CheckVerdict::Unseen) => WorkingChecks::Unread,
             _ => WorkingChecks::Starting,
         };

@@ -161,6 +161,7 @@ impl WorkingChecks {
         let place = match self {
             WorkingChecks::None | WorkingChecks::Unrecorded => return String::new(),
             WorkingChecks::Passing => return "; it passes its health checks".to_owned(),
+            WorkingChecks::PartlyPassing => return "; not all of its health checks pass".to_owned(),
             WorkingChecks::Starting => return "; it has yet to pass its health checks".to_owned(),
             WorkingChecks::Unread => return "; it is unknown whether it passes its health checks".to_owned(),
             WorkingChecks::InNomad { command, in_consul: false } => format!("`{}`", command.line()),
