@@ -12,6 +12,7 @@ mod backups;
 #[expect(dead_code, reason = "the tests of reports use the rest")]
 mod browser;
 mod checks;
+mod consul;
 #[path = "../suite/support/dice.rs"]
 mod dice;
 mod docker;

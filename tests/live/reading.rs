@@ -1,6 +1,7 @@
 //! `--live` against real servers: it must say what a backup of the same moment says, and what only the clients know.
 
 mod cluster;
+mod consul;
 mod tls;
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -197,7 +197,7 @@ impl Cluster {
 }
 
 /// Serves each connection to a new port on a thread of its own.
-fn listen(serve: impl Fn(TcpStream) + Clone + Send + 'static) -> u16 {
+pub fn listen(serve: impl Fn(TcpStream) + Clone + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {

@@ -1,16 +1,12 @@
 //! A server with a node of its own, and up to four clients that fail. Every agent has its own Consul.
 
-use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-
-use serde_json::{Value, json};
 
 use super::situation::{Fault, Situation};
 use crate::agent::{Agent, eventually};
+use crate::consul::Consul;
 use crate::doctor::cluster::{NETWORK, QUIET, SERVER, SERVER_NODE, VERSION};
-use crate::http;
 use crate::process::{AgentProcess, Ports, Role, Settings};
 
 /// Returns the node for the faulty groups. Situations share a client if the same things happen to it.
@@ -43,36 +39,6 @@ impl TaskPorts {
     fn settings(&self) -> String {
         let start = self.claim.local_addr().unwrap().port();
         format!("{NETWORK}\nmin_dynamic_port = {}\nmax_dynamic_port = {}", start + 1, start + Self::COUNT - 1)
-    }
-}
-
-/// A Consul for one Nomad agent. Nomad clients that shared one would remove each other's services.
-struct Consul(Child);
-
-impl Consul {
-    /// Listens at `port`, and writes its configuration and its log beside the path `stem`.
-    fn start(port: u16, stem: &str) -> Self {
-        let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/consul-1.7.3/bin/consul");
-        assert!(program.exists(), "{} is missing; run .ci/tools", program.display());
-        let Ports { rpc, serf, .. } = Ports::free();
-        let settings = json!({
-            "bind_addr": "127.0.0.1", "client_addr": "127.0.0.1", "disable_update_check": true, "log_level": "err",
-            "ports": {"http": port, "server": rpc, "serf_lan": serf, "serf_wan": -1, "dns": -1, "grpc": -1},
-        });
-        let (file, log) = (format!("{stem}.consul.json"), File::create(format!("{stem}.consul.log")).unwrap());
-        fs::write(&file, settings.to_string()).unwrap();
-        let mut command = Command::new(program);
-        command.args(["agent", "-dev", "-config-file", &file]).env_clear();
-        let consul = Consul(command.stdin(Stdio::null()).stderr(log.try_clone().unwrap()).stdout(log).spawn().unwrap());
-        eventually(|| http::request(port, "", "GET", "health/state/any", &Value::Null).ok()).expect("no Consul");
-        consul
-    }
-}
-
-impl Drop for Consul {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 
