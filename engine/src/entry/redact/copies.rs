@@ -11,7 +11,7 @@ use super::credentials::{self, SecretSpan};
 use super::secrecy::{SearchMode, Secrecy, TextClass};
 
 /// Shorter secrets are looked for nowhere else: they could be any word.
-pub(crate) const SHORTEST_COPY: usize = 8;
+pub const SHORTEST_COPY: usize = 8;
 
 /// A longer secret is recognized by this many bytes, which bounds the time and memory for a hostile record.
 const COMPARED: usize = 64;

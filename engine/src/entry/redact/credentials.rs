@@ -18,7 +18,7 @@ use super::{acl_rules, name_hints, task_errors, urls};
 use crate::entry::json_text;
 
 /// The name of the markers for credentials.
-pub(super) const CREDENTIAL: &str = "Credential";
+pub const CREDENTIAL: &str = "Credential";
 
 const SHORTEST_TOKEN: usize = 16;
 
@@ -29,7 +29,7 @@ const SHORTEST_PIN: usize = 4;
 const MAX_LOGINS: usize = 8;
 
 /// A part of a text that is hidden, and the name of its marker.
-pub(super) struct SecretSpan {
+pub struct SecretSpan {
     pub range: Range<usize>,
     pub name: &'static str,
 }
@@ -263,7 +263,7 @@ fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
 }
 
 /// Whether a word looks like a token: long, and of capitals, small letters and digits.
-pub(super) fn is_token(word: &[u8]) -> bool {
+pub fn is_token(word: &[u8]) -> bool {
     let has = |kind: fn(&u8) -> bool| word.iter().any(kind);
     word.len() >= SHORTEST_TOKEN
         && has(u8::is_ascii_uppercase)

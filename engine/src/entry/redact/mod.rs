@@ -43,6 +43,15 @@ pub use task_errors::secret_part_of_command;
 #[doc(hidden)]
 pub use variables::CredentialVariables;
 
+/// The parts of the search that the output of tasks shares, although it has rules of its own.
+#[doc(hidden)]
+pub mod search {
+    pub use super::copies::SHORTEST_COPY;
+    pub use super::credentials::{CREDENTIAL, SecretSpan, is_token};
+    pub use super::name_hints::words as words_of_name;
+    pub use super::urls::{is_uuid, login, quoted_urls, random_words, repeats_of_login};
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Marker {
     name: &'static str,
@@ -266,7 +275,8 @@ impl Redactor {
     }
 
     /// Spans that overlap share one marker.
-    fn with_markers(&mut self, text: &str, mut spans: Vec<SecretSpan>) -> String {
+    #[doc(hidden)]
+    pub fn with_markers(&mut self, text: &str, mut spans: Vec<SecretSpan>) -> String {
         spans.sort_by_key(|span| (span.range.start, std::cmp::Reverse(span.range.end)));
         let (mut out, mut done) = (String::new(), 0);
         let mut spans = spans.into_iter().peekable();

@@ -100,7 +100,7 @@ fn hint(word: &str) -> Option<Hint> {
 }
 
 /// In lower case, with spaces between them: `OIDCClientIDs` and `oidc.client_ids` both have three.
-fn words(name: &[u8]) -> String {
+pub fn words(name: &[u8]) -> String {
     let mut words = String::with_capacity(name.len() + 8);
     let is_lower = |at: usize| name.get(at).is_some_and(u8::is_ascii_lowercase);
     for (at, letter) in name.iter().enumerate() {

@@ -20,7 +20,7 @@ const SHORTEST_RANDOM_RUN: usize = 12;
 
 /// Returns the login at the start of a URL without its scheme, or of an image. A password can contain any character,
 /// although a URL with such a password is invalid.
-pub(super) fn login(address: &str) -> Option<&str> {
+pub fn login(address: &str) -> Option<&str> {
     let address = address.split_once("@sha256:").map_or(address, |(address, _)| address);
     without_query(address).rsplit_once('@').map(|(login, _)| login)
 }
@@ -42,7 +42,7 @@ fn has_invalid_port(authority: &str) -> bool {
 }
 
 /// Returns the URLs that a message has in double quotes. Such a URL can contain spaces and escaped quotes.
-pub(super) fn quoted_urls(mut text: &str) -> Vec<&str> {
+pub fn quoted_urls(mut text: &str) -> Vec<&str> {
     let mut urls = Vec::new();
     while let Some(at) = text.find('"') {
         let (quotation, rest) = quoted(text.split_at(at).1);
@@ -57,7 +57,7 @@ fn is_url(text: &str) -> bool {
 }
 
 /// Returns the parts of `text` that repeat a part of `login`, as in `invalid port ":pass" after host`.
-pub(super) fn repeats_of_login<'t>(login: &str, text: &'t str) -> Vec<&'t str> {
+pub fn repeats_of_login<'t>(login: &str, text: &'t str) -> Vec<&'t str> {
     // A parser takes the user for a host only if the login has a delimiter. Otherwise its name can be a plain word.
     let secret = match login.split_once(':') {
         Some((_, password)) if !login.contains(['/', '?', '#']) => password,
@@ -85,7 +85,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the words in the segments of a path that look random.
-pub(super) fn random_words(path: &str) -> Vec<&str> {
+pub fn random_words(path: &str) -> Vec<&str> {
     let segments = path.split(['?', '#']).next().unwrap_or_default().split('/');
     let mut earlier = ["", ""];
     let mut found = Vec::new();
@@ -174,7 +174,7 @@ fn is_made_of_words(run: &str) -> bool {
     in_words * 4 > run.len() * 3 && run.matches(is_vowel).count() * 3 >= in_words && !is_hex(run)
 }
 
-fn is_uuid(word: &str) -> bool {
+pub fn is_uuid(word: &str) -> bool {
     word.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && word.bytes().all(|b| b == b'-' || b.is_ascii_hexdigit())
 }
 
