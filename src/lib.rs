@@ -67,6 +67,8 @@ pub mod metrics;
 mod model;
 mod moved;
 pub mod questions;
+#[doc(hidden)]
+pub mod quoting;
 pub mod record;
 pub mod render;
 pub mod report;

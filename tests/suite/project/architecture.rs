@@ -18,6 +18,7 @@ const MODULES: &[&str] = &[
     "follow",
     "shell",
     "jq",
+    "quoting",
     "model",
     "acts",
     "words",

@@ -1,0 +1,159 @@
+//! Finds the values that look like credentials, and recognises those that are harmless.
+
+use std::net::{IpAddr, SocketAddr};
+
+use super::keys::ends_with_word;
+use crate::entry::redact::search::{is_token, is_uuid, login, quoted_urls, random_words, repeats_of_login};
+use crate::quoting::syntax::{around, is_in_key, until};
+
+/// Issuers begin their tokens in these ways. `eyJ` begins JSON in base64, and so every JWT.
+const TOKEN_PREFIXES: &str = "AKIA ASIA AIza SG. eyJ ghp_ gho_ ghs_ github_pat_ glpat- hvb. hvs. rk_live_ sk- sk_live_ \
+                              sk_test_ whsec_ xoxb- xoxp-";
+
+/// A random word is an ID or a digest if it follows one of these words.
+const BEFORE_IDS: &str = "build checksum commit container digest etag hash id image instance md request rev revision \
+                          sha span trace traceparent version";
+
+const VOWELS: [char; 6] = ['a', 'e', 'i', 'o', 'u', 'y'];
+const SHORTEST_RANDOM_WORD: usize = 16;
+
+/// The repeats of at most this many logins are searched for in one line, which bounds the time for a hostile one.
+const MOST_LOGINS: usize = 4;
+
+fn units(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c.is_whitespace() || c == '"').map(|unit| unit.trim_matches(['\'', '`', '\\']))
+}
+
+/// Returns the logins in addresses, their passwords, and the parts of those that an error repeats.
+pub(super) fn logins(text: &str) -> Vec<&str> {
+    let mut found = Vec::new();
+    for line in text.lines().filter(|line| line.contains('@')) {
+        for (position, login) in units(line).chain(quoted_urls(line)).filter_map(login_in).enumerate() {
+            found.push(login);
+            found.extend(login.split_once(':').map(|(_, password)| password));
+            if position < MOST_LOGINS {
+                found.extend(repeats_of_login(login, line));
+            }
+        }
+    }
+    found.extend(units(text).filter_map(cut_login));
+    found
+}
+
+fn login_in(unit: &str) -> Option<&str> {
+    match unit.split_once("://").or_else(|| unit.split_once(r":\/\/")) {
+        Some((_, address)) if address.starts_with('/') => None,
+        Some((_, address)) => login(address),
+        None => login(unit).filter(|login| {
+            // Some databases write `user/password@host:port`, whereas a package has a version after its `@`.
+            let host = until(around(unit, login).1, |c| c == '/');
+            let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+            login.contains(':') || (has_port && login.trim_matches('/').contains('/'))
+        }),
+    }
+}
+
+/// Returns the password of a URL that was cut before its `@`.
+fn cut_login(unit: &str) -> Option<&str> {
+    let (_, address) = unit.split_once("://")?;
+    let (user, password) = address.split_once(':')?;
+    let port = until(password, |c| "/?,;:.)]}>'\\".contains(c));
+    let is_port = port.is_empty() || port.parse::<u16>().is_ok();
+    (!is_port && !address.contains('@') && user.chars().all(is_in_key)).then_some(password)
+}
+
+/// Returns private keys, tokens, and the random segments of URLs.
+pub(super) fn random_values(text: &str) -> Vec<&str> {
+    let mut found = private_keys(text);
+    for unit in units(text).filter(|unit| unit.len() >= SHORTEST_RANDOM_WORD) {
+        if let Some((_, path)) = unit.split_once("://").and_then(|(_, address)| address.split_once('/')) {
+            found.extend(random_words(path));
+        }
+        found.extend(unit.split(|c: char| !c.is_ascii_alphanumeric() && c != '+' && c != '/').filter(is_base64));
+        for name in unit.split(|c| !is_in_key(c)).filter(|name| name.len() >= SHORTEST_RANDOM_WORD) {
+            if name.len() >= 20 && TOKEN_PREFIXES.split(' ').any(|prefix| name.starts_with(prefix)) {
+                found.push(name.trim_end_matches('.'));
+            }
+            found.extend(name.split('.').filter(|word| is_random_in(text, word)));
+        }
+    }
+    found
+}
+
+fn is_random_in(text: &str, word: &str) -> bool {
+    if word.len() < SHORTEST_RANDOM_WORD || is_uuid(word) || (word.starts_with("0x") && word.len() <= 18) {
+        return false;
+    }
+    let (before, after) = around(text, word);
+    let is_dotted = after.strip_prefix('.').is_some_and(|next| next.starts_with(char::is_alphabetic));
+    let is_code = is_dotted || after.starts_with(['(', '$']) || ends_with_word(word, "error exception");
+    if before.ends_with("::") || (is_code && !has_random_case(word)) {
+        return false;
+    }
+    let label = before.rsplit(|c: char| !c.is_alphanumeric()).find(|word| !word.is_empty()).unwrap_or_default();
+    let has_digit = word.contains(|c: char| c.is_ascii_digit());
+    let is_mixed = has_digit && word.contains(char::is_alphabetic) && !random_words(word).is_empty();
+    is_token(word.as_bytes()) || ((is_mixed || has_random_case(word)) && !ends_with_word(label, BEFORE_IDS))
+}
+
+/// Returns true if capitals and small letters alternate more often than they do in names.
+fn has_random_case(word: &str) -> bool {
+    let runs = word.as_bytes().chunk_by(|a, b| a.is_ascii_uppercase() == b.is_ascii_uppercase()).count();
+    let capitals = word.matches(char::is_uppercase).count();
+    let syllables = word.split(|c: char| !c.is_lowercase()).filter(|run| run.len() > 1 && run.contains(VOWELS));
+    let is_pronounceable = syllables.map(str::len).sum::<usize>() * 5 > word.len() * 3;
+    !is_pronounceable
+        && runs > 4
+        && runs * 3 > word.len()
+        && capitals * 10 > word.len() * 3
+        && word.contains(char::is_lowercase)
+}
+
+fn is_base64(run: &&str) -> bool {
+    run.len() >= 24 && run.contains(['+', '/']) && has_random_case(run)
+}
+
+/// Returns the bodies of keys in PEM format. The text can lack the start of the first, and the end of the last.
+fn private_keys(text: &str) -> Vec<&str> {
+    let mut found = Vec::new();
+    let mut start = Some(0);
+    let mut is_open = false;
+    for label in text.split("-----").filter(|part| part.len() < 40 && part.contains("PRIVATE KEY")) {
+        let (before, after) = around(text, label);
+        if label.starts_with("END") {
+            found.extend(start.take().and_then(|start| before.get(start..)));
+            is_open = false;
+        } else if label.starts_with("BEGIN") && !is_open {
+            start = Some(text.len() - after.len());
+            is_open = true;
+        }
+    }
+    if is_open && let Some(body) = start.and_then(|start| text.get(start..)) {
+        let is_of_key = |line: &&str| !line.trim().contains(' ') || line.split(' ').any(|word| word.len() >= 40);
+        let last = body.lines().take(1).chain(body.lines().skip(1).take_while(is_of_key)).last().unwrap_or(body);
+        found.push(body.split_at(body.len() - around(body, last).1.len()).0);
+    }
+    found.into_iter().map(|body| body.trim_matches('-').trim()).collect()
+}
+
+/// Returns true for an IP address, with or without a port.
+pub(super) fn is_address(value: &str) -> bool {
+    value.parse::<IpAddr>().is_ok() || value.parse::<SocketAddr>().is_ok()
+}
+
+/// Returns true for an absolute path without a random segment.
+pub(super) fn is_plain_path(value: &str) -> bool {
+    value.starts_with('/') && value.chars().all(|c| is_in_key(c) || c == '/') && !has_random_part(value)
+}
+
+pub(super) fn is_host_name(value: &str) -> bool {
+    value.starts_with(char::is_alphanumeric) && value.chars().all(is_in_key) && !has_random_part(value)
+}
+
+fn has_random_part(value: &str) -> bool {
+    let kinds = [char::is_uppercase, char::is_lowercase, char::is_numeric];
+    let is_mixed = |part: &str| part.len() >= 8 && kinds.iter().all(|kind| part.contains(*kind));
+    !random_words(value).is_empty()
+        || has_random_case(value)
+        || value.split(['/', '.', '-', '_']).any(|part| is_mixed(part) || has_random_case(part))
+}

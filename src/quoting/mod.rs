@@ -1,0 +1,34 @@
+//! Makes a short quotation without secrets from what a task has printed. Everything here is pure, and no decision
+//! depends on the result. `docs/internals/task-output.md` has the rules.
+//!
+//! 1. `text.rs` decodes the end of a log.
+//! 2. `hiding/` replaces the secrets in all of that text, because a secret is harder to recognise in a part of it.
+//! 3. `excerpt/` chooses the lines, and shortens and escapes them.
+//!
+//! The last two steps share `signs.rs`, which knows the words of failures, and `syntax.rs`, which finds keys and
+//! values.
+
+mod excerpt;
+mod hiding;
+mod signs;
+mod syntax;
+mod text;
+
+pub use excerpt::{
+    MOST_LINES, RankedLine, RunPeriod, SHORT_LINES, StreamExcerpt, choose_excerpt, first_lines, needs_longer_read,
+};
+pub use hiding::OutputHider;
+pub use text::{LONGEST_LINE, LONGEST_READ, decode_log, shape_of};
+
+/// One value for each of a task's two streams.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct BothStreams<T> {
+    pub stderr: T,
+    pub stdout: T,
+}
+
+impl BothStreams<String> {
+    pub fn as_strs(&self) -> BothStreams<&str> {
+        BothStreams { stderr: &self.stderr, stdout: &self.stdout }
+    }
+}

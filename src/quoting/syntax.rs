@@ -1,0 +1,122 @@
+//! Finds keys, quotations and brackets in text of any format, which may be malformed or cut.
+
+use std::ops::Range;
+
+/// What stands between a word and the text that may be its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KeySeparator {
+    /// `key=value`, `key = value` or `key => value`.
+    Equals,
+    /// `key:value`.
+    Colon,
+    /// `key: value`, which is also how an error wraps its cause.
+    SpacedColon,
+    /// `--key value`, or two words of a sentence.
+    Space,
+    /// `"key", "value"` or `--key, value`.
+    Comma,
+    /// `<key>value`.
+    Tag,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct KeyedText<'t> {
+    pub before: &'t str,
+    pub key: &'t str,
+    pub separator: KeySeparator,
+    /// It begins with the value, and lasts to the end of the text.
+    pub rest: &'t str,
+}
+
+pub(super) const QUOTES: [char; 3] = ['"', '\'', '`'];
+
+pub(super) fn is_in_key(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.')
+}
+
+/// Returns where a slice of `text` is in it.
+pub(super) fn range_in(text: &str, part: &str) -> Range<usize> {
+    let start = (part.as_ptr() as usize).saturating_sub(text.as_ptr() as usize).min(text.len());
+    start..text.len().min(start + part.len())
+}
+
+/// Returns the text before and after a slice of it.
+pub(super) fn around<'t>(text: &'t str, part: &str) -> (&'t str, &'t str) {
+    let Range { start, end } = range_in(text, part);
+    (text.get(..start).unwrap_or_default(), text.get(end..).unwrap_or_default())
+}
+
+pub(super) fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
+    text.split_at(text.find(ends).unwrap_or(text.len())).0
+}
+
+/// Returns each word that a separator follows, also inside the values of other keys.
+pub(super) fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
+    text.split(|c| !is_in_key(c)).filter(|word| !word.is_empty()).filter_map(move |word| {
+        // In escaped text, the `n` of a line feed touches the next word.
+        let is_after_escape = around(text, word).0.ends_with('\\');
+        let key = if is_after_escape { word.strip_prefix(['n', 't']).unwrap_or(word) } else { word };
+        let (before, after) = around(text, key);
+        let closed = after.trim_start_matches(['\\', '"', '\'', ']']);
+        let sign = closed.trim_start_matches([' ', '\t']);
+        let (separator, length) = match sign.as_bytes() {
+            [b':', b':', ..] | [b':', b'/', b'/', ..] => return None,
+            [b'=' | b'-', b'>', ..] | [b':', b'=', ..] => (KeySeparator::Equals, 2),
+            [b'=', ..] => (KeySeparator::Equals, 1),
+            [b':', b' ' | b'\t' | b'\n', ..] => (KeySeparator::SpacedColon, 1),
+            [b':', ..] => (KeySeparator::Colon, 1),
+            [b',', ..] if before.ends_with(QUOTES) || key.starts_with('-') => (KeySeparator::Comma, 1),
+            [b'>', ..] if before.ends_with(['<', ':']) => (KeySeparator::Tag, 1),
+            _ if sign.len() < closed.len() => (KeySeparator::Space, 0),
+            _ => return None,
+        };
+        Some(KeyedText { before, key, separator, rest: sign.get(length..)?.trim_start_matches([' ', '\t']) })
+    })
+}
+
+/// The inside of quotes or brackets, and the text after them.
+pub(super) struct EnclosedText<'t> {
+    pub inside: &'t str,
+    pub after: &'t str,
+}
+
+/// Reads the quotation with which a text begins. Its quotes can be escaped any number of times. An open quotation
+/// lasts to the end of its line.
+pub(super) fn quotation(text: &str) -> Option<EnclosedText<'_>> {
+    let opening = text.trim_start_matches('\\');
+    let escapes = text.len() - opening.len();
+    let body = opening.strip_prefix(QUOTES)?;
+    let mut backslashes = 0;
+    for (at, letter) in body.char_indices().take_while(|(_, letter)| *letter != '\n') {
+        // Each round of escaping doubles the backslashes of the content, and adds one before each quote.
+        if opening.starts_with(letter) && backslashes % (2 * escapes + 2) == escapes {
+            return Some(EnclosedText { inside: body.get(..at - escapes)?, after: body.get(at + 1..)? });
+        }
+        backslashes = if letter == '\\' { backslashes + 1 } else { 0 };
+    }
+    let (inside, after) = body.split_at(body.find('\n').unwrap_or(body.len()));
+    Some(EnclosedText { inside, after })
+}
+
+/// Reads the brackets with which a text begins. They continue only in lines that are indented.
+pub(super) fn brackets(text: &str) -> Option<EnclosedText<'_>> {
+    let body = text.strip_prefix(['{', '[', '('])?;
+    let mut depth = 0_usize;
+    let mut rest = body;
+    loop {
+        let mut letters = rest.chars();
+        let letter = letters.next();
+        let inside = body.split_at(body.len() - rest.len()).0;
+        let mut after = letters.as_str();
+        match letter {
+            None => return Some(EnclosedText { inside, after }),
+            Some('\n') if !after.starts_with([' ', '\t']) => return Some(EnclosedText { inside, after: rest }),
+            Some('}' | ']' | ')') if depth == 0 => return Some(EnclosedText { inside, after }),
+            Some('}' | ']' | ')') => depth -= 1,
+            Some('{' | '[' | '(') => depth += 1,
+            Some('"' | '\'' | '\\') => after = quotation(rest).map_or(after.trim_start_matches('\\'), |own| own.after),
+            Some(_) => {}
+        }
+        rest = after;
+    }
+}
