@@ -15,6 +15,7 @@ use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks};
 use raftscope::error::Error;
 use raftscope::evidence::{Evidence, EvidenceError};
 use raftscope::fsm::table::TableName;
+use raftscope::history::SecretValues;
 use raftscope::replay::Replay;
 use raftscope::shell::quote;
 
@@ -176,8 +177,14 @@ impl LiveAnswer {
         self.cluster.as_ref().map(|cluster| &cluster.checks)
     }
 
-    pub fn quote_output(&self, report: &mut DoctorReport, replay: &Replay, reporter: &Reporter) -> Result<(), Error> {
-        self.cluster.iter().try_for_each(|cluster| cluster.quote_output(report, replay, reporter))
+    pub fn quote_output(
+        &self,
+        report: &mut DoctorReport,
+        replay: &Replay,
+        secret_values: SecretValues,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        self.cluster.iter().try_for_each(|cluster| cluster.quote_output(report, replay, secret_values, reporter))
     }
 }
 
@@ -200,7 +207,7 @@ impl LiveAnswer {
         None
     }
 
-    pub fn quote_output(&self, _: &mut DoctorReport, _: &Replay, _: &Reporter) -> Result<(), Error> {
+    pub fn quote_output(&self, _: &mut DoctorReport, _: &Replay, _: SecretValues, _: &Reporter) -> Result<(), Error> {
         Ok(())
     }
 }

@@ -86,10 +86,10 @@ pub use problems::headline::ViewHeadline;
 pub(crate) use problems::identity::ProblemKey;
 #[doc(hidden)]
 pub use problems::node_table::{NodeTable, NodeTableRow};
-#[cfg(feature = "live")]
-pub(crate) use problems::output::OutputSource;
 #[doc(hidden)]
-pub use problems::output::{OutputOrigin, QuotedOutput};
+pub use problems::output::{OutputOrigin, QuotedOutput, RolledBackOutput};
+#[cfg(feature = "live")]
+pub(crate) use problems::output::{OutputSource, QuotedRun};
 pub use problems::problem::{Problem, ProblemShortfall, ProblemStage};
 #[doc(hidden)]
 pub use problems::reasoning::JudgedCandidate;

@@ -7,7 +7,7 @@
 //! - `rights.rs` learns what the token may read, and `extent.rs` decides which jobs the question needs.
 //! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs` and `allocs.rs` add what those lack,
 //!   and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
-//! - `checks.rs` reads the results of health checks, and `output.rs` quotes what failing tasks have printed. Both ask
+//! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`. `consul.rs` adds the checks that Consul runs.
 //! - `wait.rs` reads one job until the gate has a verdict on its deploy.
 

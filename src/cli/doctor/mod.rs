@@ -64,9 +64,9 @@ pub struct DoctorCommand {
     /// Keep printing problems as they open and end on a running server.
     #[arg(long, conflicts_with = "limit")]
     follow: bool,
-    /// Quote the last lines of each failing task, and the response of each failing check. Credentials and the job's own
-    /// secrets of eight or more characters are hidden, but a value from Vault or from a variable cannot be recognised,
-    /// and would be shown.
+    /// Quote the lines that say why each task fails, and the response of each failing check. Credentials and the job's
+    /// own secrets are hidden, but a value from Vault or from a variable is shown unless its key or its form suggests a
+    /// credential.
     #[arg(long, requires = "live")]
     task_logs: bool,
     /// First wait until the newest deploy of the job NAME works or has failed, for at most this time, such as 10m. The
@@ -131,7 +131,7 @@ impl DoctorCommand {
             reporter,
         )?;
         if self.task_logs && !self.output.wants_metrics {
-            self.query.live.quote_output(&mut diagnosis.report, &replay, reporter)?;
+            self.query.live.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
         }
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
@@ -269,12 +269,14 @@ impl ProblemListing {
             }
             Format::Table => {
                 let mut words = ProblemText::new(&report, &output.style);
+                words.rolled_back();
                 words.open(self.all);
                 if self.all {
                     words.resolved();
                 }
                 if reporter.is_verbose() {
                     words.text += &node_tables::text(&report.problems, &output.style)?;
+                    words.last_lines();
                     words.reasoning(self.all);
                 }
                 words.totals(all_open - open(&report), self.all);

@@ -2,8 +2,9 @@
 
 use raftscope::doctor::{
     CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, OutputOrigin, Problem,
-    ProblemObject, ProblemSeverity, ProblemView, ViewClock, ViewPeriod, share_lines,
+    ProblemObject, ProblemSeverity, ProblemView, QuotedOutput, ViewClock, ViewPeriod, share_lines,
 };
+use raftscope::quoting::{MOST_LINES, SHORT_LINES};
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::times::TimeStyle;
@@ -48,6 +49,7 @@ impl<'t> ProblemText<'t> {
     pub fn open(&mut self, all: bool) {
         const TOTALS_AND_PROMPT: usize = 3;
         let (views, start) = (self.views(true), self.text.len());
+        let earlier_rows = self.rows();
         for view in &views {
             self.incident(view, if all { IncidentDetail::All } else { IncidentDetail::Usual });
         }
@@ -55,7 +57,7 @@ impl<'t> ProblemText<'t> {
         let room = height.map(|height| height.saturating_sub(TOTALS_AND_PROMPT));
         if let Some(room) = room.filter(|room| self.rows() > *room) {
             self.text.truncate(start);
-            self.shortened(&views, room);
+            self.shortened(&views, room.saturating_sub(earlier_rows));
         }
     }
 
@@ -133,13 +135,18 @@ impl<'t> ProblemText<'t> {
         if detail >= IncidentDetail::Reason {
             self.reason(2, view.reason.as_deref());
         }
-        if detail >= IncidentDetail::Causes {
-            self.output(2, view.lead, detail);
-        }
         let is_few = view.names.is_empty()
             || view.has_quoted_members()
             || view.members().len() + usize::from(view.lead.is_some()) <= PER_INCIDENT;
         let lists_members = detail == IncidentDetail::All || (detail == IncidentDetail::Usual && is_few);
+        if detail >= IncidentDetail::BestLine
+            && let Some(problem) = if lists_members { view.lead } else { view.quoted_problem() }
+        {
+            if !view.names.is_empty() && view.lead.is_none_or(|lead| lead.object != problem.object) {
+                self.line(2, &format!("Output of {}:", problem.object_name()));
+            }
+            self.output(2, &problem.output, detail);
+        }
         if detail >= IncidentDetail::Causes {
             self.times_and_causes(view, if lists_members { &[] } else { view.names }, detail);
         }
@@ -169,18 +176,59 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    /// Quotes what a task has printed. A single quotation of stderr needs no label.
-    fn output(&mut self, indent: usize, problem: Option<&Problem>, detail: IncidentDetail) {
-        const LINES_ON_FULL_SCREEN: usize = 2;
-        let quotes = problem.map_or(&[][..], |problem| &problem.output);
-        for quote in quotes {
-            if quotes.len() > 1 || quote.origin != OutputOrigin::Stderr {
+    /// Quotes what a task has printed. A single quotation of stderr needs no label, and the shortest forms have none.
+    fn output(&mut self, indent: usize, quotes: &[QuotedOutput], detail: IncidentDetail) {
+        let most = match detail {
+            IncidentDetail::MemberReasons | IncidentDetail::Usual | IncidentDetail::All => MOST_LINES,
+            IncidentDetail::Background => SHORT_LINES,
+            _ => 1,
+        };
+        let quotes = QuotedOutput::best_of(quotes, most);
+        for quote in &quotes {
+            if detail >= IncidentDetail::Causes && (quotes.len() > 1 || quote.origin != OutputOrigin::Stderr) {
                 self.line(indent, &format!("From the {}:", quote.label()));
             }
-            let skipped =
-                if detail < IncidentDetail::Usual { quote.lines.len().saturating_sub(LINES_ON_FULL_SCREEN) } else { 0 };
-            for line in quote.lines.iter().skip(skipped) {
-                self.unwrapped(&format!("{:indent$}| {}", "", visible(&line.replace('\t', "    "))), Tone::Plain);
+            self.quoted_lines(indent, &quote.lines);
+        }
+    }
+
+    fn quoted_lines(&mut self, indent: usize, lines: &[String]) {
+        for line in lines {
+            self.unwrapped(&format!("{:indent$}| {}", "", visible(line)), Tone::Plain);
+        }
+    }
+
+    /// Quotes the version of the named job that was rolled back. On a terminal, it takes at most half of the rows.
+    pub fn rolled_back(&mut self) {
+        let Some(undone) = &self.report.rolled_back else { return };
+        if undone.output.iter().all(|quote| quote.lines.is_empty()) {
+            return;
+        }
+        let start = self.text.len();
+        let continued_rows = self.continued_rows;
+        for detail in [IncidentDetail::Usual, IncidentDetail::Background, IncidentDetail::BestLine] {
+            self.text.truncate(start);
+            self.continued_rows = continued_rows;
+            self.line(0, &format!("Version {} printed this before it was rolled back:", undone.version));
+            self.output(2, &undone.output, detail);
+            self.command("Next", &undone.next, Tone::Dim);
+            if terminal::height().is_none_or(|height| self.rows() <= height / 2) {
+                break;
+            }
+        }
+        self.text.push('\n');
+    }
+
+    /// Prints the end of each stream that was read.
+    pub fn last_lines(&mut self) {
+        let report = self.report;
+        let rolled_back = report.rolled_back.iter().map(|own| (format!("version {}", own.version), &own.output));
+        let of_problems = report.problems.iter().map(|problem| (problem.object_name(), &problem.output));
+        for (owner, quotes) in rolled_back.chain(of_problems) {
+            for quote in quotes.iter().filter(|quote| !quote.last_lines.is_empty()) {
+                self.line(0, &format!("Last lines of the {} ({owner}, {}):", quote.label(), quote.allocation));
+                self.quoted_lines(2, &quote.last_lines);
+                self.text.push('\n');
             }
         }
     }
@@ -214,7 +262,7 @@ impl<'t> ProblemText<'t> {
         let (problem, period) = (member.problem, self.period(member.period));
         self.signed(2, problem.open.then_some(problem.severity), &format!("{} ({period})", member.headline));
         self.reason(4, member.reason.as_deref());
-        self.output(4, Some(problem), IncidentDetail::Usual);
+        self.output(4, &problem.output, IncidentDetail::Usual);
         for attribution in &member.attributions {
             self.attribution(4, attribution);
         }

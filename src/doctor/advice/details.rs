@@ -9,7 +9,7 @@ use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::problems::output::OutputSource;
+use crate::doctor::problems::output::{OutputSource, QuotedRun};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
@@ -46,10 +46,13 @@ pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceI
 /// Returns the allocation of a running cluster whose output can explain the problem: one in which a task has crashed,
 /// or else one that runs without becoming healthy.
 pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSource> {
-    const MOST_TASKS: usize = 3;
     job.cluster.health.live_checks.as_ref()?;
     if let Some((alloc, task)) = crashed_task(problem, job) {
-        return Some(OutputSource { alloc: alloc.row.id.clone(), tasks: vec![task.name.to_string()] });
+        return Some(OutputSource {
+            alloc: alloc.row.id.clone(),
+            tasks: vec![task.name.to_string()],
+            run: QuotedRun::LastFailed,
+        });
     }
     let unsound =
         |alloc: CheckedAlloc<'_>| job.cluster.health.live_checks.as_ref()?.of(&alloc.row.id)?.unsound().next();
@@ -69,9 +72,9 @@ pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSo
         alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some()).map(|task| task.name.to_string());
     let tasks = match unsound(alloc).filter(|check| !check.task.is_empty()) {
         Some(check) => vec![check.task.clone()],
-        None => running.take(MOST_TASKS).collect(),
+        None => running.take(OutputSource::MOST_TASKS).collect(),
     };
-    Some(OutputSource { alloc: alloc.row.id.clone(), tasks })
+    Some(OutputSource { alloc: alloc.row.id.clone(), tasks, run: QuotedRun::Newest })
 }
 
 /// Nomad has the results of its own checks only.

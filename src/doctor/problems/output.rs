@@ -1,15 +1,28 @@
 //! What a failing task has printed, and what a failing check has answered. No ledger or metric stores it.
 
+use foldhash::HashMap;
 use serde::Serialize;
 
 use super::problem::Problem;
 use crate::fsm::id::Id;
+use crate::quoting::shape_of;
 
 /// The allocation whose output says more about a problem.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct OutputSource {
     pub alloc: Id,
     pub tasks: Vec<String>,
+    pub run: QuotedRun,
+}
+
+impl OutputSource {
+    pub const MOST_TASKS: usize = 3;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QuotedRun {
+    LastFailed,
+    Newest,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -28,11 +41,58 @@ pub struct QuotedOutput {
     pub origin: OutputOrigin,
     /// The name of the task or of the check.
     pub name: String,
-    /// The secrets that could be recognised are hidden.
+    /// The chosen lines. The secrets that could be recognised are hidden, and control characters are escaped.
     pub lines: Vec<String>,
+    /// The end of a task's stream.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub last_lines: Vec<String>,
+    /// The rank of each of `lines`. The lowest is the last to be left out.
+    #[serde(skip)]
+    pub(crate) ranks: Vec<usize>,
+    /// True if this stream has the error that best explains its task's failure.
+    #[serde(skip)]
+    pub(crate) has_reason: bool,
+}
+
+/// What the version before a job's current one printed, if that version was rolled back.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct RolledBackOutput {
+    pub version: u64,
+    pub output: Vec<QuotedOutput>,
+    /// The command that prints the whole stream.
+    pub next: String,
+}
+
+/// Shortens quotations to `most` lines in all. A line that several of them have counts once.
+pub(crate) fn keep_best_lines(quotes: Vec<&mut QuotedOutput>, most: usize) {
+    let mut best = Vec::new();
+    for (position, quote) in quotes.iter().enumerate() {
+        // The last lines of a task without an error, such as a sidecar, give way to the errors of the others.
+        let has_error = quotes.iter().any(|other| other.has_reason && other.name == quote.name);
+        let handicap = if has_error || quote.origin == OutputOrigin::Check { 0 } else { 2 };
+        let lines = quote.ranks.iter().zip(&quote.lines).enumerate();
+        best.extend(lines.map(|(at, (rank, line))| ((rank + handicap, !has_error), (position, at), shape_of(line))));
+    }
+    best.sort();
+    let mut owners = HashMap::default();
+    best.retain(|(_, (position, _), shape)| owners.entry(shape.clone()).or_insert(*position) == position);
+    best.truncate(most);
+    for (position, quote) in quotes.into_iter().enumerate() {
+        let lines = quote.lines.drain(..).zip(quote.ranks.drain(..)).enumerate();
+        let kept = lines.filter(|(at, _)| best.iter().any(|(_, place, _)| *place == (position, *at)));
+        (quote.lines, quote.ranks) = kept.map(|(_, line)| line).unzip();
+    }
 }
 
 impl QuotedOutput {
+    /// Returns the quotations that have the `most` best lines, with only those lines.
+    pub fn best_of(quotes: &[QuotedOutput], most: usize) -> Vec<QuotedOutput> {
+        let mut best = quotes.to_vec();
+        keep_best_lines(best.iter_mut().collect(), most);
+        best.retain(|quote| !quote.lines.is_empty());
+        best
+    }
+
     /// `stderr of task app`.
     pub fn label(&self) -> String {
         match self.origin {
@@ -44,6 +104,14 @@ impl QuotedOutput {
 }
 
 impl Problem {
+    pub(crate) fn has_quoted_lines(&self) -> bool {
+        self.output.iter().any(|quote| !quote.lines.is_empty())
+    }
+
+    pub(crate) fn quotes_error(&self) -> bool {
+        self.output.iter().any(|quote| quote.has_reason)
+    }
+
     pub(crate) fn output_source(&self) -> Option<&OutputSource> {
         self.links.output_source.as_deref().filter(|_| self.open)
     }

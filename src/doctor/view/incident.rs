@@ -297,6 +297,10 @@ impl<'p> Incident<'p> {
             (view.period, view.ending, view.earlier_start) = (whole.period, whole.ending, None);
         }
         view.lead_with(first);
+        // A quoted line can give the cause even if it has no sign of an error.
+        if view.quoted_problem().is_some() {
+            view.attributions.retain(|attribution| !attribution.is_unknown());
+        }
         if let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()).filter(|_| is_all_of_it) {
             let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
             view.reason = Some(format!("{start} {note}"));
@@ -350,7 +354,13 @@ impl<'p> IncidentView<'p> {
 
     /// Returns true if a listed problem other than `lead` quotes the output of a task or a check.
     pub fn has_quoted_members(&self) -> bool {
-        self.others.iter().any(|problem| !problem.output.is_empty())
+        self.others.iter().any(|problem| problem.has_quoted_lines())
+    }
+
+    /// Returns the problem whose output stands for the incident if there is no room to list its problems.
+    pub fn quoted_problem(&self) -> Option<&'p Problem> {
+        let quoted = self.lead.iter().chain(&self.others).filter(|problem| problem.has_quoted_lines());
+        quoted.min_by_key(|problem| !problem.quotes_error()).copied()
     }
 
     pub fn claim(&self) -> IncidentClaim {

@@ -7,6 +7,8 @@ pub mod gate_verdict;
 pub mod incident;
 pub mod lookup;
 pub mod next;
+#[cfg(feature = "live")]
+mod quotes;
 pub mod report;
 pub mod screen;
 pub mod verdict;

@@ -20,6 +20,7 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
 use crate::doctor::problems::operations::complete_operations;
+use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::wrong_count;
 use crate::evidence::{Evidence, EvidenceError};
@@ -60,6 +61,9 @@ pub struct DoctorReport {
     /// How the wait for a deploy has ended, if one came before this diagnosis.
     #[doc(hidden)]
     pub gate: Option<GateVerdict>,
+    /// What the named job's previous version printed, if it was rolled back and somebody has asked a cluster for that.
+    #[doc(hidden)]
+    pub rolled_back: Option<RolledBackOutput>,
     /// The stops of all jobs. It is empty unless somebody has asked for them.
     pub(crate) stops: Vec<JobStop>,
     /// Those of all problems, also of the ones that were removed since.
@@ -86,14 +90,28 @@ impl Serialize for DoctorReport {
             healthy_since: Option<Mark>,
             #[serde(skip_serializing_if = "Option::is_none")]
             gate: Option<&'r GateVerdict>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            rolled_back: Option<&'r RolledBackOutput>,
             problems: &'r [Problem],
             incidents: I,
         }
         let DoctorReport { complete, at, condition, standing, healthy_since, ref problems, .. } = *self;
         let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
         let (coverage, gate) = (self.coverage.as_ref(), self.gate.as_ref());
-        Document { complete, coverage, at, summary, condition, standing, healthy_since, gate, problems, incidents }
-            .serialize(serializer)
+        Document {
+            complete,
+            coverage,
+            at,
+            summary,
+            condition,
+            standing,
+            healthy_since,
+            gate,
+            rolled_back: self.rolled_back.as_ref(),
+            problems,
+            incidents,
+        }
+        .serialize(serializer)
     }
 }
 
@@ -125,6 +143,7 @@ impl DoctorReport {
             healthy_since,
             is_examined: true,
             gate: None,
+            rolled_back: None,
             stops: Vec::new(),
             incidents,
             local_arguments: [format!(" {}", shell::quote(&path)), String::new()],

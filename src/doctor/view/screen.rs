@@ -6,6 +6,8 @@ pub enum IncidentDetail {
     /// The incident is only counted.
     Omitted,
     Headline,
+    /// The best line of a task's output, if it quotes any.
+    BestLine,
     Reason,
     /// Its start and its causes.
     Causes,
@@ -34,15 +36,15 @@ pub struct IncidentClaim {
 /// Returns the detail for each incident. `claims` has one item for each, in the order of their ranks. `height` gives the
 /// number of lines that the incident at a position takes at a level.
 ///
-/// Every error gets its headline first. The lines that are left go to the errors whose causes are proven, then to the
-/// reasons of the other errors, then to the headlines of warnings, and then to further details. In each of these steps,
-/// the worst incident comes first.
+/// Every error gets its headline first, and then its best quoted line. The lines that are left go to the errors whose
+/// causes are proven, then to the reasons of the other errors, then to the headlines and best lines of warnings, and
+/// then to further details. In each of these steps, the worst incident comes first.
 pub fn share_lines(
     lines: usize,
     claims: &[IncidentClaim],
     height: impl Fn(usize, IncidentDetail) -> usize,
 ) -> Vec<IncidentDetail> {
-    use IncidentDetail::{Background, Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
+    use IncidentDetail::{Background, BestLine, Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
     let positions = |is_wanted: fn(&IncidentClaim) -> bool| {
         Vec::from_iter(claims.iter().enumerate().filter(|(_, claim)| is_wanted(claim)).map(|(position, _)| position))
     };
@@ -54,9 +56,11 @@ pub fn share_lines(
     let mut used = 0;
     let steps = [
         (&errors, Omitted, Headline),
+        (&errors, Headline, BestLine),
         (&proven, Headline, Causes),
         (&errors, Headline, Reason),
         (&warnings, Omitted, Headline),
+        (&warnings, Headline, BestLine),
         (&all, Headline, Causes),
         (&all, Causes, Commands),
         (&all, Commands, Background),
@@ -70,12 +74,15 @@ pub fn share_lines(
                 continue;
             }
             let with_it = used + height(position, level) - height(position, *detail);
+            if level == BestLine && with_it == used {
+                continue;
+            }
             let is_guaranteed = step == 0 && rank < MOST_HEADLINES;
             if with_it > lines && !is_guaranteed {
                 match step {
                     0 => return details,
                     // What a later error has to say may be shorter, and it says more than a warning does.
-                    1 | 2 => continue,
+                    1..=3 => continue,
                     _ => break,
                 }
             }
@@ -87,16 +94,21 @@ pub fn share_lines(
 
 #[cfg(test)]
 mod tests {
-    use super::IncidentDetail::{Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
+    use super::IncidentDetail::{BestLine, Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
     use super::*;
 
     const ERROR: IncidentClaim = IncidentClaim { is_error: true, has_proven_cause: false };
     const PROVEN: IncidentClaim = IncidentClaim { is_error: true, has_proven_cause: true };
     const WARNING: IncidentClaim = IncidentClaim { is_error: false, has_proven_cause: true };
 
-    /// Each level takes one line more than the one before it.
+    /// Nothing is quoted, and each other level takes one line more than the one before it.
     fn details(lines: usize, claims: &[IncidentClaim]) -> Vec<IncidentDetail> {
-        share_lines(lines, claims, |_, detail| detail as usize)
+        share_lines(lines, claims, |_, detail| detail as usize - usize::from(detail >= BestLine))
+    }
+
+    #[test]
+    fn the_best_quoted_line_is_the_last_detail_to_give_way() {
+        assert_eq!(share_lines(6, &[PROVEN, ERROR, ERROR], |_, detail| detail as usize), [BestLine; 3]);
     }
 
     #[test]

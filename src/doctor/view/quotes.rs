@@ -1,0 +1,61 @@
+//! Adds the output of tasks to a report, and keeps it short.
+
+use std::collections::BTreeMap;
+
+use super::report::DoctorReport;
+use crate::doctor::checks::support::commands::{LiveDetail, NextCommand, NomadCommand};
+use crate::doctor::problems::output::{OutputOrigin, QuotedOutput, RolledBackOutput, keep_best_lines};
+use crate::doctor::problems::problem::Problem;
+use crate::quoting::{MOST_LINES, SHORT_LINES, StreamExcerpt};
+
+impl DoctorReport {
+    /// The problems of one job share its lines.
+    pub(crate) fn limit_quotes(&mut self, is_job_named: bool) {
+        let mut by_job = BTreeMap::<String, Vec<&mut QuotedOutput>>::new();
+        for problem in &mut self.problems {
+            let job = if is_job_named { String::new() } else { problem.object_name() };
+            by_job.entry(job).or_default().extend(&mut problem.output);
+        }
+        by_job.entry(String::new()).or_default().extend(self.rolled_back.iter_mut().flat_map(|own| &mut own.output));
+        for quotes in by_job.into_values() {
+            keep_best_lines(quotes, if is_job_named { MOST_LINES } else { SHORT_LINES });
+        }
+    }
+}
+
+impl Problem {
+    /// Takes the quotations, and suggests the stream that has the reason.
+    pub(crate) fn quote(&mut self, quotes: Vec<QuotedOutput>, region: &str) {
+        self.output = quotes;
+        if (self.quotes_error() || matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))))
+            && let Some(command) = logs_command(&self.output, region, self.namespace.as_deref().unwrap_or_default())
+        {
+            self.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command.clone())));
+            self.links.next = Some(NextCommand::Nomad(command));
+        }
+    }
+}
+
+impl RolledBackOutput {
+    /// Returns `None` if no task has printed anything.
+    pub(crate) fn new(version: u64, output: Vec<QuotedOutput>, region: &str, namespace: &str) -> Option<Self> {
+        Some(RolledBackOutput { version, next: logs_command(&output, region, namespace)?.line(), output })
+    }
+}
+
+impl QuotedOutput {
+    pub(crate) fn new(allocation: String, origin: OutputOrigin, name: &str, excerpt: StreamExcerpt) -> Self {
+        let StreamExcerpt { lines, has_reason, last_lines } = excerpt;
+        let (lines, ranks) = lines.into_iter().map(|line| (line.text, line.rank)).unzip();
+        QuotedOutput { allocation, origin, name: name.to_owned(), lines, last_lines, ranks, has_reason }
+    }
+}
+
+fn logs_command(quotes: &[QuotedOutput], region: &str, namespace: &str) -> Option<NomadCommand> {
+    let best =
+        quotes.iter().filter(|quote| quote.origin != OutputOrigin::Check).min_by_key(|quote| !quote.has_reason)?;
+    let subcommand = if best.origin == OutputOrigin::Stdout { "alloc logs -stdout" } else { "alloc logs -stderr" };
+    Some(
+        NomadCommand::new(subcommand).in_region(region).in_namespace(namespace).with(&best.allocation).with(&best.name),
+    )
+}

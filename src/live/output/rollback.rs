@@ -1,0 +1,57 @@
+//! Finds the allocation whose output says why a job's previous version was rolled back.
+
+use super::runs::{is_start, last_failure};
+use crate::acts::job_changes::changes;
+use crate::doctor::{OutputSource, QuotedRun};
+use crate::entry::body::task_events::AllocTasks;
+use crate::fsm::row::{Alloc, Job};
+use crate::fsm::state::{State, fold};
+use crate::health::rollouts::rollback_target;
+use crate::health::stored::StoredValues;
+use crate::model::JobModel;
+use crate::model::statuses::HasAllocStatus;
+use crate::types::JobKey;
+
+pub(super) fn output_source(key: &JobKey, state: &State, stored: &StoredValues<'_>) -> Option<OutputSource> {
+    let job = state.job(key).filter(|job| !job.stop)?;
+    let previous = job.version.checked_sub(1)?;
+    if !undoes(job, previous, state, stored) {
+        return None;
+    }
+    let allocs = state.allocs_of(key).filter(|alloc| {
+        alloc.job.as_ref().is_some_and(|own| own.version == previous && own.create_index == job.indexes.create)
+            && !alloc.client_status().is_out_of_contact()
+    });
+    let sources = allocs.filter_map(|alloc| Some((alloc, source_in(alloc, stored)?)));
+    let best = sources.max_by_key(|(alloc, source)| {
+        let was_healthy = alloc.health.as_ref().is_some_and(|health| health.healthy == Some(true));
+        (source.run == QuotedRun::LastFailed, !was_healthy, alloc.indexes.create, &alloc.id)
+    });
+    best.map(|(_, source)| source)
+}
+
+/// Returns true if Nomad has rolled the previous version back, or if somebody has restored a version before it.
+fn undoes(job: &Job, previous: u64, state: &State, stored: &StoredValues<'_>) -> bool {
+    let mut deployments = state.deployments_of(&job.key).filter(|own| own.job_create_index == job.indexes.create.0);
+    if deployments.any(|deployment| deployment.job_version == previous && rollback_target(deployment).is_some()) {
+        return true;
+    }
+    // A scaling or a start can repeat an older version too, but it undoes no update.
+    let unscaled = |version: &Job| Some(JobModel::of(&*stored.job(version.origin)?).unscaled());
+    let Some(current) = unscaled(job) else { return false };
+    let is_same = |version: &Job| unscaled(version).is_some_and(|own| changes(&own, &current).is_empty());
+    let versions = state.versions(&fold(&job.key));
+    versions.iter().any(|own| own.version == previous && !own.stop && !is_same(own))
+        && versions.iter().any(|own| own.version < previous && is_same(own))
+}
+
+/// Chooses the tasks that have crashed, or else those that have run.
+fn source_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<OutputSource> {
+    let value = stored.value(alloc.task_states);
+    let mut tasks = value.read::<AllocTasks<'_>>().tasks.0;
+    let has_crash = tasks.iter().any(|(_, task)| last_failure(&task.events).is_some());
+    tasks.retain(|(_, task)| last_failure(&task.events).is_some() || (!has_crash && task.events.iter().any(is_start)));
+    let tasks = Vec::from_iter(tasks.iter().take(OutputSource::MOST_TASKS).map(|(name, _)| name.to_string()));
+    let run = if has_crash { QuotedRun::LastFailed } else { QuotedRun::Newest };
+    (!tasks.is_empty()).then(|| OutputSource { alloc: alloc.id.clone(), tasks, run })
+}

@@ -1,0 +1,59 @@
+//! Finds the runs of a task in its events. Their times are by the client's clock, as are those that the task prints.
+
+use crate::doctor::QuotedRun;
+use crate::entry::body::task_events::{AllocTasks, TaskEvent};
+use crate::fsm::row::Alloc;
+use crate::health::stored::StoredValues;
+use crate::quoting::RunPeriod;
+
+pub(super) fn period(stored: &StoredValues<'_>, alloc: &Alloc, task: &str, run: QuotedRun) -> Option<RunPeriod> {
+    let value = stored.value(alloc.task_states);
+    let tasks: AllocTasks<'_> = value.read();
+    let (_, state) = tasks.tasks.0.iter().find(|(name, _)| **name == *task)?;
+    period_in(&state.events, run)
+}
+
+fn period_in(events: &[TaskEvent<'_>], run: QuotedRun) -> Option<RunPeriod> {
+    let second = |event: &TaskEvent<'_>| event.time / 1_000_000_000;
+    let failure = if run == QuotedRun::LastFailed { last_failure(events) } else { None };
+    let (earlier, later) = events.split_at(failure.unwrap_or(events.len()));
+    let (before_start, since_start) = earlier.split_at(earlier.iter().rposition(is_start)?);
+    // A task can print before its client notes the start, so its run begins when the one before it has ended.
+    let after_previous = before_start.iter().rfind(|event| is_exit(event)).map_or(0, |exit| second(exit) + 1);
+    let started = second(since_start.first()?);
+    let end = if later.iter().any(is_start) { later.first().map(second) } else { None };
+    Some(RunPeriod { start: after_previous.clamp(started - 60, started), end })
+}
+
+pub(super) fn is_start(event: &TaskEvent<'_>) -> bool {
+    event.kind == "Started"
+}
+
+fn is_exit(event: &TaskEvent<'_>) -> bool {
+    event.kind == "Terminated"
+}
+
+/// Returns the position of the last exit with an error, unless the client was stopping the task anyway.
+pub(super) fn last_failure(events: &[TaskEvent<'_>]) -> Option<usize> {
+    let before_stop = events.split(|event| event.kind == "Killing").next()?;
+    before_stop.iter().rposition(|event| is_exit(event) && (event.exit_code != 0 || event.signal != 0))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::health::stored::read_at;
+
+    #[test]
+    fn the_last_failed_run_is_not_the_one_that_was_stopped() {
+        let kinds = ["Started", "Terminated", "Started", "Terminated", "Started", "Killing", "Terminated"];
+        let event = |(kind, step): (&str, i64)| json!({"Type": kind, "Time": step * 10_000_000_000, "ExitCode": 1});
+        let bytes = rmp_serde::to_vec(&Vec::from_iter(kinds.into_iter().zip(1..).map(event))).unwrap();
+        let events: Vec<TaskEvent<'_>> = read_at(&bytes, 0);
+        assert_eq!(period_in(&events, QuotedRun::LastFailed), Some(RunPeriod { start: 21, end: Some(40) }));
+        assert_eq!(period_in(&events[..4], QuotedRun::LastFailed), Some(RunPeriod { start: 21, end: None }));
+        assert_eq!(period_in(&events, QuotedRun::Newest), Some(RunPeriod { start: 41, end: None }));
+    }
+}
