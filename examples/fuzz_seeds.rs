@@ -50,6 +50,7 @@ fn main() -> Result<()> {
     prints(&seeds, &fixtures)?;
     bundles(&seeds, &fixtures)?;
     archives(&seeds, &fixtures)?;
+    task_output(&seeds)?;
     expressions(&seeds)
 }
 
@@ -323,6 +324,15 @@ fn archives(seeds: &Seeds, fixtures: &Path) -> Result<()> {
         xz.write_all(&tar)?;
         seeds.put("archive", &format!("{name}.xz"), &[&[0], &xz.finish()?[..]].concat())?;
         seeds.put("archive", &format!("{name}.zst"), &[&[0], &zstd::encode_all(&tar[..], 3)?[..]].concat())?;
+    }
+    Ok(())
+}
+
+fn task_output(seeds: &Seeds) -> Result<()> {
+    let cases: Vec<serde_json::Value> = serde_json::from_str(include_str!("../fixtures/task-output/failures.json"))?;
+    for (at, case) in cases.iter().enumerate() {
+        let streams = ["stderr", "stdout"].map(|stream| case[stream].as_str().unwrap_or_default());
+        seeds.put("output", &at.to_string(), streams.join("\x0c").as_bytes())?;
     }
     Ok(())
 }

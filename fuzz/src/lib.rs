@@ -14,6 +14,7 @@ pub mod jq;
 pub mod json;
 pub mod listed;
 pub mod msgpack;
+pub mod output;
 pub mod snapshot;
 pub mod wal;
 
@@ -31,6 +32,7 @@ pub const TARGETS: &[Target] = &[
     ("json", json::run),
     ("listed", listed::run),
     ("msgpack", msgpack::run),
+    ("output", output::run),
     ("snapshot", snapshot::run),
     ("wal", wal::run),
 ];

@@ -132,6 +132,7 @@ bounded! {
     no_json_breaks_its_reader: json 15_000,
     no_print_or_bundle_breaks_its_reader: listed 6_000,
     no_payload_breaks_its_decoder: msgpack 60_000,
+    no_output_of_a_task_breaks_its_excerpt: output 1_500,
     no_state_of_a_snapshot_breaks_its_reader: snapshot 12_000,
     no_segment_breaks_its_reader: wal 24_000,
 }
