@@ -103,6 +103,15 @@ fn compare_with_backup(cluster: &Cluster) {
     assert!(refused.code == 2 && refused.stderr.contains("NOMAD_TOKEN"), "{}", refused.stderr);
 }
 
+fn revert_a_crashing_version(cluster: &Cluster) {
+    cluster.post("job/api/revert", &json!({"JobID": "api", "JobVersion": 0}));
+    let printed = eventually(|| {
+        let printed = cluster.run(&cluster.recommended, "doctor --task-logs api").stdout;
+        printed.contains("Version 1 printed this before it was rolled back:").then_some(printed)
+    });
+    assert!(printed.expect("the reverted version is not quoted").contains("| no database at 2 for [Env#1]"));
+}
+
 /// A client does this by itself once its disk is nearly full.
 fn delete_the_logs_of_a_task(cluster: &Cluster) {
     let alloc = text(&cluster.get("job/import/allocations")[0], "ID").to_owned();
@@ -132,6 +141,7 @@ fn reads(version: &str) {
     let cluster = Cluster::start(version);
     start_jobs(&cluster);
     compare_with_backup(&cluster);
+    revert_a_crashing_version(&cluster);
     delete_the_logs_of_a_task(&cluster);
     freeze_a_client(&cluster);
     let requests = cluster.requests();

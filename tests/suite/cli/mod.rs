@@ -17,5 +17,5 @@ mod outputs;
 #[cfg(unix)]
 mod record;
 mod reference;
-mod terminal;
+pub mod terminal;
 mod usage;

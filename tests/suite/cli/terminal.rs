@@ -10,7 +10,7 @@ use crate::report::page::log_of;
 use crate::support::commands::{fixture, run};
 
 /// What a terminal of that size shows of a command line.
-pub(super) fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
+pub(crate) fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
     let quoted: Vec<String> = arguments.iter().map(|word| format!("'{}'", word.replace('\'', "'\\''"))).collect();
     // A busy machine would show a progress bar between the output.
     let program = format!("'{}' --progress never", env!("CARGO_BIN_EXE_raftscope"));

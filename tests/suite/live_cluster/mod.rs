@@ -4,6 +4,7 @@ mod answers;
 mod checks;
 mod connections;
 mod consul;
+mod output;
 pub mod server;
 mod storage;
 mod waiting;

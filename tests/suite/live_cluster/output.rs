@@ -1,0 +1,89 @@
+//! How `--task-logs` presents its excerpt. The tests in `src/quoting/` cover the choice of lines and of secrets.
+
+use serde_json::{Value, json};
+
+use super::server::{PlayedCluster, Token};
+use super::{diagnosis, problem, text};
+
+const WARNING: &str = "WARNING: the cache is cold\n";
+const REASON: &str = "FATAL: tenant acme is unknown";
+
+fn printing(stderr: &str, stdout: &str) -> PlayedCluster {
+    let [stderr, stdout] = [stderr, stdout].map(str::to_owned);
+    PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if path.starts_with("client/fs/logs/") {
+            let log = if path.contains("stderr") { &stderr } else { &stdout };
+            let offset = path.split('&').find_map(|pair| pair.strip_prefix("offset=")).unwrap();
+            answer.set(200, &log[log.len().saturating_sub(offset.parse().unwrap())..]);
+        }
+    })
+}
+
+fn quoted_lines(report: &Value, job: &str) -> usize {
+    let own = report["problems"].as_array().unwrap().iter().filter(|problem| problem["object"] == job);
+    let quotes = own.filter_map(|problem| problem["output"].as_array()).flatten();
+    quotes.map(|quote| quote["lines"].as_array().unwrap().len()).sum()
+}
+
+#[test]
+fn a_named_job_gets_eight_lines_and_a_listed_one_three() {
+    let cluster = printing(WARNING, &String::from_iter(('a'..='z').map(|step| format!("step {step}\n"))));
+    assert_eq!(quoted_lines(&diagnosis(&cluster.run(1, "doctor --json --task-logs shop/api")), "api"), 8);
+    let list = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    assert_eq!([quoted_lines(&list, "api"), quoted_lines(&list, "cart")], [3, 3]);
+}
+
+#[test]
+fn the_next_command_names_the_stream_with_the_reason() {
+    let cluster = printing(WARNING, REASON);
+    let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    let api = problem(&report, "api");
+    assert!(text(&api["next"]).starts_with("nomad alloc logs -stdout -namespace=shop "), "{api}");
+    assert_eq!(api["output"][0]["lines"], json!([REASON]));
+    assert_eq!(api["output"][1]["last_lines"], json!([WARNING.trim()]));
+    assert!(!cluster.run(1, "doctor --task-logs shop/api").stdout.contains(WARNING));
+    assert!(cluster.run(1, "doctor --task-logs -v shop/api").stdout.contains(WARNING));
+}
+
+#[test]
+fn the_cause_is_not_called_unknown_after_a_quoted_error() {
+    let cluster = printing(REASON, "");
+    let is_unknown_beside = |words: &str, line: &str| {
+        let printed = cluster.run(1, line).stdout;
+        printed.split("\n\n").any(|incident| incident.contains(words) && incident.contains("The cause is unknown"))
+    };
+    assert!(is_unknown_beside("--task-logs", "doctor") && !is_unknown_beside(REASON, "doctor --task-logs"));
+}
+
+#[test]
+fn more_is_read_if_a_stack_trace_fills_the_first_read() {
+    let log = format!("{REASON}\n{}", "\tat shop.App.main(App.java:3)\n".repeat(300));
+    assert!(printing(&log, "").run(1, "doctor --task-logs shop/api").stdout.contains(REASON));
+}
+
+#[test]
+fn no_format_shows_a_credential() {
+    let forms = include_str!("../../../src/quoting/hiding/credential_forms.txt").replace("SECRET", "otterquartz");
+    let cluster = printing(&forms, &forms);
+    for format in ["table", "json", "ndjson", "csv", "prometheus"] {
+        let output = cluster.run_with(&[], &format!("doctor --task-logs -v --format {format} shop/api"));
+        assert!(output.code < 2 && !(output.stdout + &output.stderr).contains("otter"), "{format}");
+    }
+}
+
+#[test]
+fn showing_secrets_still_hides_the_own_tokens_and_escapes_controls() {
+    let cluster = printing(&format!("password=otter \x07 {} of-consul", Token::Recommended.secret()), "");
+    let line = "doctor --task-logs --unsafe-show-secrets shop/api";
+    let printed = cluster.run_with(&[("CONSUL_HTTP_TOKEN", "of-consul")], line).stdout;
+    assert!(printed.contains(r"| password=otter \u{7} [Token] [Token]"), "{printed}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_short_terminal_keeps_the_best_line() {
+    let cluster = printing(&format!("{REASON}\n\tat shop.App.main(App.java:3)\n"), "");
+    let settings = [("NOMAD_ADDR", &*cluster.address), ("NOMAD_TOKEN", Token::Recommended.secret())];
+    let shown = crate::cli::terminal::shown(80, 6, &settings, &["doctor", "--live", "--task-logs", "shop/api"]);
+    assert!(shown.contains(REASON) && !shown.contains("App.java") && !shown.contains("Next:"), "{shown}");
+}
