@@ -63,6 +63,8 @@ pub struct Cause {
     pub text: String,
     #[serde(default)]
     pub basis: Basis,
+    #[serde(default)]
+    pub act: serde_json::Value,
 }
 
 /// Release 0.3.0 prints no basis.

@@ -10,3 +10,4 @@ mod task;
 
 pub use allocation::Allocation;
 pub use node::Client;
+pub use rpc::Connection;

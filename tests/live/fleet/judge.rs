@@ -41,6 +41,14 @@ fn judge(truth: &Truth, answers: &[Answer]) -> Verdict {
     verdict
 }
 
+/// Returns true if the job's cause is at the root of the chain, and its incident is that of the chain's first failed job.
+fn is_linked(job: &str, chain: &[String], problems: &[&Problem]) -> bool {
+    let open = |job: &str| problems.iter().find(|problem| problem.object == job && problem.leading.until.is_none());
+    let (Some(own), Some(first)) = (open(job), chain.iter().find_map(|job| open(job))) else { return false };
+    own.incident == first.incident
+        && own.leading.cause.as_ref().is_some_and(|cause| cause.act["object"]["id"] == chain[0])
+}
+
 struct Moment<'a> {
     truth: &'a Truth,
     answer: &'a Answer,
@@ -101,7 +109,7 @@ impl Moment<'_> {
         let is_drained = act.kind == ActKind::Drain && act.displaced.contains(&problem.object);
         let is_touched = act.object == problem.object || is_drained;
         let is_removal = matches!(act.kind, ActKind::Drain | ActKind::Stop) && self.fault_of(problem, stage).is_none();
-        is_touched && (is_removal || stage.check == "too_few_running")
+        is_touched && (is_removal || ["too_few_running", "interrupted"].contains(&&*stage.check))
     }
 
     fn blames_innocent(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {
@@ -208,7 +216,9 @@ impl Moment<'_> {
             let objects: BTreeSet<_> = fault.hits.iter().map(|hit| &hit.object).collect();
             misses.push(self.remark(&format!("no problem is listed for {objects:?}"), None, Some(number)));
         }
+        let dependants = fault.chain.iter().skip(1);
         FaultResult {
+            links: dependants.map(|job| is_linked(job, &fault.chain, &problems)).collect(),
             kind: fault.kind,
             story: fault.story.clone(),
             did_harm: !fault.hits.is_empty(),

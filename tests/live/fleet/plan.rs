@@ -3,6 +3,7 @@
 //! Each fault has jobs of its own, so that every symptom has one true explanation. Faults of nodes and of room also
 //! have a pool or a datacenter of their own. All other jobs share the default pool, which never runs out of room.
 
+mod chain_faults;
 mod constraint_faults;
 mod good_day;
 mod job_faults;
@@ -13,6 +14,7 @@ mod outside_faults;
 mod planner;
 mod room_faults;
 mod scene;
+mod services;
 
 use std::collections::BTreeMap;
 
@@ -184,6 +186,10 @@ pub enum Action {
         job: String,
         restarts: bool,
     },
+    /// A template restarts the job's tasks, because a service that it reads has changed.
+    Rerender {
+        job: String,
+    },
     Join(NodePlan),
     Upgrade {
         node: String,
@@ -287,11 +293,18 @@ fn kinds_of(seed: u64) -> Vec<FaultKind> {
     deck.into_iter().cycle().skip(dealt).take(FAULTS_PER_SEED).collect()
 }
 
+/// Every seed also has two chains of jobs, and a burst of faults that only share their exit code.
+fn plain_exits_of(seed: u64) -> [FaultKind; 6] {
+    use FaultKind::*;
+    let second_chain = if seed.is_multiple_of(2) { CrashedProvider } else { ChangedProvider };
+    [BrokenProvider, second_chain, DeployInBurst, DeployInBurst, DeployInBurst, OutageInBurst]
+}
+
 impl Plan {
     pub fn new(seed: u64) -> Self {
         let mut planner = Planner::new(dice_for(seed));
-        Scene::routine(&mut planner);
-        for kind in kinds_of(seed) {
+        let routine_jobs = Scene::routine(&mut planner);
+        for kind in kinds_of(seed).into_iter().chain(plain_exits_of(seed)) {
             let write = match kind {
                 FaultKind::BadDeploy => job_faults::bad_deploy,
                 FaultKind::BulkChange => job_faults::bulk_change,
@@ -316,10 +329,17 @@ impl Plan {
                 FaultKind::BadConstraint => constraint_faults::bad_constraint,
                 FaultKind::ChangedMeta => constraint_faults::changed_meta,
                 FaultKind::LastNodesDrained => constraint_faults::last_nodes_drained,
+                FaultKind::BrokenProvider => chain_faults::broken_provider,
+                FaultKind::ChangedProvider => chain_faults::changed_provider,
+                FaultKind::CrashedProvider => chain_faults::crashed_provider,
+                FaultKind::DeployInBurst => chain_faults::deploy_in_burst,
+                FaultKind::OutageInBurst => chain_faults::outage_in_burst,
                 FaultKind::OnGoodDay(fault) => fault.writer(),
             };
             Scene::add_fault(&mut planner, kind, write);
         }
+        planner.add_usual_services();
+        planner.add_innocent_dependencies(routine_jobs);
         planner.plan.snapshot_second = planner.number(30..=70);
         planner.plan
     }

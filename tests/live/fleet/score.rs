@@ -38,6 +38,8 @@ pub struct FaultResult {
     pub proofs: usize,
     /// A remark for each problem that lacks its cause or a required proof.
     pub misses: Vec<String>,
+    /// For each job that the fault reached through another, whether it is linked to the root.
+    pub links: Vec<bool>,
 }
 
 impl FaultResult {
@@ -104,6 +106,9 @@ impl Display for Verdict {
             } else {
                 writeln!(f, "    it hit nothing")?;
             }
+            if fault.links.contains(&false) {
+                writeln!(f, "    MISS, not every job is linked to the root: {:?}", fault.links)?;
+            }
             if fault.did_harm && fault.kind.has_cause_in_log() {
                 for remark in &fault.misses {
                     writeln!(f, "    {} {remark}", fault.title_of_misses())?;
@@ -161,9 +166,9 @@ impl Score<'_> {
     pub fn is_pass(&self) -> bool {
         // A few seeds are too few for the targets, but a doctor that names no cause must not pass.
         if self.0.len() < MIN_SCORED_SEEDS {
-            return 2 * self.explained().reached >= self.explained().total;
+            return [self.explained(), self.linked()].iter().all(|share| 2 * share.reached >= share.total);
         }
-        self.explained().is_enough() && self.proven().is_enough()
+        self.explained().is_enough() && self.proven().is_enough() && self.linked().is_enough()
     }
 
     fn faults(&self) -> impl Iterator<Item = &FaultResult> {
@@ -172,6 +177,10 @@ impl Score<'_> {
 
     fn explained(&self) -> Share {
         Share::of(self.faults().filter(|fault| fault.kind.has_cause_in_log()).map(FaultResult::has_its_cause))
+    }
+
+    fn linked(&self) -> Share {
+        Share::of(self.faults().flat_map(|fault| fault.links.iter().copied()))
     }
 
     fn proven(&self) -> Share {
@@ -210,6 +219,7 @@ impl Display for Score<'_> {
         }
         writeln!(f, "  faults of an act that get that act: {}", self.explained())?;
         writeln!(f, "  faults that need a proof and get it: {}", self.proven())?;
+        writeln!(f, "  dependent jobs that are linked to their root: {}", self.linked())?;
         let (suspected, problems) =
             (sum(|verdict| verdict.suspected_innocents.len()), sum(|verdict| verdict.problems.len()));
         writeln!(f, "  problems with an innocent suspect at any moment or stage: {suspected} of {problems}")?;

@@ -97,11 +97,16 @@ pub enum FaultKind {
     BadConstraint,
     ChangedMeta,
     LastNodesDrained,
+    BrokenProvider,
+    ChangedProvider,
+    CrashedProvider,
+    DeployInBurst,
+    OutageInBurst,
     OnGoodDay(DayFault),
 }
 
 impl FaultKind {
-    /// The kinds whose causes are judged.
+    /// The kinds that are dealt among the seeds.
     pub const ALL: [FaultKind; 23] = [
         FaultKind::BadDeploy,
         FaultKind::BulkChange,
@@ -131,7 +136,10 @@ impl FaultKind {
     /// False if the right answer is to name no act. A job's first registration does not count as a cause.
     pub fn has_cause_in_log(self) -> bool {
         use FaultKind::*;
-        !matches!(self, ExternalOutage | OutageAtDeploy | FullDisk | Leak | NeverWorked)
+        !matches!(
+            self,
+            ExternalOutage | OutageAtDeploy | FullDisk | Leak | NeverWorked | CrashedProvider | OutageInBurst
+        )
     }
 }
 
@@ -142,6 +150,9 @@ pub struct Fault {
     pub story: String,
     /// True if the error names the change, or if a drain or a stop removed the capacity.
     pub needs_proof: bool,
+    /// The jobs along which the fault passes, beginning with its root. Most faults have none.
+    #[serde(default)]
+    pub chain: Vec<String>,
     pub hits: Vec<Hit>,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::events::{self, WireTime};
 use super::task::{Phase, Task, TaskReport};
@@ -57,6 +57,27 @@ pub struct Allocation {
     is_ending: bool,
     /// True if the server listed the allocation as unknown when the client last asked.
     is_unknown: bool,
+    /// The registrations of the group's Nomad services.
+    services: Vec<Value>,
+    is_registered: bool,
+}
+
+pub enum ServiceRequest {
+    Register(Value),
+    Delete(Value),
+}
+
+fn registrations(row: &Value, group: &Value) -> Vec<Value> {
+    let services = group["Services"].as_array().into_iter().flatten().filter(|service| service["Provider"] == "nomad");
+    let registration = |service: &Value| {
+        let id =
+            format!("_nomad-task-{}-group-{}-{}-http", text(row, "ID"), text(group, "Name"), text(service, "Name"));
+        json!({
+            "ID": id, "ServiceName": service["Name"], "Tags": service["Tags"], "Namespace": row["Namespace"],
+            "JobID": row["JobID"], "AllocID": row["ID"], "NodeID": row["NodeID"], "Address": "192.0.2.1", "Port": 8080,
+        })
+    };
+    services.map(registration).collect()
 }
 
 impl Allocation {
@@ -84,6 +105,8 @@ impl Allocation {
             has_new_health: false,
             is_ending: false,
             is_unknown: false,
+            services: registrations(row, group),
+            is_registered: false,
         };
         allocation.update_in_place(row);
         allocation
@@ -105,6 +128,7 @@ impl Allocation {
         let reconnects = self.is_unknown && !was_unknown;
         if reconnects {
             self.tasks.iter_mut().for_each(|task| task.emit(events::reconnected()));
+            self.is_registered = false;
         }
         reconnects
     }
@@ -166,6 +190,16 @@ impl Allocation {
             self.is_ending = true;
             self.tasks.iter_mut().for_each(Task::kill);
         }
+    }
+
+    /// A client registers the services of a group before its tasks start, and deletes them before it stops the tasks.
+    pub fn take_service_requests(&mut self) -> Vec<ServiceRequest> {
+        if self.is_registered != self.is_ending {
+            return Vec::new();
+        }
+        self.is_registered = !self.is_ending;
+        let request = if self.is_ending { ServiceRequest::Delete } else { ServiceRequest::Register };
+        self.services.iter().cloned().map(request).collect()
     }
 
     /// Returns a report if anything changed since the last one.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::allocation::AllocationReport;
+use super::allocation::{AllocationReport, ServiceRequest};
 use super::driver::{Driver, NodeEvent};
 use super::rpc::Connection;
 
@@ -18,6 +18,7 @@ enum Message {
     Register { node: Registration, index: Sender<u64> },
     Emit { event: NodeEvent, index: Sender<u64> },
     Report(Vec<AllocationReport>),
+    ChangeService(ServiceRequest),
     SetConnected(bool),
     HastenHeartbeat,
     Close,
@@ -58,6 +59,10 @@ impl Link {
 
     pub fn report(&self, reports: Vec<AllocationReport>) {
         self.messages.send(Message::Report(reports)).unwrap();
+    }
+
+    pub fn change_service(&self, request: ServiceRequest) {
+        self.messages.send(Message::ChangeService(request)).unwrap();
     }
 
     pub fn hasten_heartbeat(&self) {
@@ -117,6 +122,7 @@ impl Worker {
                 Ok(Message::Report(reports)) => {
                     self.unsent.extend(reports.into_iter().map(|report| (report.id.clone(), report)));
                 }
+                Ok(Message::ChangeService(request)) => self.change_service(request),
                 Ok(Message::SetConnected(is_connected)) => self.is_connected = is_connected,
                 Ok(Message::HastenHeartbeat) => self.next_heartbeat = Instant::now(),
                 Ok(Message::Close) | Err(RecvTimeoutError::Disconnected) => return,
@@ -134,6 +140,21 @@ impl Worker {
     fn send_heartbeat(&mut self) {
         self.next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
         self.connection.call("Node.UpdateStatus", json!({"NodeID": self.node, "Status": "ready"})).unwrap();
+    }
+
+    fn change_service(&mut self, request: ServiceRequest) {
+        match request {
+            ServiceRequest::Register(service) => {
+                self.connection.call("ServiceRegistration.Upsert", json!({"Services": [service]})).unwrap();
+            }
+            ServiceRequest::Delete(service) => {
+                let request = json!({"ID": service["ID"], "Namespace": service["Namespace"]});
+                // The server deletes the registrations of a lost node and of an ended allocation by itself.
+                if let Err(refusal) = self.connection.call("ServiceRegistration.DeleteByID", request) {
+                    assert!(refusal.contains("not found"), "{refusal}");
+                }
+            }
+        }
     }
 
     fn send_reports(&mut self) {

@@ -144,6 +144,11 @@ impl Client {
     }
 
     pub fn report_changes(&mut self) {
+        if self.is_connected {
+            for request in self.allocations.values_mut().flat_map(Allocation::take_service_requests) {
+                self.link.change_service(request);
+            }
+        }
         let reports: Vec<_> = self.allocations.values_mut().filter_map(Allocation::take_report).collect();
         if !reports.is_empty() {
             self.link.report(reports);

@@ -49,6 +49,10 @@ impl Connection {
         Connection { stream: BufReader::new(stream), token: None, secret: secret.to_owned() }
     }
 
+    pub fn of_registered_node(port: u16, secret: &str) -> Self {
+        Connection { token: Some(secret.to_owned()), ..Connection::open(port, secret) }
+    }
+
     /// Returns the index of the entry that changed the node, or 0. The error is the server's refusal.
     pub fn call(&mut self, method: &str, body: impl Serialize) -> Result<u64, String> {
         let mut message = rmp_serde::to_vec_named(&json!({"ServiceMethod": method, "Seq": 0})).unwrap();

@@ -25,7 +25,7 @@ const STEADY_POOL: &str = "steady";
 const SMALL_NODE: u32 = 4096;
 const LARGE_ALLOCATION: u32 = 1800;
 
-const ROUTINES: [fn(&mut Scene<'_>); 21] = [
+const ROUTINES: [fn(&mut Scene<'_>); 23] = [
     services::rolling_deploys,
     services::canary_deploys,
     services::blue_green_deploys,
@@ -38,6 +38,8 @@ const ROUTINES: [fn(&mut Scene<'_>); 21] = [
     services::review_apps,
     services::rotations,
     services::rare_crashes,
+    services::chain_deploys,
+    services::quiet_jobs,
     nodes::autoscaling,
     nodes::spot_market,
     nodes::patching,
@@ -112,10 +114,10 @@ impl Scene<'_> {
 }
 
 #[test]
-fn ten_days_in_a_row_have_every_fault() {
+fn twelve_days_in_a_row_have_every_fault() {
     for first in [1, 11] {
         let kinds: Vec<FaultKind> =
-            (first..first + 10).map(|seed| Plan::good_day(seed).faults[DayFault::NUMBER].kind).collect();
+            (first..first + 12).map(|seed| Plan::good_day(seed).faults[DayFault::NUMBER].kind).collect();
         assert!(DayFault::ALL.iter().all(|fault| kinds.contains(&FaultKind::OnGoodDay(*fault))), "{kinds:?}");
     }
 }

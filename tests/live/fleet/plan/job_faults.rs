@@ -30,7 +30,7 @@ pub fn bad_deploy(scene: &mut Scene<'_>) -> String {
 
 /// A deploy refers to a tag, a folder or a command that does not exist.
 pub fn bad_reference(scene: &mut Scene<'_>) -> String {
-    let job = scene.add_job(DEFAULT_POOL, 2..=4);
+    let job = scene.add_typical_job(DEFAULT_POOL);
     let path = format!("/srv/{}", scene.misleading_word());
     let (change, failure) = match scene.number(0..=3) {
         0 => {
@@ -66,7 +66,7 @@ pub fn deploy_mistake(scene: &mut Scene<'_>, job: String, change: Change, failur
 }
 
 pub fn bulk_change(scene: &mut Scene<'_>) -> String {
-    let jobs = scene.add_jobs(DEFAULT_POOL, 6..=9, 2..=4);
+    let jobs = scene.add_typical_jobs(DEFAULT_POOL, 6..=9);
     let change = if scene.one_in(3) {
         scene.new_env(true)
     } else {
@@ -101,7 +101,7 @@ pub fn bulk_change(scene: &mut Scene<'_>) -> String {
 
 /// No innocent deploy comes before the first crash, because it would be as likely a cause as the guilty one.
 pub fn late_crash(scene: &mut Scene<'_>) -> String {
-    let job = scene.add_job(DEFAULT_POOL, 2..=4);
+    let job = scene.add_typical_job(DEFAULT_POOL);
     let change = scene.new_image(&job);
     let failure = Failure::Exit { code: scene.exit_code(), after: scene.number(20..=25) };
     let story = format!("{} deploys {change:?} to {job}, which becomes healthy: {failure:?}", scene.culprit);
@@ -115,7 +115,7 @@ pub fn late_crash(scene: &mut Scene<'_>) -> String {
 }
 
 pub fn stop_burst(scene: &mut Scene<'_>) -> String {
-    let jobs = scene.add_jobs(DEFAULT_POOL, 6..=9, 2..=3);
+    let jobs = scene.add_typical_jobs(DEFAULT_POOL, 6..=9);
     scene.needs_proof = true;
     let retired = scene.add_job(DEFAULT_POOL, 1..=2);
     scene.settled_decoys(&jobs[..3], &[NewImage, NewEnv, ScaleUp]);
@@ -132,7 +132,7 @@ pub fn stop_burst(scene: &mut Scene<'_>) -> String {
 }
 
 pub fn bad_variable(scene: &mut Scene<'_>) -> String {
-    let job = scene.add_job(DEFAULT_POOL, 2..=4);
+    let job = scene.add_typical_job(DEFAULT_POOL);
     let failure = scene.quick_crash();
     let story = format!("{} writes the variable of {job}, whose template restarts it: {failure:?}", scene.culprit);
     scene.expose(&job, Exposure::WhileActive, failure);
@@ -148,7 +148,7 @@ pub fn bad_variable(scene: &mut Scene<'_>) -> String {
 
 /// No deploy comes before the first crash, because the log would then be that of [`late_crash`].
 pub fn leak(scene: &mut Scene<'_>) -> String {
-    let job = scene.add_job(DEFAULT_POOL, 2..=4);
+    let job = scene.add_typical_job(DEFAULT_POOL);
     let after = scene.number(8..=13);
     scene.expose(&job, Exposure::WhileActive, Failure::OutOfMemory { after });
     scene.pause(10..=20);

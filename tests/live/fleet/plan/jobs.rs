@@ -236,15 +236,15 @@ impl JobPlan {
         list_mut(&mut self.group()["Tasks"]).push(prestart);
     }
 
-    /// Deployments and drains wait for the check. The grace of `check_restart` is longer than any start takes.
+    /// Adds a check to the job's service. Deployments and drains wait for it.
+    /// The grace of `check_restart` is longer than any start takes.
     pub fn add_health_check(&mut self, has_check_restart: bool) {
         let mut check =
             json!({"Name": "ready", "Type": "http", "Path": "/health", "Interval": 2 * SECOND, "Timeout": SECOND});
         if has_check_restart {
             check["CheckRestart"] = json!({"Limit": 3, "Grace": 30 * SECOND});
         }
-        let service = json!({"Name": self.name, "Provider": "nomad", "PortLabel": "http", "Checks": [check]});
-        self.group()["Services"] = json!([service]);
+        self.group()["Services"][0]["Checks"] = json!([check]);
         for setting in ["Update", "Migrate"] {
             self.group()[setting]["HealthCheck"] = json!("checks");
         }

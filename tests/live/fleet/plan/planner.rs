@@ -27,7 +27,7 @@ pub struct Planner {
     dice: Dice,
     /// Two faults never share a key, so the scheduler never gives the same reason for both.
     meta_keys: Vec<&'static str>,
-    /// Two faults never share an exit code, because no reader could tell them apart if they began together.
+    /// Two faults never share one of these codes, because no reader could tell them apart if they began together.
     exit_codes: Vec<u8>,
     nodes_made: usize,
     serial: u32,
@@ -44,7 +44,7 @@ impl Planner {
             ..Plan::default()
         };
         let (datacenters, registry) = (names.datacenters.draw_several(2), names.registries.draw());
-        let exit_codes = shuffled(&[1, 2, 3, 70, 78, 127, 134, 139], &mut dice);
+        let exit_codes = shuffled(&[2, 3, 64, 69, 70, 78, 127, 134, 139], &mut dice);
         let env_keys =
             shuffled(&["POOL_SIZE", "CACHE_TTL", "MEMORY_LIMIT", "TIMEOUT_MS", "VAULT_RETRIES", "RETRIES"], &mut dice);
         let mut planner = Planner {
@@ -106,6 +106,7 @@ impl Planner {
         let attributes = [
             ("nomad.version", VERSION),
             ("kernel.version", "6.1.0-28-cloud-amd64"),
+            ("consul.version", "1.20.1"),
             ("os.version", "12.8"),
             ("platform.aws.ami-id", "ami-03c1f5a7d20b9e644"),
         ];

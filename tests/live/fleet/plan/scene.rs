@@ -32,6 +32,8 @@ pub struct Scene<'a> {
     pub culprit: String,
     /// A scene sets this if the error names the change, or if a drain or a stop removes the capacity.
     pub needs_proof: bool,
+    /// A scene sets this if its fault passes from one job to the next.
+    pub chain: Vec<String>,
     steps: Vec<Step>,
     pause: u32,
 }
@@ -55,29 +57,38 @@ impl Scene<'_> {
     pub fn add_fault(planner: &mut Planner, kind: FaultKind, write: fn(&mut Scene<'_>) -> String) {
         let (fault, culprit) = (Some(planner.plan.faults.len()), planner.names.senders.draw());
         planner.plan.senders.push(culprit.clone());
-        let mut scene = Scene { planner, fault, culprit, needs_proof: false, steps: Vec::new(), pause: 0 };
+        let mut scene =
+            Scene { planner, fault, culprit, needs_proof: false, chain: Vec::new(), steps: Vec::new(), pause: 0 };
         scene.pause(5..=20);
         let story = write(&mut scene);
         scene.planner.plan.scripts.push(scene.steps);
-        scene.planner.plan.faults.push(Fault { kind, story, needs_proof: scene.needs_proof, hits: Vec::new() });
+        scene.planner.plan.faults.push(Fault {
+            kind,
+            story,
+            needs_proof: scene.needs_proof,
+            chain: scene.chain,
+            hits: Vec::new(),
+        });
     }
 
-    /// Adds jobs that no fault hits, and acts on them throughout the run.
-    pub fn routine(planner: &mut Planner) {
+    /// Adds jobs that no fault hits, and acts on them throughout the run. Returns their names.
+    pub fn routine(planner: &mut Planner) -> Vec<String> {
         use Decoy::*;
-        let jobs = planner.add_jobs(DEFAULT_POOL, 4..=6, 2..=4);
+        let jobs = planner.add_typical_jobs(DEFAULT_POOL, 10..=12);
         Scene::add_innocent(planner, |scene| {
             for job in jobs.iter().cycle().take(10) {
                 scene.pause(5..=10);
                 scene.decoy(job, &[NewImage, NewImage, NewEnv, ScaleUp, ScaleDown, WriteReadVariable, NodeMeta]);
             }
         });
+        jobs
     }
 
     /// `write` adds jobs, nodes and steps that are part of no fault.
     pub fn add_innocent(planner: &mut Planner, write: impl FnOnce(&mut Scene<'_>)) {
         let culprit = planner.plan.founder.clone();
-        let mut scene = Scene { planner, fault: None, culprit, needs_proof: false, steps: Vec::new(), pause: 0 };
+        let mut scene =
+            Scene { planner, fault: None, culprit, needs_proof: false, chain: Vec::new(), steps: Vec::new(), pause: 0 };
         write(&mut scene);
         scene.planner.plan.scripts.push(scene.steps);
     }

@@ -60,6 +60,7 @@ impl Run {
                 self.failing_runs.insert(run, Failure::Exit { code: 1, after: self.jobs[job].run_seconds.unwrap() });
             }
             Action::WriteVariable { job, restarts } => self.write_variable(actor, job, *restarts),
+            Action::Rerender { job } => self.allocations_of(job).for_each(Allocation::restart_for_template),
             Action::Join(node) => {
                 let (client, index) = Client::join(node.clone(), self.server.ports);
                 self.clients.insert(node.name.clone(), client);

@@ -16,7 +16,8 @@ fn day(wanted: u32, left: u32, short: Range<u32>) -> Truth {
         Sample { second, index: second.into(), services: [("web".to_owned(), capacity)].into() }
     };
     let hits = vec![Hit { object: "victim".to_owned(), allocation: None, after: 49 }];
-    let faults = vec![Fault { kind: FaultKind::Leak, story: String::new(), needs_proof: false, hits }];
+    let faults =
+        vec![Fault { kind: FaultKind::Leak, story: String::new(), needs_proof: false, chain: Vec::new(), hits }];
     Truth { faults, samples: (0..500).map(sample).collect(), first_harm: Some(50), ..Truth::default() }
 }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{FullPool, STEADY_POOL, batch};
+use crate::fleet::plan::chain_faults::{Chain, deploy_plain_exit};
 use crate::fleet::plan::jobs::{Constraint, Level};
 use crate::fleet::plan::scene::Scene;
 use crate::fleet::plan::{Action, Change, Condition, Exposure, Failure};
@@ -23,10 +24,12 @@ pub enum DayFault {
     TasksOfNodeDie,
     DeployCannotSucceed,
     SlowLeak,
+    BrokenChain,
+    BadDeploys,
 }
 
 impl DayFault {
-    pub const ALL: [DayFault; 10] = [
+    pub const ALL: [DayFault; 12] = [
         DayFault::CrashLoop,
         DayFault::DeployTakesAllDown,
         DayFault::CleanExits,
@@ -37,6 +40,8 @@ impl DayFault {
         DayFault::TasksOfNodeDie,
         DayFault::DeployCannotSucceed,
         DayFault::SlowLeak,
+        DayFault::BrokenChain,
+        DayFault::BadDeploys,
     ];
 
     /// The day's real fault comes before the abandoned job in the list of faults.
@@ -66,6 +71,8 @@ impl DayFault {
             DayFault::TasksOfNodeDie => tasks_of_node_die,
             DayFault::DeployCannotSucceed => deploy_cannot_succeed,
             DayFault::SlowLeak => slow_leak,
+            DayFault::BrokenChain => broken_chain,
+            DayFault::BadDeploys => bad_deploys,
         }
     }
 }
@@ -192,6 +199,20 @@ fn slow_leak(scene: &mut Scene<'_>) -> String {
     let after = scene.number(40..=75);
     fail_later(scene, &job, Failure::OutOfMemory { after });
     format!("the tasks of {job} run out of memory {after} s after each start")
+}
+
+fn broken_chain(scene: &mut Scene<'_>) -> String {
+    Chain::add(scene, STEADY_POOL).deploy_crash(scene)
+}
+
+fn bad_deploys(scene: &mut Scene<'_>) -> String {
+    let mut jobs = Vec::new();
+    scene.pause(20..=40);
+    for _ in 0..4 {
+        jobs.push(deploy_plain_exit(scene, STEADY_POOL));
+        scene.pause(2..=12);
+    }
+    format!("{jobs:?} get unrelated versions that exit with 1")
 }
 
 pub fn abandoned_job(scene: &mut Scene<'_>) -> String {

@@ -3,8 +3,10 @@
 use serde_json::json;
 
 use super::STEADY_POOL;
+use crate::fleet::plan::chain_faults::{Chain, ChainLink};
 use crate::fleet::plan::planner::DEFAULT_POOL;
 use crate::fleet::plan::scene::{Decoy, Scene};
+use crate::fleet::plan::services::Discovery;
 use crate::fleet::plan::{Action, Condition, SECOND};
 
 pub fn rolling_deploys(scene: &mut Scene<'_>) {
@@ -162,15 +164,39 @@ pub fn rare_crashes(scene: &mut Scene<'_>) {
     }
 }
 
-/// Gives a health check to half of the services that the plan has so far, and `check_restart` to half of those.
+/// Each job of a chain is deployed in turn, and a template restarts the job that reads it.
+pub fn chain_deploys(scene: &mut Scene<'_>) {
+    let Chain { root: mut provider, links } = Chain::add(scene, STEADY_POOL);
+    for ChainLink { job, discovery } in links {
+        scene.deploy(&provider);
+        scene.await_deployed(&provider);
+        if discovery == Discovery::Template {
+            scene.innocent(Action::Rerender { job: job.clone() });
+        } else {
+            scene.innocent(Action::CrashOnce { job: job.clone() });
+        }
+        scene.pause(60..=120);
+        provider = job;
+    }
+}
+
+/// Most jobs of a cluster have one allocation, and nobody touches them all day. Some of them name another.
+pub fn quiet_jobs(scene: &mut Scene<'_>) {
+    let jobs = scene.add_typical_jobs(STEADY_POOL, 12..=16);
+    for pair in jobs.chunks(2).take(5) {
+        scene.connect(&pair[0], &pair[1]);
+    }
+}
+
+/// Gives services and health checks to the jobs that the plan has so far.
 ///
 /// The first allocations pass their checks at once, so that the day does not begin later.
 pub fn health_checks(scene: &mut Scene<'_>) {
-    let services = scene.plan.jobs.iter().filter(|job| job.is_service());
-    let services: Vec<String> = services.map(|job| job.name.clone()).collect();
-    for (position, job) in scene.shuffled(&services).into_iter().take(services.len() / 2).enumerate() {
-        scene.job(&job).add_health_check(position % 2 == 0);
-        let seconds = scene.number(2..=8);
-        scene.innocent(Action::SetCheckTime { job, seconds });
+    scene.add_usual_services();
+    for job in scene.service_jobs() {
+        if scene.job(&job).group()["Update"]["HealthCheck"] == "checks" {
+            let seconds = scene.number(2..=8);
+            scene.innocent(Action::SetCheckTime { job, seconds });
+        }
     }
 }
