@@ -39,12 +39,12 @@ impl HealthRecord {
     /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
     /// what happened in the past. The next snapshot supplies the rest, as it does after the first entries of any log.
     pub fn without_counts(self) -> HealthRecord {
-        let HealthRecord { mut allocs, jobs, mut providers, removed_nodes, acts, coverage, listener, now, .. } = self;
+        let HealthRecord { mut allocs, jobs, mut graph, removed_nodes, acts, coverage, listener, now, .. } = self;
         for alloc in allocs.values_mut() {
             alloc.phase = None;
             alloc.interrupted = None;
         }
-        providers.values_mut().for_each(|providers| providers.retain(|provider| provider.withdrawn.is_some()));
+        graph.retain(|withdrawn| withdrawn.is_some());
         let jobs = jobs.into_iter().map(|(key, job)| {
             let TrackedJob { unplaced, failed_evals, worked_before_collection, steady_version, .. } = *job;
             (
@@ -59,6 +59,6 @@ impl HealthRecord {
             )
         });
         let jobs = jobs.collect();
-        HealthRecord { allocs, jobs, providers, removed_nodes, acts, now, ..HealthRecord::new(coverage, listener) }
+        HealthRecord { allocs, jobs, graph, removed_nodes, acts, now, ..HealthRecord::new(coverage, listener) }
     }
 }

@@ -160,7 +160,7 @@ impl HealthRecord {
 
     fn forget_job(&mut self, key: &JobKey) {
         self.abandon_shortfall(key, self.now);
-        self.declare_services(key, None);
+        self.graph.declare(key, &[], self.now);
         self.system_jobs.remove(key);
         if let Some(mut tracked) = self.jobs.remove(key) {
             self.changes.nodes.append(&mut tracked.allocs.lost_on);

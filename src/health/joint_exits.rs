@@ -31,7 +31,12 @@ pub struct JointExit {
 impl JointExit {
     /// Returns true if it took several jobs, and most of what worked on the node.
     pub fn is_widespread(&self) -> bool {
-        self.jobs.len() >= FEWEST_JOBS && self.allocs.len() > self.survivors
+        self.is_widespread_without(0)
+    }
+
+    /// Returns true if it is widespread even without so many of its jobs.
+    pub fn is_widespread_without(&self, jobs: usize) -> bool {
+        self.jobs.len().saturating_sub(jobs) >= FEWEST_JOBS && self.allocs.len() > self.survivors
     }
 }
 

@@ -10,6 +10,7 @@
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
 //! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail.
 //! - `fit/` compares what a group needs with what a node has.
+//! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
 //! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
 //! snapshot shows of the past. A ledger stores the record in its checkpoints, within the limits of `checkpoint.rs`.
@@ -24,6 +25,7 @@ mod client_clock;
 pub mod counts;
 pub mod evals;
 pub mod fit;
+pub mod graph;
 mod hindsight;
 pub mod jobs;
 pub mod joint_exits;
@@ -37,7 +39,6 @@ pub mod rollouts;
 pub mod run_tally;
 pub mod runs;
 pub mod series;
-pub mod services;
 pub mod stored;
 pub mod tasks;
 pub mod thresholds;
@@ -60,13 +61,13 @@ use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 use acts::RecentActs;
 use allocs::TrackedAlloc;
+use graph::DependencyGraph;
 use jobs::TrackedJob;
 use live_checks::LiveChecks;
 use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
-use services::Providers;
 use stored::StoredValues;
-use thresholds::RECENT_CHANGE;
+use thresholds::{RECENT_CHANGE, WITHDRAWN_SERVICE_MEMORY};
 
 /// The timelines settle their old steps once in so many entries.
 const SETTLE_ENTRIES: u64 = 1024;
@@ -92,8 +93,7 @@ pub struct HealthRecord {
     pub traits: HashMap<Arc<str>, usize>,
     /// The last entry that changed how many nodes have a trait.
     pub traits_changed: Index,
-    #[serde(with = "crate::acts::pairs")]
-    pub providers: Providers,
+    pub graph: DependencyGraph,
     pub acts: RecentActs,
     /// Every change of the state after this entry was seen.
     pub replayed_from: Mark,
@@ -287,6 +287,10 @@ impl HealthRecord {
             }
         }
         self.nodes.extend(node.map(|node| (id.clone(), node)));
+    }
+
+    pub fn forget_withdrawn_services(&mut self) {
+        self.graph.retain(|withdrawn| withdrawn.is_none_or(|at| self.now.is_within(WITHDRAWN_SERVICE_MEMORY, at)));
     }
 
     /// Forgets the removals of nodes, and the exits on nodes, that are too old to explain a new problem.

@@ -82,7 +82,7 @@ impl HealthRecord {
     /// Counts all allocations of a job that is new, has a new version, or runs again.
     pub(super) fn recount(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
         let needs = is_long_running(job).then(|| stored.needs(job.origin));
-        self.declare_services(&job.key, needs.as_deref());
+        self.declare_offers(job, needs.as_deref(), stored);
         let tracked = self.job_mut(&job.key);
         tracked.needs = needs;
         if job.stop {
@@ -102,6 +102,18 @@ impl HealthRecord {
         } else if self.system_jobs.remove(&job.key) {
             let groups = self.job_mut(&job.key).allocs.groups.iter_mut();
             groups.for_each(|group| (group.nodes, group.lacking) = Default::default());
+        }
+    }
+
+    /// Only a service or a system job has `needs`. The row of a job is built only if the job offers something.
+    fn declare_offers(&mut self, job: &Job, needs: Option<&JobNeeds>, stored: &StoredValues<'_>) {
+        let has_plugin = job.groups.iter().any(|group| !group.csi_tasks.is_empty());
+        match needs.map(JobNeeds::groups) {
+            Some(None) => self.graph.declare_unknown(&job.key),
+            Some(Some(groups)) if has_plugin || groups.iter().any(|group| !group.services.is_empty()) => {
+                self.graph.declare(&job.key, &stored.offers(job.origin), self.now);
+            }
+            _ => self.graph.declare(&job.key, &[], self.now),
         }
     }
 

@@ -13,6 +13,7 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::row::{Job, Origin};
 use crate::fsm::state::State;
 use crate::model::JobModel;
+use crate::model::dependencies::{FacilityNeed, JobOffer, services_needed};
 use crate::model::needs::JobNeeds;
 use crate::model::resources::{ResourceAmounts, TaskAccounting};
 use crate::model::settings::{GroupSettings, RescheduleLimit, groups_without_reschedule_limit};
@@ -33,6 +34,8 @@ pub struct StoredValues<'b> {
     settings: Cache<(Origin, Arc<str>), Option<Rc<GroupSettings>>>,
     /// For each job, the groups whose reschedule policy is unlimited.
     unlimited_groups: Cache<Origin, Rc<[String]>>,
+    offers: Cache<Origin, Rc<[JobOffer]>>,
+    named_services: Cache<Origin, Rc<[FacilityNeed]>>,
     has_failed: Cell<bool>,
 }
 
@@ -85,6 +88,8 @@ impl<'b> StoredValues<'b> {
             demands: Cache::new(4096),
             settings: Cache::new(4096),
             unlimited_groups: Cache::new(4096),
+            offers: Cache::new(4096),
+            named_services: Cache::new(4096),
             has_failed: Cell::new(false),
         }
     }
@@ -142,6 +147,18 @@ impl<'b> StoredValues<'b> {
 
     pub fn needs(&self, job: impl Into<Option<Origin>>) -> Rc<JobNeeds> {
         Rc::new(self.value(job).reader().map_or(JobNeeds::UNKNOWN, JobNeeds::decode))
+    }
+
+    /// The row does not enter the cache of jobs, because the credentials of its variables may not be known yet.
+    pub fn offers(&self, job: Origin) -> Rc<[JobOffer]> {
+        let read = || canonical::job_of(job, None, self).map(|row| JobModel::of(&row).offers());
+        self.offers.get(job, || read().unwrap_or_default().into())
+    }
+
+    /// Returns the services that any task of a job names.
+    pub fn named_services(&self, job: Origin) -> Rc<[FacilityNeed]> {
+        let read = || self.job(job).map(|row| services_needed(JobModel::of(&row).tasks()));
+        self.named_services.get(job, || read().unwrap_or_default().into())
     }
 
     pub fn was_all_readable(&self) -> bool {

@@ -61,6 +61,8 @@ pub const TIME_TO_PASS_CHECKS: SignedDuration = seconds(30);
 pub const TIME_TO_STOP: SignedDuration = minutes(1);
 /// A client may take this long to deregister the services of an allocation that has ended.
 pub const TIME_TO_DEREGISTER: SignedDuration = seconds(10);
+/// A task that has run for this long should have its services registered.
+pub const TIME_TO_REGISTER: SignedDuration = minutes(1);
 /// An instance of a CSI plugin is unhealthy for up to this long while it starts.
 pub const PLUGIN_START: SignedDuration = minutes(1);
 /// A history lists shortfalls of one kind on one line if they are closer together than this.
@@ -99,6 +101,8 @@ pub const SOON_AFTER_DEPLOY: SignedDuration = minutes(10);
 pub const OVERDUE_RUN: SignedDuration = seconds(30);
 /// A task that works for this long without a service does not need it.
 pub const SURVIVAL_WITHOUT_SERVICE: SignedDuration = minutes(5);
+/// The update of a service is a suspect if a task that needs the service begins to fail within this time.
+pub const SOON_AFTER_PROVIDER_UPDATE: SignedDuration = minutes(5);
 /// A task that fails this long after a service was withdrawn has another reason.
 pub const WITHDRAWN_SERVICE_MEMORY: SignedDuration = minutes(60);
 /// An effect can be reported this long before or after its cause.

@@ -22,7 +22,7 @@ pub enum ServiceRegistry {
 
 impl ServiceRegistry {
     /// Reads the `provider` of a service. The default is Consul.
-    fn of(provider: &str) -> Self {
+    pub(super) fn of(provider: &str) -> Self {
         if provider == "nomad" { ServiceRegistry::Nomad } else { ServiceRegistry::Consul }
     }
 }

@@ -9,7 +9,7 @@
 //! - `inputs.rs` says what a task fetches before it starts, and `checks.rs` which health checks a group has.
 //! - `statuses.rs` has the types of jobs, and the statuses of jobs, allocations, evaluations, deployments and nodes.
 //! - `fields/` says what a change of each field can break, and `derived/` what Nomad adds to a submitted job.
-//! - `templates.rs` finds the calls in a template.
+//! - `templates.rs` finds the calls in a template, and `dependencies/` the services that a job offers and names.
 //!
 //! A job that cannot be decoded is unknown, and not empty. It has no view, and no list of groups in its needs.
 
@@ -17,6 +17,7 @@ pub mod checks;
 pub mod constraints;
 #[cfg(feature = "live")]
 pub mod csi_use;
+pub mod dependencies;
 pub mod derived;
 pub mod devices;
 pub mod fields;

@@ -74,17 +74,9 @@ impl<'r> TemplateCall<'r> {
     }
 }
 
-impl<'r> TemplateInput<'r> {
+impl TemplateInput<'_> {
     pub fn variable(self, job: &JobKey) -> Option<RowKey> {
         (self.kind == InputKind::Variable).then(|| variable_key(self.query, job))
-    }
-
-    /// Returns the name in `tag.name|filter`. A query with a datacenter or a peer can mean a service elsewhere.
-    pub fn local_service(self) -> Option<&'r str> {
-        if !matches!(self.kind, InputKind::ConsulService | InputKind::NomadService) || self.query.contains(['@', '?']) {
-            return None;
-        }
-        self.query.split(['|', '~']).next()?.rsplit('.').next()
     }
 }
 
@@ -99,12 +91,6 @@ pub(crate) fn variable_key(text: &str, job: &JobKey) -> RowKey {
 impl<'r> TaskModel<'r> {
     pub fn templates(self) -> impl Iterator<Item = TemplateModel<'r>> {
         self.row().list("Templates").iter().map(TemplateModel)
-    }
-
-    /// Returns the services, of Nomad or of Consul, that the task's templates name outright.
-    pub fn services_read(self) -> Vec<String> {
-        let inputs = self.templates().flat_map(TemplateModel::inputs);
-        inputs.filter_map(TemplateInput::local_service).map(str::to_owned).collect()
     }
 
     /// Returns the variables that the task's templates name outright.
@@ -347,15 +333,5 @@ mod tests {
         let job = JobKey::new("default", "web");
         assert_eq!(task.variables_read(&job), [RowKey::new("prod", "a"), RowKey::new("default", "b")]);
         assert_eq!(task.variables_that_restart(&job), [RowKey::new("prod", "a")]);
-    }
-
-    #[test]
-    fn the_forms_in_which_a_template_names_a_service() {
-        let block = block(
-            r#"{{ range nomadService "db" }} {{ range nomadService 1 (env "NOMAD_ALLOC_ID") "cache" -}}
-               {{ with service "primary.pg|any" }} {{ nomadServices }} {{ nomadService $name }} {{ service "a@dc2" }}"#,
-        );
-        let services = TemplateModel(&block).inputs().filter_map(TemplateInput::local_service);
-        assert_eq!(Vec::from_iter(services), ["db", "cache", "pg"]);
     }
 }

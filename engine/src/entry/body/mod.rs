@@ -7,6 +7,8 @@
 pub mod acl;
 pub mod alloc;
 pub mod cluster;
+#[doc(hidden)]
+pub mod csi_details;
 pub mod deployment;
 pub mod details;
 #[doc(hidden)]

@@ -1,0 +1,260 @@
+//! What a job offers to other jobs, and which services it names. `names.rs` reads the ways to write such a name.
+
+mod names;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::checks::ServiceRegistry;
+use super::templates::{InputKind, TemplateModel};
+use super::texts::texts_in;
+use super::{GroupModel, JobModel, TaskModel};
+use crate::rows::Row;
+use names::ServiceQuery;
+
+/// Something that one job can provide, and another can need.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Facility {
+    NomadService {
+        namespace: String,
+        name: String,
+    },
+    /// The name is in lower case. The partition and the namespace are Consul's.
+    ConsulService {
+        partition: String,
+        namespace: String,
+        name: String,
+    },
+    /// The controllers of the CSI plugin with this ID.
+    Controller(String),
+    /// The instances that mount the volumes of the CSI plugin with this ID.
+    NodePlugin(String),
+}
+
+/// Stands for a tag. A proxy's tags can hold secrets, and checkpoints store the offers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TagDigest([u8; 3]);
+
+/// A `service` or `csi_plugin` block.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct JobOffer {
+    pub facility: Facility,
+    /// The name as the job spells it. It keeps the variables that only a client can fill in.
+    pub name: String,
+    pub group: String,
+    /// `None` for a service of the group.
+    pub task: Option<String>,
+    tags: Vec<TagDigest>,
+    /// A tag has a variable, or something outside Nomad may set tags.
+    has_unknown_tags: bool,
+    /// The job's datacenters, which can have wildcards.
+    pub datacenters: Vec<String>,
+}
+
+/// The name of a service can come from a secret text, so only the name of a matching [`JobOffer`] may be shown.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FacilityNeed {
+    pub facility: Facility,
+    tag: Option<TagDigest>,
+    /// A datacenter of Consul.
+    pub datacenter: Option<String>,
+    /// A template asks for the instances, so the client notices when they change.
+    pub is_watched: bool,
+}
+
+impl TagDigest {
+    fn of(tag: &str) -> Self {
+        TagDigest(Sha256::digest(tag.to_ascii_lowercase()).first_chunk().copied().unwrap_or_default())
+    }
+}
+
+impl From<Facility> for FacilityNeed {
+    fn from(facility: Facility) -> Self {
+        FacilityNeed { facility, tag: None, datacenter: None, is_watched: false }
+    }
+}
+
+impl JobOffer {
+    /// Ignores the datacenter, which depends on the nodes.
+    pub fn may_meet(&self, need: &FacilityNeed) -> bool {
+        self.facility == need.facility && need.tag.is_none_or(|tag| self.has_unknown_tags || self.tags.contains(&tag))
+    }
+
+    pub fn is_nomad_service(&self) -> bool {
+        matches!(self.facility, Facility::NomadService { .. })
+    }
+
+    /// Returns true if a client may register the service under this name.
+    pub fn may_be_named(&self, registered: &str) -> bool {
+        match (self.name.split_once("${"), self.name.rsplit_once('}')) {
+            (Some((start, _)), Some((_, end))) => registered.starts_with(start) && registered.ends_with(end),
+            _ => self.name == registered,
+        }
+    }
+}
+
+impl JobModel<'_> {
+    pub fn offers(self) -> Vec<JobOffer> {
+        let mut offers = Vec::new();
+        for group in self.groups() {
+            for task in [None].into_iter().chain(group.tasks().map(Some)) {
+                let owner = BlockOwner { group, task };
+                offers.extend(owner.row().list("Services").iter().map(|service| owner.service(service)));
+                offers.extend(owner.plugin());
+            }
+        }
+        offers
+    }
+}
+
+/// Returns the services that these tasks name, each once.
+pub fn services_needed<'j>(tasks: impl IntoIterator<Item = TaskModel<'j>>) -> Vec<FacilityNeed> {
+    let mut needs = Vec::new();
+    for task in tasks {
+        let owner = BlockOwner { group: task.group(), task: Some(task) };
+        needs.extend(owner.watched_services(task));
+        needs.extend(owner.dns_names(task));
+        needs.extend(BlockOwner { task: None, ..owner }.upstreams());
+    }
+    needs.sort();
+    needs.dedup();
+    needs
+}
+
+/// A group, or one of its tasks.
+#[derive(Clone, Copy)]
+struct BlockOwner<'j> {
+    group: GroupModel<'j>,
+    task: Option<TaskModel<'j>>,
+}
+
+impl<'j> BlockOwner<'j> {
+    fn row(self) -> &'j Row {
+        self.task.map_or(self.group.row(), TaskModel::row)
+    }
+
+    fn job(self) -> &'j Row {
+        self.group.job().row()
+    }
+
+    fn namespace(self) -> &'j str {
+        first_or_default([self.job().text("Namespace")])
+    }
+
+    /// A name without a Consul namespace or partition has those of its own block.
+    fn facility(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> Facility {
+        if registry == ServiceRegistry::Nomad {
+            return Facility::NomadService { namespace: self.namespace().to_owned(), name: query.name.to_owned() };
+        }
+        let [own, of_group] = [self.row(), self.group.row()].map(|row| &row["Consul"]);
+        let of_job = self.job().text("ConsulNamespace");
+        let namespace = first_or_default([query.namespace, own.text("Namespace"), of_group.text("Namespace"), of_job]);
+        let partition = first_or_default([query.partition, own.text("Partition"), of_group.text("Partition")]);
+        Facility::ConsulService {
+            partition: partition.to_ascii_lowercase(),
+            namespace: namespace.to_ascii_lowercase(),
+            name: query.name.to_ascii_lowercase(),
+        }
+    }
+
+    fn offer(self, facility: Facility, name: &str) -> JobOffer {
+        JobOffer {
+            facility,
+            name: name.to_owned(),
+            group: self.group.name().to_owned(),
+            task: self.task.map(|task| task.name().to_owned()),
+            tags: Vec::new(),
+            has_unknown_tags: false,
+            datacenters: self.job().list("Datacenters").iter().filter_map(Row::as_text).map(str::to_owned).collect(),
+        }
+    }
+
+    fn service(self, service: &Row) -> JobOffer {
+        let name = self.interpolate(service.text("Name"));
+        let facility = self.facility(ServiceRegistry::of(service.text("Provider")), ServiceQuery::named(&name));
+        let tags =
+            Vec::from_iter(service.list("Tags").iter().filter_map(Row::as_text).map(|tag| self.interpolate(tag)));
+        // A tag such as `traefik.rule=${X}` is a setting, which no job asks for.
+        let has_variable = tags.iter().any(|tag| tag.contains("${") && !tag.contains(['=', '/']));
+        JobOffer {
+            has_unknown_tags: has_variable || service["EnableTagOverride"] == Row::Bool(true),
+            tags: tags.iter().map(|tag| TagDigest::of(tag)).collect(),
+            ..self.offer(facility, &name)
+        }
+    }
+
+    fn plugin(self) -> Vec<JobOffer> {
+        let block = &self.row()["CSIPluginConfig"];
+        let id = block.text("ID");
+        let facilities = match block.text("Type") {
+            "controller" => vec![Facility::Controller(id.to_owned())],
+            "node" => vec![Facility::NodePlugin(id.to_owned())],
+            "monolith" => vec![Facility::Controller(id.to_owned()), Facility::NodePlugin(id.to_owned())],
+            _ => Vec::new(),
+        };
+        facilities.into_iter().map(|facility| self.offer(facility, id)).collect()
+    }
+
+    fn need(self, registry: ServiceRegistry, query: ServiceQuery<'_>) -> FacilityNeed {
+        FacilityNeed {
+            tag: (!query.tag.is_empty()).then(|| TagDigest::of(query.tag)),
+            datacenter: (!query.datacenter.is_empty()).then(|| query.datacenter.to_owned()),
+            ..self.facility(registry, query).into()
+        }
+    }
+
+    fn watched_services(self, task: TaskModel<'j>) -> impl Iterator<Item = FacilityNeed> {
+        task.templates().flat_map(TemplateModel::inputs).filter_map(move |input| {
+            let mut query = ServiceQuery::in_template(input.query)?;
+            let registry = match input.kind {
+                InputKind::ConsulService => ServiceRegistry::Consul,
+                // After the name of a Nomad service, `@` introduces a region.
+                InputKind::NomadService if ["", self.group.job().region()].contains(&query.datacenter) => {
+                    query.datacenter = "";
+                    ServiceRegistry::Nomad
+                }
+                _ => return None,
+            };
+            Some(FacilityNeed { is_watched: true, ..self.need(registry, query) })
+        })
+    }
+
+    fn dns_names(self, task: TaskModel<'j>) -> Vec<FacilityNeed> {
+        let row = task.row();
+        let mut values = vec![&row["Env"]];
+        values.extend(["args", "command", "entrypoint", "jvm_options"].map(|key| &row["Config"][key]));
+        values.extend(row.list("Templates").iter().map(|template| &template[TemplateModel::TEXT]));
+        let mut needs = Vec::new();
+        for text in texts_in(values) {
+            let text = self.interpolate(text).to_ascii_lowercase();
+            needs.extend(ServiceQuery::in_text(&text).map(|query| self.need(ServiceRegistry::Consul, query)));
+        }
+        needs
+    }
+
+    fn upstreams(self) -> Vec<FacilityNeed> {
+        let proxies = self.row().list("Services").iter().map(|service| &service["Connect"]["SidecarService"]["Proxy"]);
+        let mut needs = Vec::new();
+        for upstream in proxies.flat_map(|proxy| proxy.list("Upstreams")) {
+            if !upstream.text("DestinationPeer").is_empty() || upstream.text("DestinationType") == "prepared_query" {
+                continue;
+            }
+            let name = self.interpolate(upstream.text("DestinationName"));
+            let query = ServiceQuery {
+                datacenter: upstream.text("Datacenter"),
+                namespace: upstream.text("DestinationNamespace"),
+                partition: upstream.text("DestinationPartition"),
+                ..ServiceQuery::named(&name)
+            };
+            needs.push(self.need(ServiceRegistry::Consul, query));
+        }
+        needs
+    }
+}
+
+fn first_or_default<const N: usize>(names: [&str; N]) -> &str {
+    names.into_iter().find(|name| !name.is_empty()).unwrap_or("default")
+}
