@@ -2,11 +2,12 @@
 
 use super::support::inquiry::Inquiry;
 use super::*;
-use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
+use crate::acts::job_name;
+use crate::acts::storage::ClaimState;
+use crate::doctor::cluster::tracker::storage::VolumeHolder;
+use crate::fsm::csi::Volume;
 use crate::fsm::table::global;
-
-/// A release that succeeds takes up to four entries.
-const RELEASES: usize = 10;
+use crate::model::dependencies::Facility;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClaimStuck {
@@ -14,6 +15,42 @@ pub struct ClaimStuck {
     /// The client status of the holder; `None` if it is gone.
     status: Option<String>,
     releases: usize,
+    #[serde(default)]
+    controller: Option<AwaitedController>,
+}
+
+/// The controller that has to detach the volume before the claim can be released.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct AwaitedController {
+    plugin: String,
+    jobs: NameList,
+    /// False if the evidence does not show how far the release has come.
+    is_last_step: bool,
+}
+
+impl AwaitedController {
+    fn of(volume: &Volume, step: Option<ClaimState>, cluster: &ClusterView<'_>) -> Option<Self> {
+        let plugin = cluster.state.as_far_as_known(|| cluster.plugin_of(volume));
+        let is_required = plugin.map_or(volume.plugin.controller_required, |plugin| plugin.controller_required);
+        let is_last_step = step == Some(ClaimState::NodeDetached);
+        if !is_required || !(is_last_step || (step.is_none() && cluster.state.is_partial())) {
+            return None;
+        }
+        let plugin = volume.plugin_id.to_string();
+        let jobs = NameList::of(cluster.jobs_providing(Facility::Controller(plugin.clone())).into_iter().map(job_name));
+        Some(AwaitedController { plugin, jobs, is_last_step })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let jobs = if self.jobs.is_empty() { String::new() } else { format!(" (provided by {})", self.jobs) };
+        let controller = format!("the controller of CSI plugin {}{jobs}", self.plugin);
+        let has = tense.has();
+        if self.is_last_step {
+            format!("; the node {has} detached the volume, but {controller} {has} not")
+        } else {
+            format!("; the node and then {controller} must detach the volume")
+        }
+    }
 }
 
 impl Check for ClaimStuck {
@@ -28,26 +65,23 @@ impl Check for ClaimStuck {
     const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        row.volume()?;
-        let is_stuck = |claim: &TrackedClaim| {
-            claim.ended.is_some_and(|ended| claim.releases >= RELEASES || cluster.has_lasted(WARN_AFTER, ended))
-        };
-        let stuck = Vec::from_iter(cluster.tracker.storage.claims(key).filter(|(_, claim)| is_stuck(claim)));
+        let volume = row.volume()?;
+        let stuck = Vec::from_iter(cluster.tracker.storage.claims(key).filter(|(_, claim)| cluster.is_stuck(claim)));
         let &(id, claim) = stuck.iter().min_by_key(|(_, claim)| claim.ended.map(|at| at.index))?;
         let since = claim.first_release.into_iter().chain(claim.ended).max_by_key(|at| at.index)?;
         found(move || {
             let status = cluster.state.alloc(id).map(|alloc| alloc.client_status.to_string());
-            let symptom = ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases };
+            let controller = AwaitedController::of(volume, cluster.release_step(key, id, claim), cluster);
+            let symptom =
+                ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases, controller };
             let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).extent(claim.releases);
-            diagnosis.inquiry = Inquiry::Claim(id, claim);
+            diagnosis.inquiry = Inquiry::Claim(key, id, claim);
             diagnosis.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis
                 .evidence
                 .nodes
                 .extend(stuck.iter().filter_map(|(_, claim)| claim.node.as_ref()).map(ToString::to_string));
-            let plugin = row
-                .volume()
-                .map(|volume| global(&volume.plugin_id))
+            let plugin = Some(global(&volume.plugin_id))
                 .filter(|plugin| cluster.tracker.storage.unhealthy_plugins.contains_key(plugin));
             diagnosis.needing(ProblemObject::Plugin, plugin.map(|plugin| plugin.id.to_string()))
         })
@@ -63,6 +97,11 @@ impl Check for ClaimStuck {
             1 => "; 1 entry tried to release it".to_owned(),
             releases => format!("; {releases} entries tried to release it"),
         };
-        Some(format!("the allocation {} {}{attempts}", tense.is(), self.status.as_deref().unwrap_or("gone")))
+        let controller = self.controller.as_ref().map(|controller| controller.words(tense)).unwrap_or_default();
+        Some(format!(
+            "the allocation {} {}{attempts}{controller}",
+            tense.is(),
+            self.status.as_deref().unwrap_or("gone")
+        ))
     }
 }

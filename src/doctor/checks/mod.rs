@@ -40,6 +40,7 @@ mod run_unfinished;
 mod runs_failing;
 mod schedule_unreadable;
 mod scheduler_paused;
+mod service_unregistered;
 mod stale_service;
 mod still_running;
 mod stopped_in_bulk;
@@ -289,6 +290,7 @@ checks! {
     runs_failing::RunsFailing,
     schedule_unreadable::ScheduleUnreadable,
     scheduler_paused::SchedulerPaused,
+    service_unregistered::ServiceUnregistered,
     stale_service::StaleService,
     still_running::StillRunning,
     stopped_in_bulk::StoppedInBulk,

@@ -1,12 +1,31 @@
 //! An instance of a CSI plugin is unhealthy, or its volumes have no healthy instance.
 
+use super::support::inquiry::Inquiry;
 use super::*;
-use crate::acts::job_name;
+use crate::acts::{job_name, message};
+use crate::doctor::cluster::storage::{missing_part, parts_of};
+use crate::entry::body::csi_details::InstanceReport;
 use crate::fsm::table::TableName;
+use crate::model::dependencies::Facility;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PluginUnhealthy {
+    #[serde(flatten)]
+    extent: PluginTrouble,
+    /// The jobs that provide any part of the plugin.
+    #[serde(default)]
+    pub jobs: Vec<JobKey>,
+    /// The names of the jobs that provide the unhealthy part.
+    #[serde(default)]
+    unhealthy_jobs: Option<NameList>,
+    /// What a node says about an instance that is meant to run.
+    #[serde(default)]
+    report: Option<String>,
+}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum PluginUnhealthy {
+enum PluginTrouble {
     NoController { volumes: usize },
     NoNode { volumes: usize },
     OnNodes(NameList),
@@ -17,11 +36,12 @@ impl Check for PluginUnhealthy {
         blocks_others: true,
         ..CheckInfo::new("plugin_unhealthy", "a CSI plugin that has been unhealthy for a minute")
     };
+    const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let (plugin, since) = (row.plugin()?, *cluster.tracker.storage.unhealthy_plugins.get(key)?);
         let infos = plugin.controllers.infos.iter().chain(&plugin.nodes.infos);
-        let unhealthy = Vec::from_iter(infos.filter(|(_, info)| !info.healthy).map(|(node, _)| node));
+        let unhealthy = Vec::from_iter(infos.filter(|(_, info)| !info.healthy));
         let volumes = || {
             cluster
                 .state
@@ -34,36 +54,59 @@ impl Check for PluginUnhealthy {
         }
         found(move || {
             let volumes = volumes().count();
-            let symptom = if plugin.controller_required && plugin.controllers.healthy == 0 {
-                PluginUnhealthy::NoController { volumes }
-            } else if plugin.nodes.healthy == 0 {
-                PluginUnhealthy::NoNode { volumes }
-            } else {
-                PluginUnhealthy::OnNodes(NameList::of(unhealthy.iter().map(|node| cluster.former_name(node))))
+            let extent = match missing_part(plugin) {
+                Some(Facility::Controller(_)) => PluginTrouble::NoController { volumes },
+                Some(_) => PluginTrouble::NoNode { volumes },
+                None => {
+                    PluginTrouble::OnNodes(NameList::of(unhealthy.iter().map(|(node, _)| cluster.former_name(node))))
+                }
             };
-            let blocks_volumes = volumes > 0 && !matches!(symptom, PluginUnhealthy::OnNodes(_));
-            let jobs = [&plugin.controllers, &plugin.nodes].into_iter().flat_map(|half| half.infos.values());
-            let job = jobs
-                .filter(|info| !info.healthy)
-                .find_map(|info| cluster.state.alloc(&info.alloc_id))
-                .map(|alloc| job_name(&alloc.job_key));
-            let mut diagnosis = Diagnosis::new(since, symptom)
+            let blocks_volumes = volumes > 0 && !matches!(extent, PluginTrouble::OnNodes(_));
+            let state = cluster.state.untraced();
+            let allocs = unhealthy.iter().filter_map(|(_, info)| state.alloc(&info.alloc_id));
+            let unhealthy_jobs = NameList::of(match missing_part(plugin) {
+                Some(part) => Vec::from_iter(cluster.jobs_providing(part).into_iter().map(job_name)),
+                None => Vec::from_iter(allocs.map(|alloc| job_name(&alloc.job_key))),
+            });
+            let needed = unhealthy_jobs.shown().next().cloned();
+            // The last report of an instance that was stopped only says that its probe was cancelled.
+            let report = unhealthy
+                .iter()
+                .filter(|(_, info)| state.alloc(&info.alloc_id).is_none_or(|alloc| !alloc.is_server_terminal()))
+                .find_map(|(_, info)| {
+                    message(&cluster.stored.value(info.origin).read::<InstanceReport<'_>>().description)
+                });
+            let [controllers, nodes] = parts_of(&plugin.id).map(|part| cluster.jobs_providing(part));
+            let jobs = controllers.union(&nodes).copied().cloned().collect();
+            let unhealthy_jobs = Some(unhealthy_jobs).filter(|names| !names.is_empty());
+            let mut diagnosis = Diagnosis::new(since, PluginUnhealthy { extent, jobs, unhealthy_jobs, report })
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
-                .needing(ProblemObject::Job, job);
-            diagnosis.evidence.nodes.extend(unhealthy.iter().map(ToString::to_string));
+                .needing(ProblemObject::Job, needed);
+            diagnosis.inquiry = Inquiry::Plugin(plugin);
+            diagnosis.evidence.nodes.extend(unhealthy.iter().map(|(node, _)| node.to_string()));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)
         })
     }
 
     fn words(&self, tense: Tense) -> String {
-        match self {
-            PluginUnhealthy::NoController { volumes } => {
+        match &self.extent {
+            PluginTrouble::NoController { volumes } => {
                 format!("{} no healthy controller for {}", tense.has(), counted(volumes, "volume"))
             }
-            PluginUnhealthy::NoNode { volumes } => {
+            PluginTrouble::NoNode { volumes } => {
                 format!("{} no healthy node for {}", tense.has(), counted(volumes, "volume"))
             }
-            PluginUnhealthy::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
+            PluginTrouble::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
         }
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let jobs = self.unhealthy_jobs.as_ref().map(|jobs| {
+            let part = if let PluginTrouble::NoController { .. } = self.extent { "its controller" } else { "it" };
+            format!("{part} {} provided by {jobs}", wording.tense.is())
+        });
+        let reports = wording.tense.pick("reports", "reported");
+        let report = self.report.as_ref().map(|text| format!("a node {reports}: {}", wording.message(text)));
+        jobs.into_iter().chain(report).reduce(|jobs, report| format!("{jobs}; {report}"))
     }
 }

@@ -11,6 +11,8 @@ pub struct StaleService {
     alloc: String,
     /// The client status of the allocation; `None` if it is gone.
     status: Option<String>,
+    #[serde(default)]
+    pub job: Option<JobKey>,
 }
 
 impl Check for StaleService {
@@ -35,7 +37,8 @@ impl Check for StaleService {
             let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
             let since = if alloc.is_some() { ended } else { purge.map_or(cluster.by_now(), |act| act.at) };
             let status = alloc.map(|alloc| alloc.client_status.to_string());
-            let symptom = StaleService { address: format!("{address}:{port}"), alloc: short(id), status };
+            let symptom =
+                StaleService { address: format!("{address}:{port}"), alloc: short(id), status, job: Some(job.clone()) };
             let mut diagnosis =
                 Diagnosis::new(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());

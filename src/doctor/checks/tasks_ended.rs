@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::acts::job_name;
+use crate::acts::trouble::Trouble;
+use crate::health::graph::Provider;
 use crate::health::joint_exits::JointExit;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -16,7 +18,7 @@ impl Check for TasksEnded {
         ..CheckInfo::new(
             "tasks_ended",
             "a node on which most working allocations, of at least three jobs, ended unexpectedly within 15 seconds, \
-             unless those jobs did so on other nodes too. It stays open for a minute, or for up to five if they have not recovered by then",
+             unless those jobs did so on other nodes too, or had lost a service that they need. It stays open for a minute, or for up to five if they have not recovered by then",
         )
     };
 
@@ -36,6 +38,10 @@ impl Check for TasksEnded {
             return None;
         }
         if cluster.health.joint_exits.iter().any(|(id, other)| *id != node.row.id && is_same_event(exit, other)) {
+            return None;
+        }
+        let explained = exit.jobs.iter().filter(|job| follows_provider(job, exit, cluster));
+        if !exit.is_widespread_without(cluster.state.as_far_as_known(|| explained.count())) {
             return None;
         }
         found(move || {
@@ -61,4 +67,29 @@ fn is_same_event(own: &JointExit, other: &JointExit) -> bool {
     let fewest_jobs = if other.has_failure { 1 } else { 2 };
     own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
         && own.jobs.intersection(&other.jobs).count() >= fewest_jobs
+}
+
+/// Returns true if a service that the job names had just failed or changed. A fault of the node can end the provider's
+/// task together with the others, but those tasks then do not exit with an error of their own.
+fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView<'e>) -> bool {
+    let Some(row) = cluster.state.job(job) else { return false };
+    let allocs = exit.allocs.iter().filter_map(|id| cluster.alloc(id)).filter(|alloc| alloc.row.job_key == *job);
+    let mut failures = allocs.flat_map(CheckedAlloc::failures);
+    let has_own_error = exit.has_failure
+        && failures.all(|failing| matches!(failing.run.trouble, Trouble::Exit { code: 1..128, signal: 0 }));
+    let was_disturbed = |provider: &&Provider| {
+        let outage = cluster.health.job(&provider.job).timeline.outage();
+        provider.job != *job
+            && outage.is_some_and(|outage| {
+                outage.began_with_loss
+                    && exit.last.is_after(outage.since)
+                    && exit.last.is_within(SOON_AFTER_PROVIDER_UPDATE, outage.since)
+            })
+    };
+    cluster.stored.named_services(row.origin).iter().any(|need| {
+        let providers = cluster.providers(need);
+        let outage = cluster.outage_at(need, exit.first).filter(|outage| !exit.jobs.contains(&outage.provider.job));
+        outage.is_some_and(|outage| exit.first.is_within(SURVIVAL_WITHOUT_SERVICE, outage.since))
+            || (has_own_error && !providers.is_empty() && providers.iter().all(was_disturbed))
+    })
 }

@@ -146,6 +146,10 @@ pub(crate) enum ActChange {
     Returned,
     MadeEligible,
     DrainEnded,
+    /// Somebody deleted a registration of this service of the job.
+    Deregistered {
+        service: String,
+    },
 }
 
 /// Two causes with the same identity are one act, or parts of one operation.

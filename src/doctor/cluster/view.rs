@@ -1,6 +1,6 @@
 //! The cluster at one moment, as the checks see it.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -42,8 +42,8 @@ pub(crate) struct ClusterView<'e> {
     pub now: Mark,
     pub occasion: Occasion,
     pub recheck: Cell<Option<Timestamp>>,
-    /// How many jobs the search for a cause has passed through.
-    pub chain_length: Cell<usize>,
+    /// The jobs that the search for a cause is passing through, each of which needs the next.
+    pub chain: RefCell<Vec<JobKey>>,
 }
 
 #[derive(Clone, Copy)]
@@ -83,7 +83,7 @@ impl<'e> ClusterView<'e> {
             now,
             occasion,
             recheck: Cell::new(None),
-            chain_length: Cell::new(0),
+            chain: RefCell::default(),
         }
     }
 

@@ -38,7 +38,7 @@ use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::severity::{MeasuredHarm, severity};
-use crate::fsm::table::RowKey;
+use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::runs::RunOutcome;
 use crate::health::thresholds::COLLECTED_JOB_MEMORY;
@@ -273,6 +273,20 @@ impl Episodes {
             }
         }
         outdated
+    }
+
+    /// Returns the jobs with a problem that use CSI volumes, if a volume or a plugin is among the touched targets.
+    pub fn users_of_changed_storage(&self, tracker: &Tracker) -> Vec<CheckTarget> {
+        let is_storage = |target| matches!(target, &CheckTarget::Row(TableName::CsiVolumes | TableName::CsiPlugins, _));
+        if !tracker.touched.iter().any(is_storage) {
+            return Vec::new();
+        }
+        let uses_volumes = |target: &&CheckTarget| {
+            let CheckTarget::Job(job) = target else { return false };
+            let groups = tracker.health.job(job).needs.as_ref().and_then(|needs| needs.groups());
+            groups.into_iter().flatten().any(|group| !group.csi_volumes.is_empty())
+        };
+        self.of_target.keys().filter(uses_volumes).cloned().collect()
     }
 
     /// Updates only the counts of a job's problems, which is cheap enough for every entry.

@@ -3,15 +3,16 @@
 use std::sync::{Arc, LazyLock};
 
 use super::description::Description;
-use crate::acts::{job_name, short};
+use crate::acts::{job_key, job_name, short};
 use crate::coverage::{TableSet, Traced, topics};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
-use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::support::terms::{NeededObject, ProblemObject};
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
+use crate::doctor::cluster::storage::StorageFault;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::track_record::has_never_worked;
 use crate::doctor::cluster::view::{CheckedObject, ClusterView};
@@ -135,7 +136,11 @@ fn gathered(diagnosis: LazyDiagnosis<'_>) -> LazyDiagnosis<'_> {
 fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
     match object {
         CheckedObject::Job(job) => topics::can_judge_health(job.row, cluster.state.untraced().coverage()),
-        CheckedObject::Row(key, row) if row.volume().is_some() || row.service().is_some() => {
+        CheckedObject::Row(key, row) if row.service().is_some() && cluster.state.is_partial() => {
+            let job = job_key(&key.namespace, &cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().job_id);
+            cluster.state.has_all_of(TableName::Allocs, &job)
+        }
+        CheckedObject::Row(key, row) if row.volume().is_some() => {
             cluster.state.has_all_in(TableName::Allocs, &key.namespace)
         }
         _ => true,
@@ -199,7 +204,7 @@ impl<'e> CheckResult<'e> {
             mut evidence,
             error,
             mut place,
-            needs,
+            mut needs,
             setting,
             wants_counts,
         } = (self.diagnosis)();
@@ -248,8 +253,15 @@ impl<'e> CheckResult<'e> {
             (Some(_), _) => Some(since),
             (None, _) => None,
         };
+        let storage = self.cluster.state.as_far_as_known(|| job.and_then(CheckedJob::storage_fault));
+        let storage = storage.filter(|fault| fault.is_lasting);
+        if let Some(StorageFault { table, key, .. }) = &storage {
+            let kind = CheckTarget::Row(*table, key.clone()).kind();
+            let name = if kind == ProblemObject::Plugin { key.id.to_string() } else { job_name(key) };
+            needs.get_or_insert(NeededObject { kind, name });
+        }
         let harm = match job {
-            Some(job) => MeasuredHarm::of(job, never_worked),
+            Some(job) => MeasuredHarm { has_broken_storage: storage.is_some(), ..MeasuredHarm::of(job, never_worked) },
             None => MeasuredHarm { has_never_worked: never_worked, ..MeasuredHarm::default() },
         };
         let description = Description {

@@ -40,6 +40,9 @@ impl Urgency {
 }
 
 pub fn urgency(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
+    if harm.has_broken_storage {
+        return Urgency::Now;
+    }
     let of_outage = harm.all_down_since.map(|since| Urgency::after(TOLERATED_OUTAGE, since));
     let of_shortfall = harm.short_since.map(|since| Urgency::after(FAIL_AFTER, since));
     // A service that is out of contact can be well, but a dead one looks the same.

@@ -15,6 +15,8 @@ pub struct MeasuredHarm {
     pub has_never_worked: bool,
     /// A service or a system job has lost an allocation that nobody meant to stop, and no replacement is placed.
     pub has_unplanned_loss: bool,
+    /// A group has nothing working, and a volume or a plugin that it needs has an error.
+    pub has_broken_storage: bool,
     /// Since when the job has lacked allocations. Each step of a rolling replacement starts this time anew.
     pub short_since: Option<Mark>,
     /// Since when nothing has been known to work in a group that had been working, and that may still work.

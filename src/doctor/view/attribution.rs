@@ -288,7 +288,9 @@ impl<'p> Incident<'p> {
     /// of one object has the attributions of the problem that its text describes.
     #[doc(hidden)]
     pub fn attributions(&self) -> Vec<CauseAttribution<'p>> {
-        let has_cause = |problem: &&&Problem| self.cause.is_none() || has_same_act(problem.cause.as_ref(), self.cause);
+        let has_cause = |problem: &&&Problem| {
+            self.cause.is_none() || problem.all_causes().any(|own| has_same_act(Some(own), self.cause))
+        };
         let described = self.problems.iter().find(|problem| self.objects == 1 && self.quoted == Some(&problem.id));
         if let Some(problem) = described.filter(has_cause) {
             return problem.attributions();

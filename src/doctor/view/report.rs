@@ -332,6 +332,15 @@ fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'
     (facts.nodes, facts.deployments) = (ids(&evidence.nodes), ids(&evidence.deployments));
     facts.sender =
         problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref().or(cause.by.as_ref())).map(Into::into);
+    for job in problem.providing_jobs() {
+        let namespace = Some((*job.namespace).into());
+        facts.add_job(JobFact {
+            namespace,
+            job: Some((*job.id).into()),
+            parent: Some("".into()),
+            ..JobFact::default()
+        });
+    }
     let Some(namespace) = problem.namespace.as_deref() else { return Ok(facts) };
     let in_namespace = JobFact { namespace: Some(namespace.into()), ..JobFact::default() };
     if problem.object_kind != ProblemObject::Job {

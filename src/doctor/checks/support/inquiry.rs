@@ -5,8 +5,10 @@ use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::tracker::storage::TrackedClaim;
 use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::csi::Plugin;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Job};
+use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::runs::FailedRuns;
 use crate::types::Index;
@@ -16,8 +18,9 @@ pub enum Inquiry<'e> {
     Nothing,
     /// The symptom is the state that an act has set, such as a pause. The function looks that act up.
     Act(Box<dyn FnOnce() -> Option<KnownAct> + 'e>),
-    /// The allocation with this ID has ended, and still claims a volume.
-    Claim(&'e Id, &'e TrackedClaim),
+    /// The allocation with this ID has ended, and still claims the volume.
+    Claim(&'e RowKey, &'e Id, &'e TrackedClaim),
+    Plugin(&'e Plugin),
     Job(&'e CheckedJob<'e>, JobInquiry<'e>),
 }
 

@@ -4,6 +4,7 @@
 
 pub mod elections;
 mod policies;
+pub mod registrations;
 pub mod scheduler;
 pub mod stops;
 pub mod storage;
@@ -35,6 +36,7 @@ use crate::replay::Replayed;
 use crate::types::Index;
 use elections::RecentElections;
 use policies::TrackedPolicies;
+use registrations::TrackedRegistrations;
 use scheduler::TrackedScheduler;
 use stops::TrackedStops;
 use storage::TrackedStorage;
@@ -46,6 +48,7 @@ pub(crate) struct Tracker {
     pub health: HealthRecord,
     pub operations: OperationFinder,
     pub policies: TrackedPolicies,
+    pub registrations: TrackedRegistrations,
     pub stops: TrackedStops,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
@@ -156,12 +159,23 @@ impl Tracker {
             match change {
                 RowChange::Row { table: TableName::CsiVolumes, key, .. } => self.volume_changed(key, state, now),
                 RowChange::Row { table: TableName::CsiPlugins, key, .. } => self.plugin_changed(key, state, now),
+                RowChange::Row { table: table @ TableName::ServiceRegistrations, key, before } => {
+                    let row = state.row(*table, key).or(before.as_ref());
+                    if let Some(alloc) = row.and_then(|row| state.alloc(&row.service()?.alloc_id)) {
+                        let is_deletion = matches!(message, Message::ServiceDeleteById(_));
+                        let by = is_deletion.then(|| senders.of_token(data)).filter(Sender::is_user);
+                        self.compare_registrations(alloc, now, by.as_ref(), state, stored);
+                    }
+                }
                 RowChange::Row { table: TableName::AclPolicies, key, before: Some(before) } => {
                     let by = Some(senders.of_token(data)).filter(Sender::is_user);
                     self.policy_changed(key, before, by, state, stored);
                 }
                 _ => {}
             }
+        }
+        for alloc in entry.net.allocs.iter().filter_map(|row| row.after.or(row.before)) {
+            self.compare_registrations(alloc, now, None, state, stored);
         }
         self.scheduler.count(entry.net, now);
         let changes = std::mem::take(&mut self.health.changes);
@@ -190,6 +204,7 @@ impl Tracker {
         self.scheduler.load(state, stored);
         self.load_stops(state);
         self.load_storage(state);
+        self.load_registrations(state, stored);
         self.load_tokens(state, stored);
         self.touched.clear();
     }

@@ -39,6 +39,8 @@ pub struct TrackedClaim {
     /// The first entry that tried to release it, and how many have.
     pub first_release: Option<Mark>,
     pub releases: usize,
+    /// The last part of the plugin that has detached the volume. Each new attempt begins before those steps again.
+    pub detached: Option<ClaimState>,
 }
 
 /// An allocation that uses a volume. Its job and node are given by name.
@@ -105,6 +107,7 @@ impl Tracker {
                 ended: None,
                 first_release: None,
                 releases: 0,
+                detached: None,
             });
             // A holder that partial evidence lacks may still run.
             let has_allocs = state.coverage().is_none_or(|known| known.of(TableName::Allocs).covers(&key.namespace));
@@ -146,6 +149,9 @@ impl Tracker {
         if let Some(claim) = claim.filter(|_| ClaimState::of(request.state) != ClaimState::Taken) {
             claim.first_release.get_or_insert(self.health.now());
             claim.releases += 1;
+            if let step @ (ClaimState::NodeDetached | ClaimState::ControllerDetached) = ClaimState::of(request.state) {
+                claim.detached = Some(step);
+            }
         }
     }
 

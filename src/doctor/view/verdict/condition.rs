@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use super::{HealthStanding, IdleReason, VersionTrial, WorkingChecks};
 use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::view::report::DoctorReport;
 use crate::health::runs::RunOutcome;
@@ -31,7 +30,7 @@ pub enum JobCondition {
 impl HealthStanding {
     /// The condition of the job in a report that has its problems. `None` if a problem could hide in missing evidence.
     pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
-        let own = report.problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
+        let own = report.problems.iter().filter(|problem| problem.open && problem.is_of_job());
         let own = own.filter(|problem| {
             problem.is_open_error() || !CheckId::named(&problem.check).is_some_and(CheckId::is_replacement)
         });

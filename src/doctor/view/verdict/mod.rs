@@ -475,8 +475,10 @@ impl Verdict {
             HealthStanding::Unrecorded { since } => *since,
             _ => return None,
         };
-        let kind = if let Subject::Job(_) = self.subject { ProblemObject::Job } else { ProblemObject::Node };
-        let own = report.problems.iter().filter(|problem| problem.object_kind == kind);
+        let own = report.problems.iter().filter(|problem| match self.subject {
+            Subject::Job(_) => problem.is_of_job(),
+            _ => problem.object_kind == ProblemObject::Node,
+        });
         Some(own.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
     }
 }

@@ -1,0 +1,103 @@
+//! Applies the graph of dependencies to the cluster: which providers count for a need, and since when they were down.
+
+use super::job::{CheckedAlloc, CheckedJob};
+use super::view::ClusterView;
+use crate::health::Mark;
+use crate::health::counts::AllocPhase;
+use crate::health::graph::{Provider, ProviderOutage};
+use crate::health::nodes::TrackedNode;
+use crate::model::constraints::is_glob_match;
+use crate::model::dependencies::FacilityNeed;
+use crate::types::JobKey;
+
+fn is_in_datacenter(node: &TrackedNode, datacenter: &str) -> bool {
+    node.property("attr.consul.datacenter").unwrap_or(&node.datacenter).eq_ignore_ascii_case(datacenter)
+}
+
+impl<'e> ClusterView<'e> {
+    pub fn providers(&self, need: &FacilityNeed) -> Vec<&'e Provider> {
+        let mut providers = self.health.graph.providers(need);
+        if let Some(datacenter) = &need.datacenter {
+            providers.retain(|provider| self.serves_datacenter(provider, datacenter));
+        }
+        providers
+    }
+
+    /// A job that has lost all its allocations counts wherever it could run.
+    fn serves_datacenter(&self, provider: &Provider, datacenter: &str) -> bool {
+        let allocs = self.state.allocs_of(&provider.job).filter(|alloc| *alloc.task_group == provider.offer.group);
+        let mut nodes = Vec::from_iter(allocs.filter_map(|alloc| self.health.nodes.get(&alloc.node_id)));
+        if nodes.is_empty() {
+            let patterns = &provider.offer.datacenters;
+            let all = self.health.nodes.values();
+            nodes.extend(all.filter(|node| patterns.iter().any(|pattern| is_glob_match(pattern, &node.datacenter))));
+        }
+        nodes.into_iter().any(|node| is_in_datacenter(node, datacenter))
+    }
+
+    /// Returns true if `job` needs a service of `other`, directly or through further jobs.
+    pub fn depends_on(&self, job: &JobKey, other: &JobKey) -> bool {
+        let needs_of = |job: &JobKey| {
+            self.state.job(job).map(|row| self.stored.named_services(row.origin).to_vec()).unwrap_or_default()
+        };
+        self.health.graph.upstream_of(job, needs_of).contains(other)
+    }
+
+    /// Returns the last provider of a need to go down, if all were down at that moment.
+    pub fn outage_at(&'e self, need: &FacilityNeed, at: Mark) -> Option<ProviderOutage<'e>> {
+        ProviderOutage::of_all(&self.providers(need), |provider| {
+            self.down_since(provider, need, at).filter(|since| !since.is_after(at))
+        })
+    }
+
+    /// Returns the start of the provider's last outage, unless that had ended before `at`.
+    fn down_since(&'e self, provider: &Provider, need: &FacilityNeed, at: Mark) -> Option<Mark> {
+        if provider.withdrawn.is_some() {
+            return provider.withdrawn;
+        }
+        let job = CheckedJob::new(self, self.state.job(&provider.job)?);
+        let downtime = job.tracked.allocs.group(&provider.offer.group).and_then(|group| group.downtime);
+        let idle_since =
+            downtime.filter(|own| own.until.is_none_or(|until| until.index >= at.index)).map(|own| own.from);
+        if let Some(stop) = self.job_removal(&provider.job) {
+            let is_seen = self.has_seen_all_since(stop.index);
+            return if is_seen { idle_since } else { Some(stop.at()) };
+        }
+        // A crash loop ends the downtime with each restart, and a snapshot dates it by its last change.
+        [idle_since, job.out_of_service_since(provider, need)].into_iter().flatten().reduce(Mark::earliest)
+    }
+}
+
+impl<'e> CheckedJob<'e> {
+    /// Returns when the last allocation that could meet the need stopped doing so steadily, or `None` if one still does.
+    fn out_of_service_since(&self, provider: &Provider, need: &FacilityNeed) -> Option<Mark> {
+        let mut last: Option<Mark> = None;
+        for alloc in self.allocs().filter(|alloc| *alloc.row.task_group == provider.offer.group) {
+            let node = self.cluster.health.nodes.get(&alloc.row.node_id);
+            let is_elsewhere =
+                need.datacenter.as_ref().zip(node).is_some_and(|(own, node)| !is_in_datacenter(node, own));
+            let since = match self.failing_since(alloc) {
+                _ if is_elsewhere => None,
+                Some(since) => Some(since),
+                None if alloc.tracked.phase == Some(AllocPhase::Working) => Some(
+                    self.missing_registrations(alloc).into_iter().find(|gap| gap.service == provider.offer.name)?.since,
+                ),
+                None if alloc.row.is_terminal() && self.is_replaced(alloc) && need.datacenter.is_none() => None,
+                None if alloc.row.is_terminal() => alloc.tracked.interrupted.or(alloc.tracked.stopped),
+                None if alloc.tracked.phase.is_some_and(AllocPhase::is_starting) => Some(alloc.tracked.idle_since()),
+                None => Some(alloc.tracked.interrupted.unwrap_or(self.cluster.by_now())),
+            };
+            if since.is_some_and(|since| last.is_none_or(|last| since.is_after(last))) {
+                last = since;
+            }
+        }
+        last
+    }
+
+    /// Returns the first of the failures from which a task that the allocation needs has not recovered.
+    fn failing_since(&self, alloc: CheckedAlloc<'e>) -> Option<Mark> {
+        let mut own = self.failing_tasks().iter().filter(|failing| failing.alloc.row.id == alloc.row.id);
+        let essential = own.find(|failing| !self.needs().works_without(&alloc.row.task_group, &failing.task.name));
+        essential.map(|failing| failing.run.first)
+    }
+}

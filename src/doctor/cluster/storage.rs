@@ -1,0 +1,111 @@
+//! The CSI volumes and plugins that a job needs, and whether they can be used.
+
+use std::collections::BTreeSet;
+
+use super::job::{CheckedJob, csi_volumes};
+use super::tracker::storage::TrackedClaim;
+use super::view::ClusterView;
+use crate::acts::storage::ClaimState;
+use crate::acts::tasks::TaskFailure;
+use crate::entry::body::csi_details::VolumeReleases;
+use crate::fsm::csi::{Plugin, Volume};
+use crate::fsm::id::Id;
+use crate::fsm::table::{RowKey, TableName, global};
+use crate::health::thresholds::{PLUGIN_START, WARN_AFTER};
+use crate::model::dependencies::Facility;
+use crate::types::JobKey;
+
+/// A release that succeeds takes up to four entries.
+const STUCK_AFTER_RELEASES: usize = 10;
+
+/// What keeps a group from using a volume.
+pub struct StorageFault {
+    /// The table of volumes, or that of plugins.
+    pub table: TableName,
+    pub key: RowKey,
+    /// It has lasted long enough to be an error of the volume or the plugin.
+    pub is_lasting: bool,
+}
+
+/// Returns the part without which no volume of the plugin can be used, if it has no healthy instance.
+pub fn missing_part(plugin: &Plugin) -> Option<Facility> {
+    if plugin.controller_required && plugin.controllers.healthy == 0 {
+        return Some(Facility::Controller(plugin.id.to_string()));
+    }
+    (plugin.nodes.healthy == 0).then(|| Facility::NodePlugin(plugin.id.to_string()))
+}
+
+pub fn parts_of(plugin: &str) -> [Facility; 2] {
+    [Facility::Controller(plugin.to_owned()), Facility::NodePlugin(plugin.to_owned())]
+}
+
+impl<'e> ClusterView<'e> {
+    pub fn csi_volume(&self, key: &RowKey) -> Option<&'e Volume> {
+        self.state.row(TableName::CsiVolumes, key)?.volume()
+    }
+
+    pub fn plugin_of(&self, volume: &Volume) -> Option<&'e Plugin> {
+        self.state.row(TableName::CsiPlugins, &global(&volume.plugin_id))?.plugin()
+    }
+
+    /// Returns the jobs whose current versions have this part of a plugin, even if they are stopped.
+    pub fn jobs_providing(&self, part: Facility) -> BTreeSet<&'e JobKey> {
+        self.providers(&part.into()).into_iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job).collect()
+    }
+
+    pub fn is_stuck(&self, claim: &TrackedClaim) -> bool {
+        claim.ended.is_some_and(|ended| claim.releases >= STUCK_AFTER_RELEASES || self.has_lasted(WARN_AFTER, ended))
+    }
+
+    /// Returns how far the release of a claim has come. Nomad's API does not show that.
+    pub fn release_step(&self, volume: &RowKey, holder: &Id, claim: &TrackedClaim) -> Option<ClaimState> {
+        if claim.releases > 0 {
+            return Some(claim.detached.unwrap_or(ClaimState::Unpublishing));
+        }
+        let value = self.stored.value(self.state.row(TableName::CsiVolumes, volume)?.origin);
+        let releases: VolumeReleases<'_> = value.read();
+        releases.claims.0.iter().find(|(id, _)| Id::new(id) == *holder).map(|(_, own)| ClaimState::of(own.state))
+    }
+
+    fn faults_of_volume(&self, key: RowKey) -> Vec<StorageFault> {
+        let Some(volume) = self.csi_volume(&key) else { return Vec::new() };
+        let storage = &self.tracker.storage;
+        let mut faults = Vec::new();
+        let is_shared = ["multi-node-multi-writer", "multi-node-reader-only"].contains(&&*volume.access_mode);
+        for (_, claim) in storage.claims(&key).filter(|(_, claim)| claim.ended.is_some() && !is_shared) {
+            faults.push(StorageFault {
+                table: TableName::CsiVolumes,
+                key: key.clone(),
+                is_lasting: self.is_stuck(claim),
+            });
+        }
+        if let Some((key, since)) = storage.unhealthy_plugins.get_key_value(&global(&volume.plugin_id))
+            && self.plugin_of(volume).and_then(missing_part).is_some()
+        {
+            let is_lasting = self.has_lasted(PLUGIN_START, *since);
+            faults.push(StorageFault { table: TableName::CsiPlugins, key: key.clone(), is_lasting });
+        }
+        faults
+    }
+}
+
+impl CheckedJob<'_> {
+    /// Returns the worst fault in the storage of a group that has nothing working, and has not got past its mounts.
+    pub fn storage_fault(&self) -> Option<StorageFault> {
+        self.cluster.state.untraced().rows(TableName::CsiVolumes).next()?;
+        let mut faults = Vec::new();
+        for group in self.row.groups.iter().filter(|group| group.count > 0 && self.counts(&group.name).running == 0) {
+            let mut failing = self.failing_tasks().iter().filter(|failing| failing.alloc.row.task_group == group.name);
+            let has_mounted = failing.any(|failing| {
+                !failing.alloc.row.is_terminal()
+                    && !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step != "driver failure")
+            });
+            if !has_mounted {
+                faults.extend(
+                    csi_volumes(self, &group.name).into_iter().flat_map(|key| self.cluster.faults_of_volume(key)),
+                );
+            }
+        }
+        faults.into_iter().min_by_key(|fault| !fault.is_lasting)
+    }
+}

@@ -1,0 +1,99 @@
+//! The running allocations that lack the registration of a Nomad service. A check need not look at any other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
+
+use super::Tracker;
+use crate::acts::senders::Sender;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::entry::body::details::ServiceDetails;
+use crate::fsm::id::Id;
+use crate::fsm::row::Alloc;
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::health::Mark;
+use crate::health::stored::StoredValues;
+use crate::model::dependencies::Facility;
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::types::JobKey;
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct TrackedRegistrations {
+    #[serde(with = "crate::acts::pairs")]
+    absent: HashMap<JobKey, BTreeMap<Id, Vec<AbsentService>>>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct AbsentService {
+    pub service: String,
+    pub since: Mark,
+    /// The user who deleted the registration, if one did.
+    pub by: Option<Sender>,
+}
+
+impl TrackedRegistrations {
+    pub fn of(&self, job: &JobKey) -> Option<&BTreeMap<Id, Vec<AbsentService>>> {
+        self.absent.get(job)
+    }
+}
+
+/// A real client fails a task whose service it cannot register, so a registration can only be missing if it was lost.
+fn may_have_had_registrations(state: &State) -> bool {
+    state.coverage().is_some() || state.table_indexes().contains_key("service_registrations")
+}
+
+impl Tracker {
+    fn absent_services(&self, alloc: &Alloc, state: &State, stored: &StoredValues<'_>) -> BTreeSet<String> {
+        let mut offered = self.health.graph.offered_by(&alloc.job_key);
+        let should_have_some = alloc.client_status() == ClientStatus::Running
+            && !alloc.is_server_terminal()
+            && offered.any(|facility| matches!(facility, Facility::NomadService { .. }))
+            && state.alloc(&alloc.id).is_some()
+            && may_have_had_registrations(state);
+        let (true, Some(job)) = (should_have_some, &alloc.job) else { return BTreeSet::new() };
+        let rows = state.services_of(&alloc.id).filter_map(|key| state.row(TableName::ServiceRegistrations, key));
+        let names =
+            Vec::from_iter(rows.map(|row| stored.value(row.origin).read::<ServiceDetails<'_>>().name.to_string()));
+        let offers = stored.offers(job.origin);
+        let own = offers.iter().filter(|offer| offer.is_nomad_service() && offer.group == *alloc.task_group);
+        own.filter(|offer| !names.iter().any(|name| offer.may_be_named(name))).map(|offer| offer.name.clone()).collect()
+    }
+
+    /// Compares the registrations of an allocation with its job, after `by` or a client has changed one of the two.
+    pub(super) fn compare_registrations(
+        &mut self,
+        alloc: &Alloc,
+        at: Mark,
+        by: Option<&Sender>,
+        state: &State,
+        stored: &StoredValues<'_>,
+    ) {
+        let services = self.absent_services(alloc, state, stored);
+        let absent = &mut self.registrations.absent;
+        let known = absent.get_mut(&alloc.job_key).and_then(|allocs| allocs.remove(&alloc.id)).unwrap_or_default();
+        if !services.is_empty() {
+            let dated = services.into_iter().map(|service| match known.iter().find(|own| own.service == service) {
+                Some(own) => own.clone(),
+                None => AbsentService { service, since: at, by: by.cloned() },
+            });
+            absent.entry(alloc.job_key.clone()).or_default().insert(alloc.id.clone(), dated.collect());
+        } else if known.is_empty() {
+            return;
+        } else if absent.get(&alloc.job_key).is_some_and(BTreeMap::is_empty) {
+            absent.remove(&alloc.job_key);
+        }
+        self.touched.push(CheckTarget::Job(alloc.job_key.clone()));
+    }
+
+    pub(super) fn load_registrations(&mut self, state: &State, stored: &StoredValues<'_>) {
+        self.registrations.absent.retain(|_, allocs| {
+            allocs.retain(|id, _| state.alloc(id).is_some());
+            !allocs.is_empty()
+        });
+        for alloc in state.allocs() {
+            self.compare_registrations(alloc, self.health.now().at_the_latest(), None, state, stored);
+        }
+    }
+}
