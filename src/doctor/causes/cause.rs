@@ -86,6 +86,18 @@ pub(crate) enum CauseLink {
     ServiceDown {
         service: String,
         reader: String,
+        /// The job that provides the service, unless the service or the previous step has its name.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        provider: Option<String>,
+    },
+    /// The act updated a job that provides the service, and that is not known to have failed.
+    ProviderUpdated {
+        service: String,
+        reader: String,
+    },
+    PluginDown {
+        plugin: String,
+        user: String,
     },
     /// So many nodes fitted the job, and this one was the last to leave.
     LastFittingNode {
@@ -123,6 +135,11 @@ impl CauseLink {
         Some(SignedDuration::from_nanos(*nanos))
     }
 
+    /// Returns true if the link leads from one job to another that needs it.
+    pub fn is_dependency(&self) -> bool {
+        matches!(self, CauseLink::ServiceDown { .. } | CauseLink::ProviderUpdated { .. } | CauseLink::PluginDown { .. })
+    }
+
     /// Whether the link is one from the whole operation, rather than from the one act.
     pub fn is_from_operation(&self) -> bool {
         matches!(self, CauseLink::CapacityLost { .. } | CauseLink::CapacityUsed { .. } | CauseLink::NewOnNode)
@@ -136,6 +153,11 @@ impl ProblemCause {
 
     pub fn is_proven(&self) -> bool {
         self.basis == CauseBasis::Proven
+    }
+
+    /// Returns true if the job that passed the effect on was down, and had not merely been updated.
+    pub(crate) fn is_outage_of_provider(&self) -> bool {
+        self.through.is_some() && !matches!(self.links.last(), Some(CauseLink::ProviderUpdated { .. }))
     }
 
     /// Returns a suspect without typed facts, such as the audit's explanation of a wrong count.

@@ -2,7 +2,8 @@
 //!
 //! A candidate is a suspect if something speaks for it and nothing clears it. The suspect with the strongest evidence
 //! is chosen. Among equals the latest is chosen, because the job could still work until that act. It is only suspected,
-//! unless the evidence links it to the symptom and nothing speaks against it.
+//! unless the evidence links it to the symptom and nothing speaks against it. A suspect of the job itself usually
+//! goes before one that a provider passes on.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -18,6 +19,10 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
     candidates.sort_by_cached_key(|one| {
         Reverse((one.is_suspect(), !one.is_weakened(), one.support(), one.act.index, one.act.what.object.clone()))
     });
+    let own = candidates.iter().position(|own| candidates.first().is_some_and(|best| goes_before_provider(own, best)));
+    if let Some(leading) = own.and_then(|position| candidates.get_mut(..=position)) {
+        leading.rotate_right(1);
+    }
     let (chosen, others) = candidates.split_first()?;
     if !chosen.is_suspect() {
         return None;
@@ -36,6 +41,18 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
     Some(cause)
 }
 
+/// A job keeps a suspect of its own, even if a job that it needs is down. The exception is an act with which the job
+/// went on working until its provider failed.
+fn goes_before_provider(own: &Candidate, passed_on: &Candidate) -> bool {
+    let is_later = own.support() == Weight::Plausible && own.act.index > passed_on.act.index;
+    passed_on.through.is_some()
+        && passed_on.support() < Weight::Proves
+        && own.through.is_none()
+        && own.is_suspect()
+        && !own.is_weakened()
+        && (is_later || own.support() >= passed_on.support().min(Weight::Likely))
+}
+
 fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBasis {
     let weights = BTreeSet::from_iter(evidence.iter().map(|evidence| evidence.weight()));
     let is_linked = weights.contains(&Weight::Proves) || (weights.contains(&Weight::Corroborates) && !has_likely_rival);
@@ -43,10 +60,14 @@ fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBas
     if is_linked && !is_disputed { CauseBasis::Proven } else { CauseBasis::Suspected }
 }
 
-/// An update is never named alone if something else may be at fault, because people would revert it. Otherwise a
-/// second suspect is named only if it is likely too, and points to another person.
+/// An update is never named alone if something else may be at fault, because people would revert it. Nor does a
+/// provider or an act on the job itself hide the other. Any further suspect must be likely, and point to another person.
 fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
     if chosen.version.is_some() && rival.version.is_none() {
+        return true;
+    }
+    let is_plausible = rival.through.is_some() || rival.support() >= Weight::Plausible;
+    if is_plausible && chosen.through.is_some() != rival.through.is_some() {
         return true;
     }
     let is_comparable = rival.support() == chosen.support() || chosen.support() == Weight::Corroborates;

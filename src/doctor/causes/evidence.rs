@@ -63,6 +63,7 @@ evidence! {
     OldVersionStarts: Corroborates, "the old version started and works, while the new one keeps failing";
     TemplateRestart: Corroborates, "a template restarted the task right after it";
     ServiceDown: Strong, "it took down a service that the task reads";
+    PluginDown: Strong, "it took down a CSI plugin that the job needs";
     NarrowedNodes: Strong, "it left the job fewer nodes to choose from";
     NotWorkedSince: Likely, "it changed something that bears on the symptom, and the job has not worked since";
     NeedsCanary: Likely, "its deployment needs room for a canary beside the allocations that run";
@@ -71,6 +72,7 @@ evidence! {
     FailedSoonAfter: Plausible, "the task began to fail soon after it";
     ReducedRoom: Plausible, "it left less room for the job";
     NewOnNode: Possible, "the task has not worked on any node with these versions";
+    ProviderUpdated: Possible, "it changed a job that provides something needed, shortly before the symptom";
     CameBefore: Possible, "it concerns the job, and came before the symptom";
     StartedAgain: Neutral, "it made the job start a new allocation";
     UnseenActs: Limits, "the evidence does not show every act of that time";
@@ -80,7 +82,7 @@ evidence! {
     NodeChanged: Limits, "the node of the failing task has changed too";
     SimilarChange: Limits, "another change took about as much capacity";
     TooSmall: Limits, "it took less than one allocation needs";
-    ProviderUncertain: Limits, "it is only a suspect for the outage of that service";
+    ProviderUncertain: Limits, "it is only a suspect for the outage of that service or plugin";
     OtherJobFails: Limits, "other jobs fail in a similar way";
     NeighboursFail: Limits, "other jobs fail in the same way on the same nodes";
     SystemFails: Limits, "the system that the error names failed other requests at that time";
@@ -88,6 +90,7 @@ evidence! {
     WorksOnOlderNodes: Weakens, "its version has run on nodes that lack the new versions of this one";
     NodeRunsNothing: Weakens, "the node has changed, and has started no other job since";
     LargerChange: Weakens, "another change accounts better for the shortage";
+    HeldByController: Weakens, "the node has detached the volume, and only the controller has not";
     NeverFitted: Clears, "the job asked for more than that from the start";
     WorkedSince: Clears, "the task has worked since";
     FailedBefore: Clears, "the job was already failing before it";

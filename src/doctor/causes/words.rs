@@ -113,6 +113,9 @@ impl CauseAct {
                 Intervention::Promotion => done_to("promoted", &format!("the deployment of {object}"), ""),
                 Intervention::Resumption => done_to("resumed", &format!("the deployment of {object}"), ""),
             },
+            (ActChange::Deregistered { service }, _) => {
+                done_to("deleted", &format!("a registration of the service {service} of {object}"), "")
+            }
             (ActChange::Returned, _) => format!("{object} came back"),
             (ActChange::MadeEligible, _) => done("marked", " as eligible"),
             (ActChange::DrainEnded, _) => done_to("disabled", &format!("the drain of {object}"), ""),
@@ -135,8 +138,15 @@ impl CauseLink {
                 format!("; that version worked at first, and failed after {}", time_span(*nanos))
             }
             CauseLink::WorkloadPolicy { job } => format!(", which was bound to {job}"),
-            CauseLink::ServiceDown { service, reader } => {
-                format!(", so the service {service}, which {reader} reads, was down")
+            CauseLink::ServiceDown { service, reader, provider } => {
+                let provider = provider.as_ref().map(|job| format!(" of {job}")).unwrap_or_default();
+                format!(", so the service {service}{provider}, which {reader} reads, was down")
+            }
+            CauseLink::ProviderUpdated { service, reader } => {
+                format!("; {reader} reads that job's service {service}, and has failed")
+            }
+            CauseLink::PluginDown { plugin, user } => {
+                format!(", so the CSI plugin {plugin}, which {user} needs, was down")
             }
             CauseLink::LastFittingNode { of } => format!(" (the last of the {of} nodes that fitted)"),
             CauseLink::VolumesOnNode { volumes } => {

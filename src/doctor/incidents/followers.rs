@@ -69,7 +69,7 @@ impl<'m> LeaderSearch<'m> {
     /// The node on which the job's outage began, together with those of other jobs.
     fn joint_exit(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let problem = member.problem;
-        if !problem.is_outage() || member.explanation.is_some() {
+        if !problem.is_outage() || member.explanation.is_some() || member.has_own_story() {
             return None;
         }
         let mut nodes = self.joint_exits.get(&problem.object_key())?.iter().copied();
@@ -106,10 +106,18 @@ impl<'m> LeaderSearch<'m> {
 
     /// The outage of the job that passed the effect on, such as that of a database.
     fn provider(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
-        let job = member.problem.cause.as_ref()?.through.clone()?;
-        self.candidates(member, ProblemObject::Job, job)
-            .filter(|other| member.problem.since.is_after(other.problem.since))
-            .filter(|other| other.cause.is_none() || other.cause == member.cause)
+        let cause = member.origin?;
+        let since = member.problem.since;
+        // The provider's own problem may have got a better cause since this one was explained.
+        let may_differ = |other: &IncidentMember<'_>| {
+            cause.is_outage_of_provider()
+                && (other.cause.is_none() || (other.problem.is_outage() && !cause.is_proven()))
+        };
+        self.candidates(member, ProblemObject::Job, cause.through.clone()?)
+            .filter(|other| {
+                since.is_after(other.problem.since) || (since.or_earlier && !other.problem.since.is_after(since))
+            })
+            .filter(|other| other.cause == member.cause || may_differ(other))
             .min_by_key(|other| prominence(other.problem))
     }
 
@@ -120,7 +128,7 @@ impl<'m> LeaderSearch<'m> {
         let blocks = |check: CheckId| check.info().blocks_others || check.info().role != CheckRole::Other;
         self.candidates(member, needed.kind, needed.name.clone())
             .filter(|other| other.check.is_some_and(blocks))
-            .filter(|other| !problem.never_worked || !other.problem.since.is_after(problem.since))
+            .filter(|other| may_have_begun_with(member, other))
             .min_by_key(|other| prominence(other.problem))
     }
 
@@ -139,6 +147,14 @@ impl<'m> LeaderSearch<'m> {
         let node = *self.dead_nodes.get(&member.explanation?)?;
         (!member.is_node() && member.overlaps(node)).then_some(node)
     }
+}
+
+/// Returns false if the member already had trouble of its own before the object that it needs broke.
+fn may_have_begun_with(member: &IncidentMember<'_>, needed: &IncidentMember<'_>) -> bool {
+    let (since, broken) = (member.problem.since, needed.problem.since);
+    let may_be_late = broken.or_earlier || broken.is_within(REPORT_DELAY, since);
+    let has_other_cause = member.has_submission() && member.cause != needed.cause;
+    !broken.is_after(since) || (may_be_late && !member.problem.never_worked && !has_other_cause)
 }
 
 fn has_same_error(a: &IncidentMember<'_>, b: &IncidentMember<'_>) -> bool {

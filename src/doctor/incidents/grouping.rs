@@ -19,7 +19,8 @@ use crate::doctor::checks::{CheckId, Symptom};
 
 type Rule = for<'m> fn(Vec<Group<'m>>) -> Vec<Group<'m>>;
 
-const RULES: [Rule; 7] = [by_proven_cause, by_error, by_kind_of_refusal, by_place, by_onset, by_suspect, by_rollout];
+const RULES: [Rule; 8] =
+    [by_proven_cause, by_provider, by_error, by_kind_of_refusal, by_place, by_onset, by_suspect, by_rollout];
 
 /// If this many different keys, paths or images are refused at once, the service that has them is at fault.
 const MANY_REFUSALS: usize = 4;
@@ -48,6 +49,12 @@ fn is_unexplained(group: &Group<'_>) -> bool {
 
 fn by_proven_cause(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
     join(groups, Timing::SameDecision, |group| group.lead.explanation, |series| merged(series, Commonality::Cause))
+}
+
+/// Joins the jobs that one act has reached through their providers, if no provider has a problem for them to follow.
+fn by_provider<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
+    let key = |group: &Group<'m>| if group.lead.origin?.through.is_some() { group.lead.cause } else { None };
+    join(groups, Timing::Overlap, key, |series| merged(series, Commonality::Cause))
 }
 
 fn by_error<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
@@ -102,7 +109,13 @@ fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
             true if lead.is_silence() => Some(PlaceKind::SilentNodes),
             true => Some(PlaceKind::Nodes { check: &problem.check, sender }),
             // A job or a version that has worked nowhere explains its failures better than its nodes do.
-            false if !place.works_elsewhere && (problem.never_worked || lead.has_submission()) => None,
+            false
+                if !place.works_elsewhere
+                    && (problem.never_worked || lead.has_submission() || lead.has_own_story()) =>
+            {
+                None
+            }
+            false if lead.origin.is_some_and(|cause| cause.is_outage_of_provider()) => None,
             false => Some(PlaceKind::FailingJobs),
         }
     };
@@ -135,7 +148,7 @@ fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
     // A snapshot has the true time of the first failure only if it shows the run before it.
     let is_dated =
         !group.onset().or_earlier || first.and_then(Symptom::scope).is_some_and(|scope| scope.follows_steady_run);
-    if !is_unexplained(group) || !group.is_plain() || lead.problem.never_worked || !is_dated {
+    if !is_unexplained(group) || !group.is_plain() || lead.problem.never_worked || lead.has_own_story() || !is_dated {
         return None;
     }
     match first.and_then(Symptom::failure).map(|failure| &failure.trouble) {

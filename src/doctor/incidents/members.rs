@@ -12,9 +12,10 @@ use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank};
-use crate::doctor::cluster::acts::CauseIdentity;
+use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
+use crate::health::thresholds::REPORT_DELAY;
 use crate::types::Index;
 
 /// A problem without a cause is compared with at most this many of the latest proven causes of its error.
@@ -32,7 +33,9 @@ pub(super) struct IncidentMember<'p> {
     /// `None` for a wrong count, and for a check of a later release.
     pub check: Option<CheckId>,
     pub rank: CheckRank,
-    /// The problem's own cause.
+    /// The cause with which the problem began.
+    pub origin: Option<&'p ProblemCause>,
+    /// The key of `origin`.
     pub cause: Option<CauseKey>,
     /// The operation that the problem's own cause is part of, with the largest size that any problem has for it.
     pub operation: Option<&'p Arc<Operation>>,
@@ -56,7 +59,8 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
     let mut keys = HashMap::default();
     let mut members = Vec::with_capacity(problems.len());
     for (position, problem) in problems.iter().enumerate() {
-        let own = problem.cause.as_ref().map(in_full);
+        let origin = origin_of(problem);
+        let own = origin.map(in_full);
         let operation = own.and_then(|cause| operations.with_act(cause));
         let identity = match operation {
             Some(operation) => Some(CauseIdentity::Operation(operation.id())),
@@ -64,13 +68,14 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
         };
         let next_key = CauseKey(keys.len());
         let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
-        let explanation = cause.filter(|_| problem.cause.as_ref().is_some_and(is_conclusive));
+        let explanation = if origin.is_some_and(is_conclusive) { cause } else { None };
         let check = CheckId::named(&problem.check);
         members.push(IncidentMember {
             problem,
             position,
             check,
             rank: rank(problem, check),
+            origin,
             cause,
             operation,
             explanation,
@@ -87,6 +92,27 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
         };
     }
     members
+}
+
+/// Returns the cause of the leading symptom, unless that came after the problem had begun. An incident never begins
+/// before its cause, so such a problem stays with whatever caused its first symptom.
+fn origin_of(problem: &Problem) -> Option<&ProblemCause> {
+    let leading = problem.cause.as_ref()?;
+    let first = problem.stage_facts().min_by_key(|stage| stage.since.index).map_or(Some(leading), StageFacts::cause);
+    [leading].into_iter().chain(first).find(|cause| {
+        let start = cause.operation.as_ref().map_or(cause.at(), |operation| operation.first);
+        // A node shows its fault only some time after the effects.
+        let is_report = cause.act.as_ref().is_some_and(|act| {
+            matches!(
+                act.change,
+                ActChange::MissedHeartbeat { .. } | ActChange::MarkedDown | ActChange::Reregistered { .. }
+            )
+        });
+        let is_late_report = is_report
+            && first.is_some_and(|first| first.index == cause.index)
+            && start.is_within(REPORT_DELAY, problem.since);
+        start.time.is_none() || problem.since.time.is_none() || !start.is_after(problem.since) || is_late_report
+    })
 }
 
 /// An outage keeps the rank of its fault when a failed deployment becomes its leading symptom.
@@ -113,7 +139,7 @@ struct ProvenCauses {
 fn proven_causes<'p>(members: &[IncidentMember<'p>]) -> HashMap<ErrorSignature<'p>, ProvenCauses> {
     let mut by_error = HashMap::<_, ProvenCauses>::default();
     for member in members.iter().filter(|member| member.is_job()) {
-        let proven = member.problem.cause.as_ref().filter(|cause| cause.is_proven());
+        let proven = member.origin.filter(|cause| cause.is_proven());
         let (Some(error), Some(key), Some(cause)) = (member.error(), member.cause, proven) else { continue };
         let causes = by_error.entry(error.signature()).or_default();
         causes.all.insert(key);
@@ -165,6 +191,17 @@ impl<'p> IncidentMember<'p> {
     /// Whether the cause is a new version of a job.
     pub fn has_submission(&self) -> bool {
         self.problem.cause.as_ref().is_some_and(|cause| cause.version.is_some())
+    }
+
+    /// Returns true if the problem has a better explanation than its likeness to others: a job that it needs is down,
+    /// or it only exits with 1 after an act on a job or a variable.
+    pub fn has_own_story(&self) -> bool {
+        let Some(cause) = self.origin else { return false };
+        let is_own = cause
+            .act
+            .as_ref()
+            .is_some_and(|act| matches!(act.object, ChangedObject::Job(_) | ChangedObject::Variable(_)));
+        cause.is_outage_of_provider() || (is_own && self.problem.has_only_generic_exits())
     }
 
     /// The IDs of the nodes that have had the problem. Only the place of a job lists them, and not in an older ledger.

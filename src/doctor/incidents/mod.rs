@@ -80,7 +80,8 @@ fn prominence(problem: &Problem) -> impl Ord + use<'_> {
         _ => 0,
     };
     let rank = CheckId::named(&problem.check).map_or(CheckRank::Fault, |check| check.info().rank);
-    (problem.never_worked, is_passed_on, kind, problem.severity, rank, problem.since.index, &problem.id)
+    let distance = problem.cause.iter().flat_map(|cause| &cause.links).filter(|link| link.is_dependency()).count();
+    (problem.never_worked, is_passed_on, kind, distance, problem.severity, rank, problem.since.index, &problem.id)
 }
 
 /// Identifies the job, node or other object of a problem.

@@ -35,7 +35,7 @@ impl Problem {
     }
 
     /// Whether a job was broken already when the cause of its present symptom came, as when a drain hits a job that
-    /// crashes. The job is then part of the drain's incident, but its page is about another fault.
+    /// crashes. Its page is then about another fault.
     pub(crate) fn predates_cause(&self) -> bool {
         let Some(cause) = self.cause.as_ref().filter(|_| self.object_kind == ProblemObject::Job) else { return false };
         self.since.index < cause.operation.as_ref().map_or(cause.index, |operation| operation.first.index)

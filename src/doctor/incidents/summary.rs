@@ -110,11 +110,11 @@ fn cause_of<'m>(
 ) -> Option<ProblemCause> {
     let Some(key) = majority_cause(leads) else {
         // What remains of an incident without a cause can have a cause of its own.
-        return current.first().filter(|_| group.is_plain() && count_objects(current) == 1)?.problem.cause.clone();
+        return current.first().filter(|_| group.is_plain() && count_objects(current) == 1)?.origin.cloned();
     };
     let with_cause = |members: &[&'m IncidentMember<'m>]| {
         let own = members.iter().filter(|member| member.cause == Some(key));
-        Vec::from_iter(own.filter_map(|member| member.problem.cause.as_ref()))
+        Vec::from_iter(own.filter_map(|member| member.origin))
     };
     // The headline of one object is its own problem, so that problem's cause belongs under it.
     if count_objects(current) == 1
@@ -124,7 +124,7 @@ fn cause_of<'m>(
     }
     let causes = with_cause(&group.members);
     // A job that reads the service of another follows from it, even if it lost an allocation first.
-    let is_dependent = |lead: &IncidentMember<'_>| lead.problem.cause.as_ref().is_some_and(|own| own.through.is_some());
+    let is_dependent = |lead: &IncidentMember<'_>| lead.origin.is_some_and(|own| own.through.is_some());
     let is_explained =
         |lead: &&IncidentMember<'_>| lead.explanation == Some(key) || (lead.cause == Some(key) && is_dependent(lead));
     let explains_all = causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(is_explained);

@@ -104,6 +104,11 @@ impl<'a> Story<'a> {
         if let Some(cause) = self.cause.filter(|cause| can_lead(cause, lead)) {
             return Some(self.of_cause(cause));
         }
+        if let Some(root) = self.cause.and_then(|cause| cause.through.as_deref())
+            && self.current.iter().all(|member| member.is_job() && member.problem.object_name() != root)
+        {
+            return Some(self.of_dependants(root));
+        }
         let jobs = Vec::from_iter(self.group.leads.iter().copied().filter(|lead| lead.is_job()));
         let has_operation = self.cause.is_some_and(|cause| cause.operation.is_some());
         if count_objects(&jobs) > 1 && (lead.is_job() || has_operation) {
@@ -183,6 +188,18 @@ impl<'a> Story<'a> {
         brief.reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
         Headline { text, names: harm::names(listed), brief, quoted: None }
+    }
+
+    /// `5 jobs that depend on store are crash-looping`, for a provider that has no problem, such as one that was stopped.
+    fn of_dependants(&self, root: &str) -> Headline {
+        let count = count_objects(self.current);
+        let harm = JobHarm::of(self.current.iter()).words_after(count, false, self.tense());
+        let text = format!("{count} jobs that depend on {root} {}{harm}", harm::state(self.current, self.tense()));
+        let example = self.current.iter().copied().find(|job| job.error().is_some());
+        let reason =
+            if count > harm::MAX_NAMED { harm::reason(self.current, None, self.current, example) } else { None };
+        let brief = BriefWords { headline: text.clone(), reason, ..BriefWords::default() };
+        Headline { text, names: harm::names(self.current), brief, quoted: None }
     }
 
     /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.

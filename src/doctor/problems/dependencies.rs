@@ -6,6 +6,9 @@ use super::facts::StageFacts;
 use super::identity::short_hash;
 use super::problem::Problem;
 use crate::acts::job_name;
+use crate::acts::trouble::Trouble;
+use crate::doctor::checks::Symptom;
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
 use crate::types::JobKey;
 
@@ -19,6 +22,8 @@ pub(crate) enum Dependency {
     Consul,
     /// The job that provides a service.
     Job(JobKey),
+    /// The CSI plugin with this ID.
+    Plugin(String),
 }
 
 /// Identifies a dependency without its name, because a job can have taken a host from a secret. Ledgers store it.
@@ -33,6 +38,7 @@ impl Dependency {
             Dependency::Vault => short_hash(&["vault"]),
             Dependency::Consul => short_hash(&["consul"]),
             Dependency::Job(key) => short_hash(&["job", &key.namespace, &key.id]),
+            Dependency::Plugin(id) => short_hash(&["plugin", id]),
         })
     }
 
@@ -57,11 +63,32 @@ impl Dependency {
             Dependency::Vault => "Vault".to_owned(),
             Dependency::Consul => "Consul".to_owned(),
             Dependency::Job(key) => format!("The job {}, which provides a required service,", job_name(key)),
+            Dependency::Plugin(id) => format!("The CSI plugin {id}"),
         }
     }
 }
 
 impl Problem {
+    /// Returns the jobs behind a problem of a plugin or a service. The answer about each of them includes the problem.
+    pub(crate) fn providing_jobs(&self) -> &[JobKey] {
+        match self.stage_facts().next().map(|stage| &stage.symptom) {
+            Some(Symptom::PluginUnhealthy(plugin)) => &plugin.jobs,
+            Some(Symptom::StaleService(service)) => service.job.as_slice(),
+            _ => &[],
+        }
+    }
+
+    /// Returns true for a problem of a job, or of something that a job provides.
+    pub(crate) fn is_of_job(&self) -> bool {
+        self.object_kind == ProblemObject::Job || !self.providing_jobs().is_empty()
+    }
+
+    /// Returns true if the job's tasks have only exited with 1, which nearly every program does for any error.
+    pub(crate) fn has_only_generic_exits(&self) -> bool {
+        let mut failures = self.stage_facts().filter_map(|stage| stage.symptom.failure()).peekable();
+        failures.peek().is_some() && failures.all(|failure| failure.trouble == Trouble::Exit { code: 1, signal: 0 })
+    }
+
     /// Returns the outside system that fails in this stage of the problem, unless an act explains the error. A job that
     /// has never worked may lack a login that it never had.
     pub(crate) fn failing_dependency(&self, stage: &StageFacts) -> Option<Dependency> {

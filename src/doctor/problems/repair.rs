@@ -39,6 +39,9 @@ pub(crate) struct DependentRepair {
     pub repair: ProblemRepair,
     pub basis: RepairBasis,
     pub needs: BTreeSet<DependencyId>,
+    /// The providers of each needed service that has several. One of them is enough.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub choices: BTreeSet<BTreeSet<DependencyId>>,
     /// The hint that has taken the place of the repair, while one of those things is broken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
@@ -74,4 +77,5 @@ repair_kinds! {
     Redeploy,
     Resubmit,
     Reconcile,
+    DeleteService,
 }

@@ -102,13 +102,14 @@ fn is_open_to_doubt(cause: &ProblemCause) -> bool {
     cause.version.is_some() && cause.act.is_some() && !cause.links.contains(&CauseLink::NamedInError)
 }
 
-/// Whether another job had the failure at about the same time, without this change and without a proof of its own.
+/// Whether another job had the failure at about the same time, without this change and without an explanation.
 fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bool {
     let has_ended_before = |a: &Problem, b: &Problem| {
         a.until.is_some_and(|until| b.since.is_after(until) && !b.since.is_within(UNRELATED_FAILURES, until))
     };
     let is_explained = other.cause.as_ref().is_some_and(|cause| {
         cause.identity() == update.identity()
+            || cause.is_outage_of_provider()
             || has_common_change(cause, update)
             || (cause.is_proven() && !is_open_to_doubt(cause))
     });
@@ -156,11 +157,12 @@ fn has_own_update(problem: &Problem) -> bool {
 
 fn shares_suspect(other: &Problem, update: &ProblemCause) -> bool {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
-    update.alternative.as_ref().is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()))
+    let second = update.alternative.as_ref().filter(|own| own.through.is_none());
+    second.is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()))
 }
 
 /// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code or
-/// fail a health check, so that counts only if the jobs have more in common.
+/// fail a health check, so that counts only if the jobs have more in common. For exit code 1, a node is not enough.
 fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinctive: bool) -> usize {
     // Crashing tasks visit many nodes by chance, so only their present ones count here.
     let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
@@ -168,7 +170,7 @@ fn weight(other: &Problem, problem: &Problem, update: &ProblemCause, is_distinct
         let is_related = shares_node || begin_within(UNRELATED_FAILURES, other, problem);
         return if is_related || shares_suspect(other, update) { CONCLUSIVE } else { 1 };
     }
-    let is_beside = shares_node && begin_within(REPORT_DELAY, other, problem);
+    let is_beside = shares_node && !problem.has_only_generic_exits() && begin_within(REPORT_DELAY, other, problem);
     usize::from(!other.never_worked && (is_beside || shares_suspect(other, update)))
 }
 

@@ -1,5 +1,6 @@
 //! Why a deployment fails. The version that it rolls out is to blame only if its allocations are.
 
+use super::providers::RootSearch;
 use super::{placement, tasks};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -17,7 +18,7 @@ pub fn of_failure<'e>(job: &'e CheckedJob<'e>, deployment: &Deployment, at: Mark
     for alloc in allocs.iter().filter(|alloc| alloc.is_healthy() != Some(true)) {
         let displacement = placement::displacement(job.cluster, *alloc, at.index);
         if displacement.is_empty() {
-            return tasks::of_delay(job, *alloc, at);
+            return tasks::of_delay(job, *alloc, at, &RootSearch::default());
         }
         first_displacement.get_or_insert(displacement);
     }

@@ -2,12 +2,14 @@
 //!
 //! - `tasks.rs` answers for a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and `services.rs`.
 //! - `placement.rs` answers for a group that does not fit, with `requirements.rs`, `capacity/`, `ports.rs` and `storage.rs`.
+//! - `providers.rs` goes on to the job that provides a service or a plugin.
 
 mod capacity;
 mod deployments;
 mod hosts;
 pub mod placement;
 mod ports;
+mod providers;
 mod requirements;
 mod services;
 mod storage;
@@ -22,12 +24,14 @@ use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
+use providers::RootSearch;
 
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match inquiry {
         Inquiry::Nothing => Vec::new(),
         Inquiry::Act(look_up) => Vec::from_iter(look_up().map(of_state)),
-        Inquiry::Claim(holder, claim) => storage::of_claim(cluster, holder, claim),
+        Inquiry::Claim(volume, holder, claim) => storage::of_claim(cluster, volume, holder, claim),
+        Inquiry::Plugin(plugin) => storage::of_plugin(cluster, plugin, since),
         Inquiry::Job(job, inquiry) => of_job(job, inquiry, since),
     }
 }
@@ -40,9 +44,9 @@ fn of_state(act: KnownAct) -> Candidate {
 
 fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> Vec<Candidate> {
     match inquiry {
-        JobInquiry::TaskFailure(failing) => tasks::of_failure(job, failing),
+        JobInquiry::TaskFailure(failing) => tasks::of_failure(job, failing, &RootSearch::default()),
         JobInquiry::FailedRuns(runs) => tasks::of_runs(job, runs),
-        JobInquiry::Delay(alloc) => tasks::of_delay(job, alloc, since),
+        JobInquiry::Delay(alloc) => tasks::of_delay(job, alloc, since, &RootSearch::default()),
         JobInquiry::TemplateRestarts { alloc, task, last } => variables::of_restarts(job, alloc, task, [since, last]),
         JobInquiry::Placement => placement::of_job(job),
         JobInquiry::NoNode { group } => placement::of_absence(job, group, since),

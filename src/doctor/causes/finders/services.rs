@@ -1,132 +1,131 @@
-//! A task fails because a service that its template reads is down. The cause is whatever took that service down.
+//! A task fails because a service that it names is down or has changed. The cause is what happened to that service.
 
 use std::cmp::Reverse;
 
-use super::placement;
-use super::tasks::{self, TaskSymptom};
+use super::providers::{RootSearch, recent_update};
+use super::tasks::{TaskSymptom, TroubleKind};
 use crate::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
-use crate::doctor::causes::decision::decide;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::cluster::job::CheckedJob;
-use crate::doctor::cluster::view::ClusterView;
-use crate::fsm::table::RowKey;
+use crate::fsm::table::TableName;
 use crate::health::Mark;
-use crate::health::services::Provider;
+use crate::health::graph::ProviderOutage;
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
 use crate::model::JobModel;
-use crate::model::fields::FieldClass;
+use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
 use crate::rows::Row;
 
-/// Jobs can depend on each other in a circle.
-const LONGEST_CHAIN: usize = 4;
-
-/// The services, of Nomad or of Consul, that a task's templates name outright.
-pub fn services_read(spec: &Row, group: &str, task: &str) -> Vec<String> {
-    JobModel::of(spec).task(group, task).map(|task| task.services_read()).unwrap_or_default()
-}
-
-/// Proposes what took down each of these services, if it was down at the start of the trouble.
-pub fn outages(job: &CheckedJob<'_>, services: &[String], symptom: &TaskSymptom<'_>) -> Vec<Candidate> {
-    let depth = &job.cluster.chain_length;
-    if depth.get() >= LONGEST_CHAIN {
-        return Vec::new();
+/// Proposes an act for each service that bears on the symptom. `spec` is the version of the job that has it.
+pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, search: &RootSearch) -> Vec<Candidate> {
+    // Any task can keep an allocation from starting or from passing its checks.
+    let is_of_group = matches!(symptom.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
+    let tasks = JobModel::of(spec).select_tasks(symptom.group, (!is_of_group).then_some(symptom.task));
+    let mut candidates = Vec::new();
+    // Before a task runs, only its templates use a service.
+    for need in services_needed(tasks).iter().filter(|need| need.is_watched || symptom.kind != TroubleKind::Start) {
+        match of_outage(job, need, symptom, search) {
+            Some(candidate) => candidates.push(candidate),
+            None => candidates.extend(of_updates(job, need, symptom)),
+        }
     }
-    depth.set(depth.get() + 1);
-    let mut candidates = Vec::from_iter(services.iter().filter_map(|service| outage(job, service, symptom)));
-    depth.set(depth.get() - 1);
-    // One act or operation can take several of the services down.
-    candidates.sort_by_cached_key(|candidate| (candidate.act.identity(), Reverse(candidate.act.index)));
+    // One act or operation can reach the task through several services.
+    candidates.sort_by_cached_key(|one| {
+        let strength = [CauseEvidence::TemplateRestart, CauseEvidence::ServiceDown].map(|evidence| one.has(evidence));
+        (one.act.identity(), Reverse((strength, one.act.index)), one.links.len())
+    });
     candidates.dedup_by_key(|candidate| candidate.act.identity());
     candidates
 }
 
-fn outage(job: &CheckedJob<'_>, service: &str, symptom: &TaskSymptom<'_>) -> Option<Candidate> {
-    let cluster = job.cluster;
-    let providers = cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), service))?;
-    let outages = providers.iter().map(|provider| Some((provider, down_since(cluster, provider, symptom.since)?)));
-    let (provider, since) = outages.collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(_, since)| since.index)?;
-    if provider.job == job.row.key || !could_miss(symptom, since) {
-        return None;
-    }
-    let mut of_provider = of_provider(cluster, provider, since);
-    let cause = decide(&mut of_provider).filter(|cause| cause.index <= symptom.since.index)?;
-    let Candidate { act, links, .. } = of_provider.into_iter().next()?;
-    // Without a restart by a template, the log shows that the task reads the service, but not that it needs it.
-    let has_restarted = symptom.reloaded.is_some_and(|at| at.is_after(act.at()) && at.is_within(REPORT_DELAY, since));
-    let candidate =
-        Candidate { links, through: Some(job_name(&provider.job)), ..Candidate::new(act, CauseEvidence::ServiceDown) };
-    Some(
-        candidate
-            .linked(CauseLink::ServiceDown { service: service.to_owned(), reader: job_name(&job.row.key) })
-            .with_if(has_restarted, CauseEvidence::TemplateRestart)
-            .with_if(!cause.is_proven(), CauseEvidence::ProviderUncertain),
-    )
+/// Returns true if a template that waits with this error waits for the service that the candidate took down.
+pub fn is_awaited(outage: &Candidate, error: &ClientError) -> bool {
+    let Some(CauseLink::ServiceDown { service, .. }) = outage.links.last() else { return false };
+    error
+        .subjects
+        .iter()
+        .flat_map(|subject| subject.split(['.', '@', '|']))
+        .any(|name| name.eq_ignore_ascii_case(service))
 }
 
-/// Returns true unless the task has shown that it works while the service is down.
+fn of_outage(
+    job: &CheckedJob<'_>,
+    need: &FacilityNeed,
+    symptom: &TaskSymptom<'_>,
+    search: &RootSearch,
+) -> Option<Candidate> {
+    let cluster = job.cluster;
+    let outage @ ProviderOutage { provider, since } = cluster.outage_at(need, symptom.since)?;
+    if !could_miss(symptom, since) || has_worked_since(job, symptom, since) {
+        return None;
+    }
+    let cause = search.cause_of(outage, Some(&job.row.key), cluster)?;
+    // The results of health checks have no start, so they show an order only if the dependency goes one way.
+    let has_failed_later =
+        symptom.since.is_after(since) || (since.or_earlier && !cluster.depends_on(&provider.job, &job.row.key));
+    if cause.act.at().is_after(symptom.since) || (cause.act.what.change == ActChange::Failed && !has_failed_later) {
+        return None;
+    }
+    if let Facility::ConsulService { .. } = need.facility {
+        // A job in any namespace could provide the service too.
+        cluster.state.depend_on(TableName::Jobs);
+    }
+    // Without a restart by a template, the log shows that the task names the service, but not that it needs it.
+    let has_restarted = need.is_watched
+        && symptom.reloaded.is_some_and(|at| at.is_after(cause.act.at()) && at.is_within(REPORT_DELAY, since));
+    let is_named = *provider.job.id == provider.offer.name
+        || cause.act.what.object == ChangedObject::Job(provider.job.clone())
+        || cause.links.iter().any(CauseLink::is_dependency);
+    let link = CauseLink::ServiceDown {
+        service: provider.offer.name.clone(),
+        reader: job_name(&job.row.key),
+        provider: (!is_named).then(|| job_name(&provider.job)),
+    };
+    Some(cause.with(CauseEvidence::ServiceDown).linked(link).with_if(has_restarted, CauseEvidence::TemplateRestart))
+}
+
+fn of_updates(job: &CheckedJob<'_>, need: &FacilityNeed, symptom: &TaskSymptom<'_>) -> Vec<Candidate> {
+    if matches!(symptom.kind, TroubleKind::Start | TroubleKind::OutOfMemory) {
+        return Vec::new();
+    }
+    let mut candidates = Vec::new();
+    for provider in job.cluster.providers(need).into_iter().filter(|provider| provider.job != job.row.key) {
+        if let Some(update) = recent_update(provider, symptom.since, job.cluster)
+            && (job.is_child() || job.row.indexes.create < update.act.index)
+            && !has_worked_since(job, symptom, update.act.at())
+        {
+            let service = provider.offer.name.clone();
+            candidates.push(update.linked(CauseLink::ProviderUpdated { service, reader: job_name(&job.row.key) }));
+        }
+    }
+    candidates
+}
+
+/// Returns true unless the task's last good run has shown that it works while the service is down.
 fn could_miss(symptom: &TaskSymptom<'_>, down: Mark) -> bool {
     match symptom.good {
-        Some(TaskRun { started, lasted: Some(lasted), .. }) => down
-            .elapsed(started)
-            .is_some_and(|before| !before.is_negative() && lasted - before < SURVIVAL_WITHOUT_SERVICE),
+        Some(TaskRun { started, lasted: Some(lasted), .. }) => {
+            down.elapsed(started).is_some_and(|before| lasted.saturating_sub(before) < SURVIVAL_WITHOUT_SERVICE)
+        }
         Some(_) => symptom.since.is_within(RECENT_CHANGE, down),
         None => true,
     }
 }
 
-/// Since when the provider had nothing that worked, if it had nothing at that moment.
-fn down_since(cluster: &ClusterView<'_>, provider: &Provider, at: Mark) -> Option<Mark> {
-    if let Some(stop) = cluster.job_removal(&provider.job)
-        && !cluster.has_seen_all_since(stop.index)
-    {
-        return Some(stop.at()).filter(|stop| !stop.is_after(at));
+/// Returns true if a run that began after this moment has succeeded, or if such an allocation has passed the checks
+/// that fail now.
+fn has_worked_since(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, moment: Mark) -> bool {
+    let owner = job.row.parent().unwrap_or_else(|| job.row.key.clone());
+    if job.cluster.health.job(&owner).runs().last_success > moment.index {
+        return true;
     }
-    let group = cluster.health.job(&provider.job).allocs.group(&provider.group);
-    let outage = group
-        .and_then(|group| group.downtime)
-        .filter(|outage| outage.until.is_none_or(|until| until.index >= at.index));
-    // A snapshot dates an outage by its last change. A group that keeps failing has been down since its failures began.
-    let failing_since = || {
-        let job = CheckedJob::new(cluster, cluster.state.job(&provider.job)?);
-        let own = job.failing_tasks().iter().filter(|failing| *failing.alloc.row.task_group == *provider.group);
-        own.map(|failing| failing.run.first).min_by_key(|first| first.time)
-    };
-    let since =
-        outage.map(|outage| if outage.from.or_earlier { failing_since().unwrap_or(outage.from) } else { outage.from });
-    provider.withdrawn.or(since).filter(|since| !since.is_after(at))
-}
-
-fn of_provider<'e>(cluster: &'e ClusterView<'e>, provider: &Provider, since: Mark) -> Vec<Candidate> {
-    let Provider { job: key, group, .. } = provider;
-    let Some(row) = cluster.state.job(key).filter(|job| !job.stop) else {
-        return Vec::from_iter(cluster.job_removal(key).map(super::of_state));
-    };
-    let job = &CheckedJob::new(cluster, row);
-    if provider.withdrawn.is_some() || job.group(group).is_some_and(|group| group.count == 0) {
-        let history = job.history();
-        let version = history.changes(group, FieldClass::Availability, since.index).next();
-        return Vec::from_iter(version.map(|version| super::of_state(version.act())));
-    }
-    if let Some(&failing) = job.failing_tasks().iter().find(|failing| *failing.alloc.row.task_group == **group) {
-        let candidates = tasks::of_failure(job, failing);
-        if candidates.iter().any(Candidate::is_suspect) {
-            return candidates;
-        }
-        let failure = cluster.event(failing.run.first, ChangedObject::Job(key.clone()), ActChange::Failed);
-        return vec![super::of_state(failure).with_if(failing.run.first.or_earlier, CauseEvidence::UnseenActs)];
-    }
-    if job.tracked.unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) {
-        return placement::of_job(job);
-    }
-    let allocs = job.all_allocs(group);
-    let mut live = allocs.iter().filter(|alloc| !alloc.row.is_terminal());
-    if let Some(candidates) = live.find_map(|alloc| tasks::of_template(job, *alloc)) {
-        return candidates;
-    }
-    let lost = allocs.iter().filter(|alloc| alloc.row.indexes.modify >= since.index);
-    lost.flat_map(|alloc| placement::displacement(cluster, *alloc, since.index)).collect()
+    let mut later =
+        job.allocs().filter(|alloc| *alloc.row.task_group == *symptom.group && alloc.tracked.placed.is_after(moment));
+    symptom.kind == TroubleKind::Unhealthy
+        && job.needs().group(symptom.group).is_some_and(|group| group.is_judged_by_checks)
+        && later.any(|alloc| alloc.is_healthy() == Some(true))
 }

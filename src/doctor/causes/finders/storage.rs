@@ -1,19 +1,103 @@
 //! Proposes the acts by which a volume cannot be used.
 
+use std::collections::BTreeMap;
+
 use super::placement;
+use super::providers::{RootSearch, recent_update};
+use crate::acts::job_name;
+use crate::acts::storage::ClaimState;
 use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
+use crate::doctor::cluster::storage::{missing_part, parts_of};
 use crate::doctor::cluster::tracker::storage::TrackedClaim;
 use crate::doctor::cluster::view::ClusterView;
+use crate::fsm::csi::Plugin;
 use crate::fsm::id::Id;
-use crate::fsm::table::{RowKey, TableName};
+use crate::fsm::table::{RowKey, TableName, global};
+use crate::health::Mark;
 use crate::health::acts::ActTarget;
+use crate::model::dependencies::Facility;
 use crate::model::needs::GroupNeeds;
+use crate::types::JobKey;
 
-/// Proposes what ended the allocation that still holds a claim.
-pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedClaim) -> Vec<Candidate> {
+/// Proposes what took down the jobs of a part of a plugin, if all of them are down now.
+fn of_part<'e>(cluster: &'e ClusterView<'e>, part: Facility, user: Option<&JobKey>) -> Option<Candidate> {
+    RootSearch::default().cause_of(cluster.outage_at(&part.into(), cluster.now)?, user, cluster)
+}
+
+/// Proposes what happened to the jobs of a plugin that has been unhealthy since that moment.
+pub fn of_plugin<'e>(cluster: &'e ClusterView<'e>, plugin: &Plugin, since: Mark) -> Vec<Candidate> {
+    let part = missing_part(plugin);
+    if let Some(cause) = part.clone().and_then(|part| of_part(cluster, part, None))
+        && !cause.act.at().is_after(since)
+    {
+        return vec![cause.with(CauseEvidence::SetState)];
+    }
+    let parts = parts_of(&plugin.id).into_iter().zip([&plugin.controllers, &plugin.nodes]);
+    let unhealthy =
+        parts.filter(|(own, half)| Some(own) == part.as_ref() || half.infos.values().any(|info| !info.healthy));
+    let providers = unhealthy.flat_map(|(part, _)| cluster.providers(&part.into()));
+    let mut updates = Vec::from_iter(providers.filter_map(|provider| recent_update(provider, since, cluster)));
+    updates.dedup_by(|a, b| a.act.is_same(&b.act));
+    updates
+}
+
+/// Proposes what had taken down the plugins of a group's volumes by that moment.
+pub fn of_mounts(job: &CheckedJob<'_>, group: &str, since: Mark) -> Vec<Candidate> {
+    let cluster = job.cluster;
+    let mut candidates = Vec::<Candidate>::new();
+    let volumes = csi_volumes(job, group).into_iter().filter_map(|key| cluster.csi_volume(&key));
+    for (id, volume) in BTreeMap::from_iter(volumes.map(|volume| (&*volume.plugin_id, volume))) {
+        // Nomad deletes a plugin together with the last of its jobs.
+        let plugin = cluster.plugin_of(volume);
+        let Some(part) = plugin.map_or(Some(Facility::NodePlugin(id.to_owned())), missing_part) else { continue };
+        let causes = match plugin.zip(cluster.tracker.storage.unhealthy_plugins.get(&global(id))) {
+            Some((plugin, unhealthy_since)) => of_plugin(cluster, plugin, *unhealthy_since),
+            None => Vec::from_iter(of_part(cluster, part, Some(&job.row.key))),
+        };
+        for mut cause in causes.into_iter().filter(|cause| !cause.act.at().is_after(since)) {
+            // The act has set the state of the plugin, and not that of the job.
+            cause.evidence.remove(&CauseEvidence::SetState);
+            let is_uncertain = cause.has(CauseEvidence::ProviderUpdated);
+            let link = CauseLink::PluginDown { plugin: id.to_owned(), user: job_name(&job.row.key) };
+            candidates.push(
+                cause
+                    .with(CauseEvidence::PluginDown)
+                    .with_if(is_uncertain, CauseEvidence::ProviderUncertain)
+                    .linked(link),
+            );
+        }
+    }
+    candidates
+}
+
+/// Proposes what keeps a claim from being released. If that is the controller, the holder's end only came before.
+pub fn of_claim<'e>(
+    cluster: &'e ClusterView<'e>,
+    volume: &RowKey,
+    holder: &Id,
+    claim: &TrackedClaim,
+) -> Vec<Candidate> {
+    let mut candidates = end_of_holder(cluster, holder, claim);
+    if cluster.release_step(volume, holder, claim) == Some(ClaimState::NodeDetached)
+        && let Some(plugin) = cluster.csi_volume(volume).and_then(|volume| cluster.plugin_of(volume))
+        && plugin.controller_required
+    {
+        candidates.iter_mut().for_each(|candidate| candidate.add(CauseEvidence::HeldByController));
+        if let Some(cause) = of_part(cluster, Facility::Controller(plugin.id.to_string()), None) {
+            candidates.retain(|known| !known.act.is_same(&cause.act));
+            let link =
+                CauseLink::PluginDown { plugin: plugin.id.to_string(), user: format!("volume {}", job_name(volume)) };
+            candidates.push(cause.with(CauseEvidence::SetState).linked(link));
+        }
+    }
+    candidates
+}
+
+fn end_of_holder<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedClaim) -> Vec<Candidate> {
     let (Some(job), Some(ended)) = (&claim.job, claim.ended) else { return Vec::new() };
     // The job may have been registered again since.
     let acts = cluster.health.acts.on(&ActTarget::Job(job.clone())).iter().filter(|act| act.is_deletion);
@@ -26,15 +110,26 @@ pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedCl
     cluster.alloc(holder).map(|alloc| placement::displacement(cluster, alloc, ended.index)).unwrap_or_default()
 }
 
-/// Proposes the deletion of a volume that the group asks for, and the end of an allocation that still claims one.
+/// Proposes the deletion of a volume that the group asks for, and what has broken its claims or its plugin.
 pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds) -> Vec<Candidate> {
     let cluster = job.cluster;
     let deletion = deleted_sticky_volume(job, &needs.name).or_else(|| deleted_volume(job, needs));
     let mut candidates = Vec::from_iter(deletion.map(|act| Candidate::new(act, CauseEvidence::RemovedNeed)));
     for volume in csi_volumes(job, &needs.name) {
         candidates.extend(
-            cluster.tracker.storage.claims(&volume).flat_map(|(holder, claim)| of_claim(cluster, holder, claim)),
+            cluster
+                .tracker
+                .storage
+                .claims(&volume)
+                .flat_map(|(holder, claim)| of_claim(cluster, &volume, holder, claim)),
         );
+    }
+    for cause in of_mounts(job, &needs.name, cluster.now) {
+        // The scheduler refuses every node for such a volume, which decides the matter only if one would fit otherwise.
+        let would_fit = cluster.nodes().any(|node| node.takes_work() && needs.may_fit(node.tracked));
+        if would_fit && !candidates.iter().any(|known| known.act.is_same(&cause.act)) {
+            candidates.push(cause.with(CauseEvidence::RemovedNeed));
+        }
     }
     candidates
 }

@@ -3,7 +3,8 @@
 
 use std::rc::Rc;
 
-use super::{hosts, placement, services, updates, variables};
+use super::providers::RootSearch;
+use super::{hosts, placement, services, storage, updates, variables};
 use crate::acts::tasks::TaskFailure;
 use crate::acts::trouble::Trouble;
 use crate::doctor::causes::candidate::Candidate;
@@ -89,7 +90,7 @@ impl<'s> TaskSymptom<'s> {
     }
 }
 
-pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>) -> Vec<Candidate> {
+pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &RootSearch) -> Vec<Candidate> {
     let failing = first_like(job, latest);
     let FailingTask { alloc, task, run } = failing;
     let symptom = TaskSymptom {
@@ -104,11 +105,14 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>) -> Vec<Cand
     if !symptom.is_external() {
         hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
         candidates.extend(hosts::broken_driver(job, failing, &symptom));
-        for candidate in of_inputs(job, failing, &symptom, doubtful_since) {
+        for candidate in of_inputs(job, failing, &symptom, doubtful_since, search) {
             if !candidates.iter().any(|known| known.act.is_same(&candidate.act)) {
                 candidates.push(candidate);
             }
         }
+    }
+    if matches!(&run.failure, TaskFailure::Start { step, .. } if step == "setup failure") {
+        candidates.extend(storage::of_mounts(job, symptom.group, symptom.since));
     }
     if !run.follows_steady_run() {
         add_trigger(job, alloc, &symptom, &mut candidates);
@@ -122,6 +126,7 @@ fn of_inputs<'e>(
     failing: FailingTask<'e>,
     symptom: &TaskSymptom<'_>,
     doubtful_since: Option<Index>,
+    search: &RootSearch,
 ) -> Vec<Candidate> {
     if symptom.error.as_ref().is_some_and(|error| error.kind.is_outside_fault()) {
         return Vec::new();
@@ -138,11 +143,7 @@ fn of_inputs<'e>(
         let ran_at_first = symptom.reloaded.is_some() && first_attempt >= FIRST_ATTEMPT;
         let writes = variables::of_task(job, &spec, symptom, is_suspect);
         candidates.extend(writes.into_iter().map(|write| write.with_if(ran_at_first, CauseEvidence::RanAtFirst)));
-        candidates.extend(services::outages(
-            job,
-            &services::services_read(&spec, symptom.group, symptom.task),
-            symptom,
-        ));
+        candidates.extend(services::of_task(job, &spec, symptom, search));
     }
     if let Some(at) = failing.run.signalled {
         let change = ActChange::Signalled { task: symptom.task.to_owned() };
@@ -231,15 +232,16 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
     {
         let is_suspect = |write| symptom.may_follow(write, doubtful_since.or(last_success));
         candidates.extend(variables::of_task(job, spec, &symptom, is_suspect));
+        candidates.extend(services::of_task(job, spec, &symptom, &RootSearch::default()));
     }
     candidates
 }
 
 /// Proposes acts for an allocation that does not start, or does not become healthy, although none of its tasks fails.
-pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) -> Vec<Candidate> {
+pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark, search: &RootSearch) -> Vec<Candidate> {
     let group = &*alloc.row.task_group;
     let tasks = &alloc.tracked.tasks;
-    if let Some(candidates) = of_template(job, alloc) {
+    if let Some(candidates) = of_template(job, alloc, search) {
         return candidates;
     }
     if let Some(previous) = job.cluster.alloc(&alloc.row.previous)
@@ -259,8 +261,10 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) 
     let symptom = TaskSymptom { good, ..TaskSymptom::new(group, &task.name, since, kind) };
     let mut candidates = updates::of_task(job, alloc, &symptom).candidates;
     hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
-    let read = Vec::from_iter(tasks.iter().flat_map(|task| services::services_read(&spec, group, &task.name)));
-    candidates.extend(services::outages(job, &read, &symptom));
+    candidates.extend(services::of_task(job, &spec, &symptom, search));
+    if kind == TroubleKind::SlowStart && !alloc.tracked.has_run {
+        candidates.extend(storage::of_mounts(job, group, since));
+    }
     // A drain or a lost node does not make a start slow, but it explains why the group needed one.
     if let (TroubleKind::SlowStart, Some(previous)) = (kind, job.cluster.alloc(&alloc.row.previous)) {
         let eviction = placement::eviction(job.cluster, previous, alloc.tracked.placed.index);
@@ -270,7 +274,7 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) 
 }
 
 /// Proposes acts for a template that lacks a value. It returns `None` if no template of the allocation waits.
-pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<Vec<Candidate>> {
+pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, search: &RootSearch) -> Option<Vec<Candidate>> {
     let waits = alloc.tracked.tasks.iter().filter_map(|task| Some((task, task.waiting.as_deref()?)));
     let (task, wait) = waits.min_by_key(|(_, wait)| wait.since.index)?;
     let symptom = TaskSymptom {
@@ -280,6 +284,10 @@ pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<
     };
     let mut candidates = updates::of_task(job, alloc, &symptom).candidates;
     candidates.extend(variables::denials(job, &symptom));
+    if let (Some(spec), Some(error)) = (job.spec_of(alloc), &symptom.error) {
+        let outages = services::of_task(job, &spec, &symptom, search);
+        candidates.extend(outages.into_iter().filter(|outage| services::is_awaited(outage, error)));
+    }
     add_trigger(job, alloc, &symptom, &mut candidates);
     Some(candidates)
 }

@@ -98,3 +98,9 @@ fn nodes_that_go_down_in_one_minute_need_more_in_common() {
     assert_eq!(nodes(["default"; 3], ["r1", "r2", "r3"]), "n0 | n1 | n2");
     assert_eq!(nodes(["web"; 3], ["r1", "r2", "r3"]), "n0 n1 n2");
 }
+
+#[test]
+fn jobs_that_exit_with_1_after_their_own_updates_stay_apart() {
+    let problems = ["a", "b", "c", "d"].map(|job| deployed(job, job, "birch", EXIT, &[NotWorkedSince]));
+    assert_eq!(incidents(problems.into()), "a | b | c | d");
+}

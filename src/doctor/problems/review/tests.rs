@@ -27,7 +27,7 @@ fn untouched_jobs_with_the_same_failure_speak_against_an_update() {
         (refusal, &[NamedInError], &["alder"], Some(Suspected)),
         (EXIT, &[OldVersionStarts], &["alder", "alder"], Some(Proven)),
         (EXIT, &[OldVersionStarts], &["birch"], Some(Suspected)),
-        (EXIT, &[OldVersionStarts], &["birch", "birch"], None),
+        (EXIT, &[OldVersionStarts], &["birch", "birch"], Some(Suspected)),
         (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["alder"], Some(Suspected)),
         (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["birch"], None),
     ];

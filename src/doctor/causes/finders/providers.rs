@@ -1,0 +1,136 @@
+//! Follows a symptom to a job that provides a service or a plugin, and proposes what happened to that job.
+//!
+//! The provider's trouble is explained like any other, so the search goes on through its own providers to the root.
+
+use std::cell::RefCell;
+
+use foldhash::HashMap;
+
+use super::{placement, tasks};
+use crate::acts::job_name;
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::decision::decide;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::focus::ChangeFocus;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::Mark;
+use crate::health::graph::{Provider, ProviderOutage};
+use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_PROVIDER_UPDATE};
+use crate::model::dependencies::Facility;
+use crate::model::fields::FieldClass;
+use crate::model::fields::suspects::SuspectFields;
+use crate::types::JobKey;
+
+/// This bounds the depth of the recursion.
+const LONGEST_CHAIN: usize = 12;
+
+/// The search for the cause of one symptom. It explains each provider once, however many paths lead there.
+#[derive(Default)]
+pub struct RootSearch {
+    explained: RefCell<HashMap<(JobKey, Facility), Option<Candidate>>>,
+}
+
+impl RootSearch {
+    /// Proposes what took a provider down, without any evidence that this matters to `user`.
+    pub fn cause_of<'e>(
+        &self,
+        outage: ProviderOutage<'_>,
+        user: Option<&JobKey>,
+        cluster: &'e ClusterView<'e>,
+    ) -> Option<Candidate> {
+        let Provider { job, offer, .. } = outage.provider;
+        let length = cluster.chain.borrow().len();
+        if user == Some(job) || length >= LONGEST_CHAIN || cluster.chain.borrow().contains(job) {
+            return None;
+        }
+        let key = (job.clone(), offer.facility.clone());
+        if let Some(known) = self.explained.borrow().get(&key) {
+            return known.clone();
+        }
+        cluster.chain.borrow_mut().push(user.unwrap_or(job).clone());
+        let mut candidates = self.candidates(outage, cluster);
+        cluster.chain.borrow_mut().pop();
+        let found =
+            decide(&mut candidates).zip(candidates.into_iter().next()).map(|(cause, Candidate { act, links, .. })| {
+                Candidate { links, through: Some(job_name(job)), ..act.into() }
+                    .with_if(!cause.is_proven(), CauseEvidence::ProviderUncertain)
+            });
+        self.explained.borrow_mut().insert(key, found.clone());
+        found
+    }
+
+    fn candidates<'e>(&self, outage: ProviderOutage<'_>, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
+        let ProviderOutage { provider, since } = outage;
+        let group = &*provider.offer.group;
+        let Some(row) = cluster.state.job(&provider.job).filter(|job| !job.stop) else {
+            return Vec::from_iter(cluster.job_removal(&provider.job).map(super::of_state));
+        };
+        let job = &CheckedJob::new(cluster, row);
+        let history = job.history();
+        if provider.withdrawn.is_some() {
+            return Vec::from_iter(history.current_at(since.index).map(|version| super::of_state(version.act())));
+        }
+        if job.group(group).is_some_and(|group| group.count == 0) {
+            let version = history.changes(group, FieldClass::Count, since.index).next();
+            return Vec::from_iter(version.map(|version| super::of_state(version.act())));
+        }
+        let is_own = |alloc: &CheckedAlloc<'_>| *alloc.row.task_group == *group;
+        if let Some(&failing) = job.failing_tasks().iter().find(|failing| is_own(&failing.alloc)) {
+            return or_failure(tasks::of_failure(job, failing, self), job, failing.run.first);
+        }
+        if job.tracked.unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) {
+            return or_failure(placement::of_job(job), job, since);
+        }
+        let allocs = job.all_allocs(group);
+        let mut live = allocs.iter().filter(|alloc| !alloc.row.is_terminal());
+        if let Some(candidates) = live.find_map(|alloc| tasks::of_template(job, *alloc, self)) {
+            return or_failure(candidates, job, since);
+        }
+        if let Some(alloc) = job.failing_checks().chain(job.unhealthy()).find(is_own) {
+            let since = alloc.tracked.failing_checks_since(cluster.now);
+            return or_failure(tasks::of_delay(job, alloc, since, self), job, since);
+        }
+        if let Some(missing) =
+            job.all_missing_registrations().into_iter().rfind(|one| one.service == provider.offer.name)
+        {
+            return or_failure(Vec::from_iter(missing.deletion.map(super::of_state)), job, since);
+        }
+        let lost = allocs.iter().filter(|alloc| alloc.row.indexes.modify >= since.index);
+        lost.flat_map(|alloc| placement::displacement(cluster, *alloc, since.index)).collect()
+    }
+}
+
+/// If no act explains the trouble of a provider, that trouble itself is the root.
+fn or_failure(candidates: Vec<Candidate>, provider: &CheckedJob<'_>, since: Mark) -> Vec<Candidate> {
+    if candidates.iter().any(Candidate::is_suspect) {
+        return candidates;
+    }
+    let failure = provider.cluster.event(since, ChangedObject::Job(provider.row.key.clone()), ActChange::Failed);
+    vec![super::of_state(failure).with_if(since.or_earlier, CauseEvidence::UnseenActs)]
+}
+
+/// Proposes the last update of a provider, if it reached an allocation shortly before a symptom that began at `since`.
+pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterView<'e>) -> Option<Candidate> {
+    let job = CheckedJob::new(cluster, cluster.state.job(&provider.job).filter(|job| job.version > 0 && !job.stop)?);
+    // If only a bound is known, the symptom may have begun much closer to the update.
+    let limit = if since.or_earlier { RECENT_CHANGE } else { SOON_AFTER_PROVIDER_UPDATE };
+    if provider.withdrawn.is_some() || !since.is_within(RECENT_CHANGE, job.tracked.submitted) {
+        return None;
+    }
+    let group = &*provider.offer.group;
+    let history = job.history();
+    let version = history.changes(group, FieldClass::Execution, since.index).find(|one| since.is_after(one.at()))?;
+    let is_rollout = |alloc: &CheckedAlloc<'_>| {
+        let is_recent = |at: Mark| since.is_after(at) && since.is_within(limit, at);
+        let replaces_older = cluster.alloc(&alloc.row.previous).is_some_and(|old| old.version() < version.number());
+        alloc.version() >= version.number()
+            && (is_recent(version.at()) || (replaces_older && is_recent(alloc.tracked.placed)))
+    };
+    if version.number() == 0 || !job.allocs().any(|alloc| *alloc.row.task_group == *group && is_rollout(&alloc)) {
+        return None;
+    }
+    let act = ChangeFocus::on(group, SuspectFields::Usual).act(version);
+    Some(Candidate { through: Some(job_name(&provider.job)), ..Candidate::new(act, CauseEvidence::ProviderUpdated) })
+}
