@@ -8,6 +8,8 @@
 //! 4. `prerequisites.rs` makes a hint of a repair while the problems show that something which it needs is broken.
 //! 5. `withdrawal.rs` removes a repair that the other problems refute, or that an older release chose.
 //!
+//! `services.rs` adds the advice on registrations, which competes with no other.
+//!
 //! The advice is worked out anew whenever its inputs change, so it never outlasts the state that supported it.
 
 mod decision;
@@ -16,6 +18,7 @@ mod eligibility;
 mod precautions;
 mod prerequisites;
 mod revert;
+mod services;
 mod situation;
 mod stalled;
 mod steps;
@@ -33,12 +36,13 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::dependencies::DependencyId;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::DependentRepair;
+use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::types::JobKey;
 use decision::Advice;
+use prerequisites::RepairNeeds;
 pub(super) use prerequisites::recoveries;
 use situation::JobSituation;
 use steps::{CommandScope, RepairStep};
@@ -76,7 +80,11 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
         CheckTarget::Job(key) => {
             cluster.take_recheck();
             advise_on_job(key, problems, cluster, &mut inputs);
+            problems.iter_mut().for_each(|problem| services::add_hints(key, problem, cluster));
             inputs.expires = cluster.take_recheck();
+        }
+        CheckTarget::Row(TableName::ServiceRegistrations, key) => {
+            problems.iter_mut().for_each(|problem| services::add_deletion(key, problem, cluster));
         }
         _ => {}
     }
@@ -93,7 +101,7 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
         return;
     }
     let scope = CommandScope { region: &cluster.region(), job: &JobKey::new("", "") };
-    problem.take_advice(&Advice { repair, hints: Vec::new() }, &BTreeSet::new(), scope);
+    problem.take_advice(&Advice { repair, hints: Vec::new() }, &RepairNeeds::default(), scope);
 }
 
 fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
@@ -121,13 +129,22 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
 }
 
 impl Problem {
-    fn take_advice(&mut self, advice: &Advice, needs: &BTreeSet<DependencyId>, scope: CommandScope<'_>) {
+    fn take_advice(&mut self, advice: &Advice, needs: &RepairNeeds, scope: CommandScope<'_>) {
         self.repair = advice.repair.as_ref().map(|step| step.repair(scope));
         self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
         self.hints = advice.hints.iter().map(|hint| hint.words(scope)).collect();
-        if let (Some(repair), Some(basis), false) = (self.repair.clone(), self.links.repair_basis, needs.is_empty()) {
+        if let (Some(repair), Some(basis), false) =
+            (self.repair.clone(), self.links.repair_basis, *needs == RepairNeeds::default())
+        {
             let replaces_working = advice.repair.as_ref().is_some_and(RepairStep::replaces_working);
-            let dependent = DependentRepair { replaces_working, repair, basis, needs: needs.clone(), hint: None };
+            let dependent = DependentRepair {
+                replaces_working,
+                repair,
+                basis,
+                needs: needs.all.clone(),
+                choices: needs.choices.clone(),
+                hint: None,
+            };
             self.links.dependent_repair = Some(Box::new(dependent));
         }
     }

@@ -14,25 +14,32 @@ use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::errors::{ErrorKind, FailedStep, FailureReason, host, registry_of};
-use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::problems::dependencies::{Dependency, DependencyId};
 use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::problem::Problem;
-use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
+use crate::model::dependencies::{FacilityNeed, services_needed};
 use crate::model::templates::{InputKind, TemplateModel};
 use crate::model::{JobModel, TaskModel};
 
+#[derive(Default, PartialEq)]
+pub struct RepairNeeds {
+    pub all: BTreeSet<DependencyId>,
+    /// One of each of these sets must work.
+    pub choices: BTreeSet<BTreeSet<DependencyId>>,
+}
+
 /// Returns what the tasks that a repair starts will need.
-pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> BTreeSet<DependencyId> {
+pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> RepairNeeds {
     let spec = match step {
         RepairStep::ResumeScheduler | RepairStep::AcceptRegistrations => None,
         RepairStep::Revert(revert) if !revert.starts_tasks => None,
         RepairStep::Revert(revert) => job.version(revert.version).and_then(|old| job.cluster.stored.version(old)),
         _ => job.cluster.stored.job(job.row.origin),
     };
-    let Some(spec) = spec else { return BTreeSet::new() };
+    let Some(spec) = spec else { return RepairNeeds::default() };
     let mut needs = symptoms.failing_dependencies();
     // A client soon deletes an image that no task uses, and a replacement can get a node that never had it.
     let may_reuse_images = matches!(step, RepairStep::Revert(revert) if !revert.replaces_working)
@@ -43,10 +50,20 @@ pub fn needs_of(step: &RepairStep, job: &CheckedJob<'_>, symptoms: &JobSymptoms<
             needs.extend(registry_for(task));
         }
         needs.extend(systems_of(task));
-        let services = task.services_read();
-        needs.extend(services.iter().filter_map(|service| only_provider(job, service)));
     }
-    needs.iter().map(Dependency::id).collect()
+    let volumes = job.row.groups.iter().flat_map(|group| csi_volumes(job, &group.name));
+    needs.extend(
+        volumes.filter_map(|key| Some(Dependency::Plugin(job.cluster.csi_volume(&key)?.plugin_id.to_string()))),
+    );
+    let mut needs = RepairNeeds { all: needs.iter().map(Dependency::id).collect(), choices: BTreeSet::new() };
+    for providers in services_needed(JobModel::of(&spec).tasks()).iter().map(|need| providers_of(need, job)) {
+        if providers.len() > 1 {
+            needs.choices.insert(providers);
+        } else {
+            needs.all.extend(providers);
+        }
+    }
+    needs
 }
 
 fn registry_for(task: TaskModel<'_>) -> Option<Dependency> {
@@ -68,11 +85,15 @@ fn systems_of(task: TaskModel<'_>) -> Vec<Dependency> {
     systems
 }
 
-fn only_provider(job: &CheckedJob<'_>, service: &str) -> Option<Dependency> {
-    let providers = job.cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), service))?;
-    let jobs = BTreeSet::from_iter(providers.iter().filter(|one| one.withdrawn.is_none()).map(|one| &one.job));
-    let [provider] = Vec::from_iter(jobs)[..] else { return None };
-    (*provider != job.row.key).then(|| Dependency::Job(provider.clone()))
+/// Returns the jobs that can provide a service, unless the job that needs it is one of them.
+fn providers_of(need: &FacilityNeed, job: &CheckedJob<'_>) -> BTreeSet<DependencyId> {
+    let mut providers = job.cluster.providers(need);
+    let state = job.cluster.state.untraced();
+    providers.retain(|one| one.withdrawn.is_none() && state.job(&one.job).is_some_and(|row| !row.stop));
+    if providers.iter().any(|provider| provider.job == job.row.key) {
+        return BTreeSet::new();
+    }
+    providers.iter().map(|provider| Dependency::Job(provider.job.clone()).id()).collect()
 }
 
 /// What the problems show of one dependency.
@@ -116,7 +137,7 @@ impl DependencyState {
     fn failures_against(&self, problem: &Problem) -> Vec<&DependencyFailure> {
         let (job, own) = (problem.object_name(), Dependency::Job(problem.object_key()).id());
         let is_current = |failure: &&DependencyFailure| {
-            // If two jobs read each other's services, one of them must be repaired first.
+            // If jobs need each other in a cycle, one of them must be repaired first.
             let is_mutual = matches!(self.dependency, Dependency::Job(_)) && failure.needs.contains(&own);
             let is_recent = |last: Mark| {
                 !has_come_since(self.recovery.as_ref(), last) && problem.since.is_within(RECENT_CHANGE, last)
@@ -146,7 +167,7 @@ impl DependencyState {
             return None;
         }
         let (first, jobs) = (self.dependency.words(), NameList::of(failures.iter().map(|one| one.job.clone())));
-        Some(if matches!(self.dependency, Dependency::Job(_)) {
+        Some(if matches!(self.dependency, Dependency::Job(_) | Dependency::Plugin(_)) {
             format!("{first} is down, and must work again first. Then run `{command}`.")
         } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {
             format!("{first} has refused the login of {jobs}. If it accepts the login of {job}, run `{command}`.")
@@ -171,7 +192,33 @@ impl DependencyStates {
             states.note_pulls(problem);
             states.note_missing_images(problem);
         }
+        for plugin in problems.iter().filter(|one| one.object_kind == ProblemObject::Plugin && one.is_open_error()) {
+            let failure = DependencyFailure {
+                job: plugin.object_name(),
+                last_attempt: None,
+                refused_since: None,
+                needs: BTreeSet::new(),
+            };
+            states.entry(Dependency::Plugin(plugin.object.clone())).failures.push(failure);
+        }
+        states.add_indirect_needs();
         states
+    }
+
+    /// Adds to the needs of each failing job what its failing providers need, so that a cycle of any length shows.
+    fn add_indirect_needs(&mut self) {
+        let jobs = self.0.iter().filter(|(_, state)| matches!(state.dependency, Dependency::Job(_)));
+        let direct = BTreeMap::from_iter(jobs.map(|(id, state)| {
+            (id.clone(), Vec::from_iter(state.failures.iter().flat_map(|failure| failure.needs.iter().cloned())))
+        }));
+        for failure in self.0.values_mut().flat_map(|state| &mut state.failures) {
+            let mut unvisited = Vec::from_iter(failure.needs.iter().filter_map(|id| direct.get(id)).flatten());
+            while let Some(id) = unvisited.pop() {
+                if failure.needs.insert(id.clone()) {
+                    unvisited.extend(direct.get(id).into_iter().flatten());
+                }
+            }
+        }
     }
 
     fn entry(&mut self, dependency: Dependency) -> &mut DependencyState {
@@ -181,7 +228,9 @@ impl DependencyStates {
 
     fn note_failures(&mut self, problem: &Problem) {
         let failure = |last_attempt, refused_since| {
-            let needs = problem.links.dependent_repair.as_ref().map(|repair| repair.needs.clone()).unwrap_or_default();
+            let repairs = problem.links.dependent_repair.iter();
+            let needs =
+                repairs.flat_map(|repair| repair.choices.iter().flatten().chain(&repair.needs)).cloned().collect();
             DependencyFailure { job: problem.object_name(), last_attempt, refused_since, needs }
         };
         if problem.outage {
@@ -257,8 +306,9 @@ pub fn apply(problems: &mut [Problem]) {
     let states = DependencyStates::of(problems);
     for problem in problems.iter_mut().filter(|problem| problem.open) {
         let Some(dependent) = problem.links.dependent_repair.as_deref() else { continue };
-        let mut needed = dependent.needs.iter().filter_map(|id| states.0.get(id));
-        let hint = needed.find_map(|state| state.hint_for(problem, &dependent.repair.command));
+        let hint_for = |id| states.0.get(id)?.hint_for(problem, &dependent.repair.command);
+        let without_choice = dependent.choices.iter().filter(|choice| choice.iter().all(|id| hint_for(id).is_some()));
+        let hint = dependent.needs.iter().chain(without_choice.flatten()).find_map(hint_for);
         let Some(dependent) = problem.links.dependent_repair.as_deref_mut() else { continue };
         if let Some(outdated) = dependent.hint.take() {
             problem.hints.retain(|hint| *hint != outdated);

@@ -19,7 +19,7 @@ use crate::doctor::problems::facts::StageFacts;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
-use crate::health::services::Provider;
+use crate::health::graph::Provider;
 use crate::model::statuses::{HasJobType, JobType};
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -109,13 +109,13 @@ enum LostInput<'e> {
 
 impl<'e> LostInput<'e> {
     fn lost_through(cause: &ProblemCause, job: &'e CheckedJob<'e>) -> Option<Self> {
-        let service = cause.links.iter().rfind(|link| matches!(link, CauseLink::ServiceDown { .. }));
+        let service = cause.links.iter().rfind(|link| link.is_dependency());
         match (service, &cause.act.as_ref()?.object) {
             (Some(CauseLink::ServiceDown { service, .. }), _) => {
-                let providers =
-                    job.cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), &**service))?;
+                let needs = job.cluster.stored.named_services(job.row.origin);
+                let providers = needs.iter().flat_map(|need| job.cluster.providers(need));
                 let is_blamed = |provider: &&Provider| cause.through.as_ref() == Some(&job_name(&provider.job));
-                providers.iter().find(is_blamed).map(LostInput::Service)
+                providers.filter(|provider| provider.offer.name == *service).find(is_blamed).map(LostInput::Service)
             }
             (_, ChangedObject::Variable(key)) => Some(LostInput::Variable(key.clone())),
             _ => None,
@@ -140,7 +140,7 @@ impl<'e> LostInput<'e> {
             }
             LostInput::Service(provider) => {
                 let job = CheckedJob::new(cluster, cluster.state.job(&provider.job)?);
-                let group = job.tracked.allocs.group(&provider.group)?;
+                let group = job.tracked.allocs.group(&provider.offer.group)?;
                 let works = provider.withdrawn.is_none() && group.count.working > 0 && job.failing_tasks().is_empty();
                 group.downtime?.until.filter(|_| works)
             }

@@ -1,4 +1,4 @@
-//! The other job whose stop is the proven cause of a job's trouble.
+//! The other job whose stop took away a service or a plugin that a failing job needs.
 
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
@@ -28,7 +28,7 @@ pub enum JobStart {
 impl StoppedJob {
     /// Returns `None` if the job has been started again.
     pub fn of(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> Option<Self> {
-        let mut causes = symptoms.causes().filter(|cause| cause.is_proven() && cause.through.is_some());
+        let mut causes = symptoms.causes().filter(|cause| cause.through.is_some());
         job.cluster.state.as_far_as_known(|| causes.find_map(|cause| StoppedJob::by(cause, job, inputs)))
     }
 

@@ -5,6 +5,7 @@ use raftscope::doctor::RepairKind;
 use serde_json::{Value, json};
 
 use crate::agent::{Agent, eventually, stdout_of, text};
+use crate::fleet::clients::Connection;
 
 /// The name of the second client. Only the job that loses it runs there.
 pub const DRAINED_NODE: &str = "edge";
@@ -45,6 +46,14 @@ pub fn repaired_by(kind: RepairKind) -> &'static [Fault] {
         RepairKind::ResumeDeployment => const { &[fault("shop", "paused", pause_its_deployment)] },
         RepairKind::PromoteDeployment => const { &[fault("shop", "canary", deploy_a_canary)] },
         RepairKind::ResumeScheduler => const { &[fault("default", "waiting", pause_the_scheduler)] },
+        RepairKind::DeleteService => {
+            const {
+                &[Fault {
+                    has_recovered: |job| job.get("/services").as_array().is_none_or(Vec::is_empty) && job.works(),
+                    ..fault("shop", "sessions", leave_a_registration)
+                }]
+            }
+        }
         RepairKind::Reconcile => {
             const {
                 &[Fault {
@@ -277,6 +286,24 @@ fn stop_its_service(job: &TestJob<'_>) {
     nomad(job.agent, "job stop -detach database");
     job.wait_for_failures(2);
     database.start(&spec);
+}
+
+/// This version of Nomad deletes the registrations of an ended allocation, so the test sends one that arrives too late.
+fn leave_a_registration(job: &TestJob<'_>) {
+    job.start(&job.spec(SLEEP));
+    let alloc = job.allocs().remove(0);
+    let id = text(&alloc, "ID");
+    nomad(job.agent, &format!("alloc stop -detach -namespace={} {id}", job.namespace));
+    wait_until("the allocation has ended", || {
+        job.allocs().iter().any(|own| own["ClientStatus"] == "complete") && job.works()
+    });
+    let service = json!({
+        "ID": format!("_nomad-task-{id}-group-app-{}-http", job.id), "ServiceName": job.id, "Namespace": job.namespace,
+        "JobID": job.id, "AllocID": id, "NodeID": alloc["NodeID"], "Address": "192.0.2.1", "Port": 8080,
+    });
+    let secret = std::fs::read_to_string(job.agent.path("data/client/secret-id")).unwrap();
+    let mut client = Connection::of_registered_node(job.agent.ports.rpc, secret.trim());
+    client.call("ServiceRegistration.Upsert", json!({"Services": [service]})).unwrap();
 }
 
 fn pause_its_deployment(job: &TestJob<'_>) {

@@ -6,6 +6,7 @@ use crate::doctor::problems::ending::ProblemEnding;
 use crate::doctor::problems::facts::DatedError;
 use crate::doctor::problems::repair::{DependentRepair, ProblemRepair, RepairBasis, RepairKind};
 use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
+use crate::fsm::table::RowKey;
 
 const UNREACHABLE: &str = "Failed to pull `hub.test/db:1`: dial tcp 192.0.2.7:443: connect: connection refused";
 const REFUSED: &str = "Failed to pull `hub.test/db:1`: unauthorized: authentication required";
@@ -21,6 +22,7 @@ fn with_repair(error: &str) -> Problem {
         repair: repair.clone(),
         basis: RepairBasis::State,
         needs,
+        choices: BTreeSet::new(),
         hint: None,
     };
     (problem.repair, problem.links.dependent_repair) = (Some(repair), Some(Box::new(dependent)));
@@ -99,6 +101,19 @@ fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
         apply(&mut problems);
         assert_eq!(problems.map(|problem| problem.repair.is_some()), expected);
     }
+}
+
+#[test]
+fn one_of_two_providers_is_enough() {
+    let mut reader = with_repair(EXIT);
+    let providers = ["blue", "green"].map(|job| Dependency::Job(RowKey::new("default", job)).id());
+    reader.links.dependent_repair.as_mut().unwrap().choices = [providers.into()].into();
+    let down = |job: &str| Problem { object: job.to_owned(), ..with_repair(EXIT) };
+    let mut problems = [reader, down("blue"), down("green")];
+    apply(&mut problems);
+    assert!(problems[0].repair.is_none());
+    apply(&mut problems[..2]);
+    assert!(problems[0].repair.is_some());
 }
 
 #[test]

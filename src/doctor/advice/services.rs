@@ -1,0 +1,56 @@
+//! The advice on stale and missing registrations, and on a provider whose trouble has no known start.
+
+use super::steps::CommandScope;
+use crate::acts::job_name;
+use crate::doctor::checks::Symptom;
+use crate::doctor::checks::support::commands::NomadCommand;
+use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
+use crate::fsm::table::RowKey;
+use crate::types::JobKey;
+
+/// Until a stale registration is an error, its client may still delete it.
+pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &ClusterView<'_>) {
+    if !problem.is_open_error() {
+        return;
+    }
+    let command =
+        NomadCommand::new("service delete").in_region(&cluster.region()).in_namespace(&registration.namespace);
+    let command = command.with(&problem.object).with(&registration.id).line();
+    problem.repair = Some(ProblemRepair { kind: RepairKind::DeleteService, command, note: None });
+    problem.links.repair_basis = Some(RepairBasis::State);
+}
+
+pub fn add_hints<'e>(job: &JobKey, problem: &mut Problem, cluster: &'e ClusterView<'e>) {
+    let hints = [restart(job, problem, cluster), undated_provider(job, problem, cluster)];
+    problem.hints.extend(hints.into_iter().flatten());
+}
+
+fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option<String> {
+    let Symptom::ServiceUnregistered(missing) = &problem.stage_facts().next()?.symptom else { return None };
+    let scope = CommandScope { region: &cluster.region(), job };
+    let command = scope.in_namespace("alloc restart").with(missing.allocs.shown().next()?).line();
+    let others = if missing.allocs.len() > 1 { " Restart the other allocations after it, one at a time." } else { "" };
+    Some(format!("`{command}` registers the service of {} again, but interrupts its tasks.{others}", job_name(job)))
+}
+
+/// A provider that fails its health checks is no suspect for an older failure, although it may have failed first.
+fn undated_provider<'e>(job: &JobKey, problem: &Problem, cluster: &'e ClusterView<'e>) -> Option<String> {
+    let mut suspects = problem.cause.iter().flat_map(|cause| cause.alternative.as_deref().into_iter().chain([cause]));
+    if cluster.health.live_checks.is_none()
+        || !problem.is_outage()
+        || suspects.any(|one| one.is_proven() || one.through.is_some())
+    {
+        return None;
+    }
+    let needs = cluster.stored.named_services(cluster.state.job(job)?.origin);
+    let mut outages = needs.iter().filter_map(|need| cluster.outage_at(need, cluster.now));
+    let provider = outages.find(|outage| outage.since.or_earlier && outage.provider.job != *job)?.provider;
+    Some(format!(
+        "{} reads the service {} of {}, which is down too. The cluster does not show which of them failed first.",
+        job_name(job),
+        provider.offer.name,
+        job_name(&provider.job)
+    ))
+}
