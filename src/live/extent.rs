@@ -7,8 +7,10 @@ use serde::de::IgnoredAny;
 
 use super::api::{ApiPath, NomadApi};
 use super::failure::{LiveError, unless};
+use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedJob};
 use super::rights::{NamespaceRight, TokenRights};
+use crate::doctor::LiveChecks;
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::types::{JobKey, suggest};
@@ -17,6 +19,7 @@ use crate::words::first_few;
 /// In a cluster with at most this many jobs, any trouble of a job is reason enough to read the others.
 const SMALL_CLUSTER: usize = 300;
 
+#[derive(Default)]
 pub(super) struct ReadExtent {
     /// `None` stands for all namespaces.
     pub namespace: Option<String>,
@@ -24,6 +27,12 @@ pub(super) struct ReadExtent {
     pub job: Option<JobKey>,
     /// If this is set, only this job and its descendants are read.
     pub family: Option<JobKey>,
+    /// The jobs that the named job depends on.
+    providers: BTreeSet<JobKey>,
+    /// All namespaces are read although the question is about one, because Consul does not separate them.
+    crosses_namespaces: bool,
+    /// The lists of the named job have shown trouble.
+    has_trouble: bool,
 }
 
 impl ReadExtent {
@@ -50,24 +59,28 @@ impl ReadExtent {
                     let hint = suggest::hint(unknown, rights.namespaces.iter().map(String::as_str));
                     return Err(Error::Usage(format!("the cluster has no namespace `{unknown}`{doubt}{hint}")));
                 }
-                return Ok(ReadExtent { namespace, job: None, family: None });
+                return Ok(ReadExtent { namespace, ..ReadExtent::default() });
             }
         };
         // A name such as `shop/web` overrides the namespace of the environment.
         namespace = namespace.map(|_| job.namespace.clone());
         // A run is judged together with its parent and the other runs.
         let root = if job.parent_id.is_empty() { &*job.id } else { root_of(&job.parent_id) };
-        Ok(ReadExtent { namespace, family: Some(JobKey::new(&*job.namespace, root)), job: Some(job.key()) })
+        let family = Some(JobKey::new(&*job.namespace, root));
+        Ok(ReadExtent { namespace, family, job: Some(job.key()), ..ReadExtent::default() })
     }
 
     /// The namespace whose lists are read; `None` stands for all.
     pub fn listed_namespace(&self) -> Option<&str> {
+        if self.crosses_namespaces {
+            return None;
+        }
         self.family.as_ref().map(|root| &*root.namespace).or(self.namespace.as_deref())
     }
 
-    /// Returns true if the question is about this job.
+    /// Returns true if the question is about this job, or about one that depends on it.
     pub fn is_asked_about(&self, job: &JobKey) -> bool {
-        self.job.as_ref().is_none_or(|named| is_in_family(job, named))
+        self.job.as_ref().is_none_or(|named| is_in_family(job, named)) || self.providers.contains(job)
     }
 
     /// Extends the reading from one job to all, if the others can explain its trouble. It returns true if it did.
@@ -77,9 +90,29 @@ impl ReadExtent {
             let page = api.list::<IgnoredAny>("jobs", &path.with("per_page", &(SMALL_CLUSTER + 1).to_string()))?;
             Ok::<_, LiveError>(page.len() <= SMALL_CLUSTER)
         };
-        let is_widened = self.family.is_some() && (lists.show_lack_of_room() || (lists.show_trouble() && is_small()?));
+        self.has_trouble = lists.show_trouble();
+        let is_widened = self.family.is_some() && (lists.show_lack_of_room() || (self.has_trouble && is_small()?));
         self.family.take_if(|_| is_widened);
         Ok(is_widened)
+    }
+
+    pub fn note_providers(&mut self, specs: &JobSpecs) {
+        if let Some((job, dependencies)) = self.job.as_ref().zip(specs.dependencies.as_ref()) {
+            self.providers = dependencies.upstream_of(job);
+        }
+    }
+
+    /// Extends the reading to all jobs if the named one has trouble and names a service. Only the specifications show
+    /// which job provides a service that is down. It returns true if there is more to read.
+    pub fn widen_for_dependencies(&mut self, specs: &JobSpecs, checks: &LiveChecks) -> bool {
+        let Some((job, dependencies)) = self.job.as_ref().zip(specs.dependencies.as_ref()) else { return false };
+        let has_trouble = self.has_trouble || checks.all().any(|(_, own)| own.unsound().next().is_some());
+        if !has_trouble || !dependencies.names_service(job) || self.listed_namespace().is_none() {
+            return false;
+        }
+        self.family = None;
+        self.crosses_namespaces = true;
+        true
     }
 }
 

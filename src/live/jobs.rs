@@ -8,12 +8,14 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::api::{ApiPath, ListedRow};
+use super::dependencies::ReadDependencies;
 use super::failure::{LiveError, unless};
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
-use super::{LivePurpose, ReadPlan};
+use super::{LivePurpose, ReadMode, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
+use crate::model::JobModel;
 use crate::model::checks::declared::DeclaredChecks;
 use crate::model::csi_use::CsiUse;
 use crate::model::statuses::{HasStatus, JobStatus};
@@ -71,6 +73,8 @@ pub(super) struct JobSpecs {
     pub periodic: HashMap<JobKey, Row>,
     /// The jobs that ask for a CSI volume or run a plugin.
     pub csi: HashMap<JobKey, CsiUse>,
+    /// `None` unless one job is diagnosed, for which others may be read.
+    pub dependencies: Option<ReadDependencies>,
 }
 
 type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedAlloc>>;
@@ -93,6 +97,9 @@ pub(super) fn add(plan: &ReadPlan<'_>, lists: &mut JobLists, state: &mut Answere
         state.add_job_stub(serde_json::from_str(job.text())?, more)?;
     }
     let (mut specs, mut changed, mut unread) = (JobSpecs::default(), Vec::new(), BTreeSet::new());
+    if plan.extent.job.is_some() && *plan.purpose == LivePurpose::Diagnosis && plan.mode == ReadMode::Once {
+        specs.dependencies = Some(ReadDependencies::default());
+    }
     for (batch, done) in detailed.chunks(BATCH).zip((0..).step_by(BATCH)) {
         let read = |job: &&ListedRow<ListedJob>| plan.tolerate(read_versions(plan, job));
         for (job, versions) in batch.iter().zip(plan.api.each_of_more("jobs", batch, done..detailed.len(), read)?) {
@@ -161,6 +168,9 @@ impl JobSpecs {
         let row = Value::Object(row);
         state.add(TableName::Jobs, &row)?;
         self.csi.extend(CsiUse::of(&row).map(|csi| (job.key(), csi)));
+        if let Some(dependencies) = &mut self.dependencies {
+            dependencies.add(job.key(), JobModel::of(&Row::from(row.clone())));
+        }
         if job.periodic {
             self.periodic.insert(job.key(), Row::from(row));
         }

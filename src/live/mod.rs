@@ -4,7 +4,8 @@
 //! what the token could read and what was asked for. Everything after that works as it does for a printed state.
 //!
 //! - `api.rs` sends the requests, and `failure.rs` says why one failed.
-//! - `rights.rs` learns what the token may read, and `extent.rs` decides which jobs the question needs.
+//! - `rights.rs` learns what the token may read, and `extent.rs` decides which jobs the question needs, with
+//!   the help of `dependencies.rs`.
 //! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs` and `allocs.rs` add what those lack,
 //!   and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
 //! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
@@ -17,6 +18,7 @@ mod checks;
 mod clients;
 mod consul;
 mod csi;
+mod dependencies;
 mod extent;
 mod failure;
 mod jobs;
@@ -173,15 +175,23 @@ fn read_in_mode(
         lists = JobLists::read(&plan)?;
     }
 
-    let mut state = AnsweredState::default();
-    let specs = jobs::add(&plan, &mut lists, &mut state)?;
-    let running = allocs::add(&plan, &mut lists, &specs, first.time, &mut state)?;
-    plan.add_listed_rows(&lists, &mut state)?;
-    launches::add(&plan, &lists, &specs, first.time, &mut state)?;
-    let mut warnings = others::add(&plan, &lists, &specs, &first.namespaces, &mut state)?;
-    let checks = match request.purpose {
-        LivePurpose::Diagnosis => checks::read(&plan, running, &mut warnings)?,
-        _ => LiveChecks::default(),
+    let (mut state, warnings, checks) = loop {
+        let mut state = AnsweredState::default();
+        let specs = jobs::add(&plan, &mut lists, &mut state)?;
+        plan.extent.note_providers(&specs);
+        let running = allocs::add(&plan, &mut lists, &specs, first.time, &mut state)?;
+        plan.add_listed_rows(&lists, &mut state)?;
+        launches::add(&plan, &lists, &specs, first.time, &mut state)?;
+        let mut warnings = others::add(&plan, &lists, &specs, &first.namespaces, &mut state)?;
+        let checks = match request.purpose {
+            LivePurpose::Diagnosis => checks::read(&plan, running, &mut warnings)?,
+            _ => LiveChecks::default(),
+        };
+        if !plan.extent.widen_for_dependencies(&specs, &checks) {
+            break (state, warnings, checks);
+        }
+        plan.access = JobAccess::learn(&api, &rights, None)?;
+        lists = JobLists::read(&plan)?;
     };
     api.report(LiveProgress::Done);
 
