@@ -16,6 +16,7 @@ const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
 const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
+const UNREGISTERED: &str = "reports/service-not-registered/raft.tar.xz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
 const STALLED: &str = "incidents/night-2/stalled/server.tar.gz";
 
@@ -101,6 +102,7 @@ checks! {
     #[ignore = "slow"]
     eval_flood in NIGHT_2: "storefront" at 600 until 1284, not "proxy" at 600,
     #[ignore = "slow"]
+    service_unregistered in UNREGISTERED: "api" at 103, not "api" at 92,
     stale_service in NIGHT_2: "banner-http" at 67 until 1236, not "storefront-http" at 284,
     #[ignore = "slow"]
     missing_key in NIGHT_2: "config/smtp" at 21 until 1228, not "config/current" at 284,

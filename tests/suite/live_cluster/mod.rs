@@ -5,6 +5,7 @@ mod checks;
 mod connections;
 mod consul;
 mod output;
+mod dependencies;
 pub mod server;
 mod storage;
 mod waiting;

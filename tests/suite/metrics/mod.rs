@@ -117,7 +117,7 @@ fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
 }
 
 #[test]
-fn a_drain_that_hits_a_broken_job_names_a_page_of_its_own() {
+fn a_broken_job_keeps_its_incident_and_its_page_when_a_drain_hits_it() {
     let log = fixture("reports/drain-during-crash-loop/raft.tar.gz");
     let [before, after] = [&["--until", "57", &log][..], &[&log]].map(Metrics::of);
     let pay = &before.samples("error_start_index")[0].labels;
@@ -125,7 +125,7 @@ fn a_drain_that_hits_a_broken_job_names_a_page_of_its_own() {
     assert_eq!(errors.len(), 1, "the other two jobs have been down for five seconds");
     for Sample { labels, .. } in errors {
         assert_eq!(labels["incident"], pay["incident"]);
-        assert_ne!(labels["page"], pay["page"]);
+        assert_eq!(labels["page"], pay["page"]);
         assert_eq!(labels.contains_key("predates_cause"), labels["error"] == pay["error"]);
     }
 }

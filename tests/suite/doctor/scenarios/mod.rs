@@ -82,6 +82,7 @@ scenarios! {
     tasks::crash_loop,
     tasks::frequent_restarts,
     tasks::reschedules_exhausted,
+    tasks::service_unregistered,
     tasks::stale_service,
     tasks::still_running,
     tasks::task_failed,

@@ -95,6 +95,25 @@ pub fn still_running(check: &mut Scenario) {
     check.ends(&story, "still ran allocation");
 }
 
+pub fn service_unregistered(check: &mut Scenario) {
+    let mut story = Story::new();
+    let [api, web, cart] = ["api", "web", "cart"].map(|name| {
+        let job = service(name).group(json!({"Services": [{"Name": name, "Provider": "nomad"}]}));
+        let alloc = story.submit(&job).place(name, "ash");
+        story.register_service(alloc, name).start(alloc);
+        alloc
+    });
+    story.wait(2.minutes()).deregister_service("api").stop_job(web).deregister_service("web").wait(4.minutes());
+    story.ask(&["doctor", "job:api"]).expect_code(0);
+    story.wait(30.seconds()).deregister_service("cart").restart_on_request(cart).wait(50.seconds());
+    check.fires(&story, "api", Error, "lacks a registration of its service api").blames_nobody();
+    check.spares(&story, "web", "it is being stopped");
+    check.spares(&story, "cart", "its task has not yet run for a minute");
+
+    story.restart_on_request(api).register_service(api, "api");
+    check.ends(&story, "lacked a registration");
+}
+
 pub fn stale_service(check: &mut Scenario) {
     let mut story = Story::new();
     let web = story.run(&service("web"));

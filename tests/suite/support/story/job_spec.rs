@@ -108,6 +108,16 @@ impl JobSpec {
         self.task(json!({"Templates": [{"EmbeddedTmpl": text, "DestPath": "local/config", "ChangeMode": "restart"}]}))
     }
 
+    /// Gives the group a service in Consul.
+    pub fn provides(self, service: &str) -> Self {
+        self.group(json!({"Services": [{"Name": service, "Provider": "consul"}]}))
+    }
+
+    /// Puts the address of a service into the task's environment.
+    pub fn connects_to(self, host: &str) -> Self {
+        self.task(json!({"Env": {"BACKEND": format!("tcp://app:hunter2@{host}:5432")}}))
+    }
+
     pub fn without_restarts(self) -> Self {
         self.set("/TaskGroups/0/RestartPolicy", json!({"Attempts": 0}))
             .set("/TaskGroups/0/Tasks/0/RestartPolicy", json!({"Attempts": 0}))

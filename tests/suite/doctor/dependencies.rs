@@ -1,0 +1,196 @@
+//! A failure is followed to the job behind it, and to no other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::ToSpan;
+use serde_json::{Value, json};
+
+use super::report;
+use crate::support::story::{Alloc, JobSpec, Story, periodic, service};
+
+/// What `doctor --all` says.
+struct Answer(Value);
+
+impl Answer {
+    fn of(story: &Story) -> Self {
+        let output = story.ask(&["doctor", "--all", "--json"]);
+        assert!(!output.stdout.contains("hunter2"));
+        Answer(output.json())
+    }
+
+    fn problems(&self) -> impl Iterator<Item = &Value> {
+        self.0["problems"].as_array().unwrap().iter()
+    }
+
+    #[track_caller]
+    fn problem(&self, job: &str) -> &Value {
+        self.problems().find(|problem| problem["object"] == job).unwrap()
+    }
+
+    /// Returns the job on which the cause acted, or an empty text.
+    #[track_caller]
+    fn root_of(&self, job: &str) -> &str {
+        self.problem(job)["cause"]["act"]["object"]["id"].as_str().unwrap_or_default()
+    }
+
+    fn headline(&self) -> &str {
+        self.0["incidents"][0]["text"].as_str().unwrap()
+    }
+
+    /// Returns the objects of each incident, as in `a b | c`.
+    fn incidents(&self) -> String {
+        let mut objects = BTreeMap::<_, BTreeSet<_>>::new();
+        for problem in self.problems() {
+            objects.entry(problem["incident"].as_str()).or_default().insert(problem["object"].as_str().unwrap());
+        }
+        let incidents = BTreeSet::from_iter(objects.into_values().map(|names| Vec::from_iter(names).join(" ")));
+        Vec::from_iter(incidents).join(" | ")
+    }
+}
+
+fn db() -> JobSpec {
+    service("db").provides("pg")
+}
+
+fn user(name: &str, of: &str) -> JobSpec {
+    service(name).provides(name).connects_to(&format!("{of}.service.consul"))
+}
+
+fn crash_in_turn(story: &mut Story, allocs: &[Alloc]) -> Answer {
+    for alloc in allocs {
+        story.wait(2.seconds()).crash(*alloc);
+    }
+    Answer::of(story.wait(8.seconds()))
+}
+
+#[test]
+fn a_chain_leads_to_its_root_even_while_that_runs_between_two_crashes() {
+    let mut story = Story::new();
+    let [old, api, web] = [db(), user("api", "pg"), user("web", "api")].map(|job| story.run(&job));
+    let new = story.deploy(old, &db().command("/bin/broken"));
+    story.start(new).crash_and_restart(new);
+    let answer = crash_in_turn(&mut story, &[api, web, new]);
+    assert_eq!(answer.incidents(), "api db web");
+    assert!(answer.headline().starts_with("db is crash-looping"), "{}", answer.headline());
+    assert_eq!(answer.problem("web")["cause"]["basis"], "suspected");
+    let printed = story.ask(&["doctor", "web"]).stdout;
+    for step in ["db was updated to version 1", "service pg, which api reads", "service api, which web reads"] {
+        assert!(printed.contains(step), "{printed}");
+    }
+}
+
+#[test]
+fn the_update_of_a_provider_that_works_is_a_suspect_for_some_minutes() {
+    for (minutes, root) in [(1, "db"), (20, "")] {
+        let mut story = Story::new();
+        let [old, api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+        let new = story.deploy(old, &db().command("/bin/with-password"));
+        let answer = crash_in_turn(story.start(new).wait(minutes.minutes()), &[api]);
+        assert_eq!(answer.root_of("api"), root);
+        assert_ne!(answer.problem("api")["cause"]["basis"], "proven");
+    }
+}
+
+#[test]
+fn a_job_that_failed_first_stays_apart() {
+    let mut story = Story::new();
+    let [db, api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+    story.crash(api).wait(5.seconds()).crash(db).wait(10.seconds()).start(api);
+    let answer = crash_in_turn(&mut story, &[api]);
+    assert_eq!((answer.root_of("api"), &*answer.incidents()), ("", "api | db"));
+}
+
+#[test]
+fn the_root_of_a_cycle_is_the_job_that_failed_first() {
+    let mut story = Story::new();
+    let allocs = [user("a", "c"), user("b", "a"), user("c", "b")].map(|job| story.run(&job));
+    let answer = crash_in_turn(&mut story, &allocs);
+    assert_eq!(["a", "b", "c"].map(|job| answer.root_of(job)), ["", "a", "a"]);
+    assert_eq!(answer.incidents(), "a b c");
+}
+
+#[test]
+fn a_job_keeps_its_own_suspect_and_mentions_the_provider() {
+    let mut story = Story::new();
+    let [db, old] = [db(), user("api", "pg")].map(|job| story.run(&job));
+    let new = story.crash(db).deploy(old, &user("api", "pg").command("/bin/broken"));
+    let answer = crash_in_turn(story.start(new), &[new]);
+    assert_eq!((answer.root_of("api"), &*answer.incidents()), ("api", "api | db"));
+    assert_eq!(answer.problem("api")["cause"]["alternative"]["through"], "db");
+}
+
+#[test]
+fn only_the_providers_in_the_named_datacenter_count() {
+    for (host, root) in [("pg.service.consul", ""), ("pg.service.west.consul", "db"), ("pg.service.dc1.consul", "")] {
+        let mut story = Story::new();
+        story.change_node("ash", json!({"Attributes": {"consul.datacenter": "west"}}));
+        story.run_on(&service("spare").provides("pg"), "birch");
+        let allocs = [db(), service("api").connects_to(host)].map(|job| story.run(&job));
+        assert_eq!(crash_in_turn(&mut story, &allocs).root_of("api"), root, "{host}");
+    }
+}
+
+#[test]
+fn one_working_allocation_keeps_a_service_up() {
+    let mut story = Story::new();
+    let first = story.submit(&db().count(2)).place("db", "ash");
+    let second = story.place_number("db", 1, "birch");
+    let api = story.start(first).start(second).run(&user("api", "pg"));
+    assert_eq!(crash_in_turn(&mut story, &[first, api]).root_of("api"), "");
+}
+
+#[test]
+fn a_periodic_job_has_providers_too() {
+    let mut story = Story::new();
+    let db = story.run(&db());
+    story.submit(&periodic("backup", "0 * * * *").connects_to("pg.service.consul")).stop_job(db).shut_down(db);
+    let run = story.wait(59.minutes()).launch("backup");
+    let alloc = story.place(&run, "ash");
+    assert_eq!(Answer::of(story.start(alloc).fail(alloc)).root_of("backup"), "db");
+}
+
+#[test]
+fn a_node_is_not_blamed_for_the_users_of_a_failed_provider() {
+    let mut story = Story::new();
+    let allocs = [db(), user("a", "pg"), user("b", "pg"), user("c", "pg")].map(|job| story.run(&job));
+    assert_eq!(crash_in_turn(&mut story, &allocs).incidents(), "a b c db");
+}
+
+#[test]
+fn a_bad_deploy_stays_apart_from_a_later_loss_of_its_node() {
+    let mut story = Story::new();
+    let [old, cache] = [service("api"), service("cache")].map(|job| story.run(&job));
+    let api = story.deploy(old, &service("api").command("/bin/broken"));
+    for _ in 0..5 {
+        story.start(api).crash(api).wait(15.seconds());
+    }
+    story.go_down("ash").mark_lost(api).mark_lost(cache).wait(1.minute());
+    let answer = Answer::of(&story);
+    assert_eq!(answer.incidents(), "api | ash cache");
+    for incident in answer.0["incidents"].as_array().unwrap() {
+        assert!(incident["cause"]["index"].as_u64().unwrap() <= incident["since"]["index"].as_u64().unwrap());
+    }
+}
+
+#[test]
+fn dns_names_upstreams_and_other_namespaces_lead_to_a_stopped_job() {
+    let answer = Answer(report("reports/consul-dependencies/raft.tar.xz", &["--all"]));
+    assert_eq!(answer.incidents(), "books budget forum notes wiki");
+    assert!(answer.headline().starts_with("5 jobs that depend on store"), "{}", answer.headline());
+    for (job, basis) in [("wiki", "proven"), ("budget", "proven"), ("notes", "suspected"), ("forum", "suspected")] {
+        assert_eq!((answer.root_of(job), &answer.problem(job)["cause"]["basis"]), ("store", &json!(basis)), "{job}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn unrelated_programs_that_exit_with_1_keep_their_suspects() {
+    let answer = Answer(report("reports/exit-1-is-not-one-fault/raft.tar.xz", &[]));
+    for (job, entry) in [("orders-db", 420), ("billing", 451), ("checkout", 516), ("notifier", 568)] {
+        let own = answer.problem(job);
+        assert_eq!(own["cause"]["index"], entry, "{job}");
+        assert!(
+            answer.problems().all(|other| other["incident"] != own["incident"] || other["cause"]["index"] == entry)
+        );
+    }
+}

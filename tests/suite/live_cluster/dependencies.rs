@@ -1,0 +1,73 @@
+//! Jobs that fail only their health checks, because of a job that they need.
+
+use std::io::Read;
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use super::server::{PlayedCluster, Token};
+use super::{diagnosis, problem, text};
+use crate::support::commands::fixture;
+
+static RECORDING: LazyLock<Value> = LazyLock::new(|| {
+    let packed = std::fs::read(fixture("servers/live-dependencies/answers.json.xz")).unwrap();
+    let mut text = String::new();
+    lzma_rust2::XzReader::new(&packed[..], true).read_to_string(&mut text).unwrap();
+    serde_json::from_str(&text).unwrap()
+});
+
+fn cluster() -> PlayedCluster {
+    PlayedCluster::changed(Token::Recommended, |path, answer| {
+        let path = path.split("?filter=").next().unwrap().replace("&stale=true", "").replace("?stale=true", "");
+        answer.headers = vec![format!("Date: {}", text(&RECORDING["date"]))];
+        match RECORDING["answers"][&path].as_str() {
+            Some(body) => answer.set(200, body),
+            None => answer.set(501, &format!("{path} was not recorded")),
+        }
+    })
+}
+
+fn root_of<'r>(report: &'r Value, job: &str) -> &'r str {
+    text(&problem(report, job)["cause"]["act"]["object"]["id"])
+}
+
+#[test]
+fn each_chain_is_one_incident_that_leads_with_its_root() {
+    let report = diagnosis(&cluster().run(1, "doctor --json"));
+    for (root, users, headline) in [
+        ("orders-db", &["orders-api", "frontend"][..], "shop/orders-db "),
+        ("cart-redis", &["cart-api", "basket-web"], "2 jobs that depend on shop/cart-redis "),
+        ("ledger-db", &["accounts"], "data/ledger-db "),
+        ("pg-main", &["writer", "reports"], "2 jobs that depend on data/pg-main "),
+        ("mail", &["newsletter"], "shop/mail "),
+    ] {
+        let mut incidents = report["incidents"].as_array().unwrap().iter();
+        let incident = incidents.find(|one| text(&one["text"]).starts_with(headline)).expect(headline);
+        for job in users {
+            assert_eq!((root_of(&report, job), &problem(&report, job)["incident"]), (root, &incident["id"]), "{job}");
+            assert_eq!(problem(&report, job)["cause"]["basis"], "suspected", "{job}");
+        }
+    }
+    assert!(problem(&report, "reader").is_object() && root_of(&report, "reader").is_empty());
+}
+
+#[test]
+fn the_answer_about_one_job_has_its_chain() {
+    let cluster = cluster();
+    for (job, steps) in [
+        (
+            "frontend",
+            ["updated shop/orders-db to version 1", "which shop/orders-api reads", "which shop/frontend reads"],
+        ),
+        ("basket-web", ["updated shop/cart-redis to version 1", "shop/cart-api reads", "which shop/basket-web reads"]),
+    ] {
+        let printed = cluster.run(1, &format!("doctor {job}")).stdout;
+        assert!(steps.iter().all(|step| printed.contains(step)) && !printed.contains("lab-only-pw"), "{printed}");
+    }
+}
+
+#[test]
+fn a_provider_is_found_outside_the_namespace_of_the_question() {
+    let output = cluster().run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor --json accounts");
+    assert_eq!(root_of(&diagnosis(&output), "accounts"), "ledger-db");
+}
