@@ -21,10 +21,6 @@ node {
   policy = "read"
 }
 
-node_pool "*" {
-  policy = "read"
-}
-
 operator {
   policy = "read"
 }

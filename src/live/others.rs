@@ -17,8 +17,6 @@ use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
 
-const READ_POOLS: &str = "node_pool read";
-
 #[derive(Deserialize)]
 pub(super) struct RowAddress {
     #[serde(rename = "ID", default)]
@@ -64,18 +62,9 @@ pub(super) fn add(
 ) -> Result<Vec<String>, LiveError> {
     use TableName::*;
     let mut warnings = Vec::new();
-    for table in [
-        Namespaces,
-        Nodes,
-        NodePools,
-        SchedulerConfig,
-        Variables,
-        RootKeys,
-        HostVolumes,
-        CsiVolumes,
-        CsiPlugins,
-        AclTokens,
-    ] {
+    for table in
+        [Namespaces, Nodes, SchedulerConfig, Variables, RootKeys, HostVolumes, CsiVolumes, CsiPlugins, AclTokens]
+    {
         let is_needed = match plan.mode {
             ReadMode::Once => plan.purpose.needs(table),
             ReadMode::Polling => table == Nodes && lists.have_job_on_every_node(),
@@ -86,7 +75,6 @@ pub(super) fn add(
         let (read, right) = match table {
             Namespaces => (Ok(plan.namespaces(namespaces)), None),
             Nodes => (plan.nodes(lists), Some("node read")),
-            NodePools => (plan.node_pools(), Some(READ_POOLS)),
             SchedulerConfig => (plan.scheduler(), Some("operator read")),
             Variables => (plan.variables(), Some(NamespaceRight::ListVariables.name())),
             HostVolumes => (plan.host_volumes(), Some(NamespaceRight::ReadHostVolumes.name())),
@@ -145,18 +133,6 @@ impl ReadPlan<'_> {
         };
         let paths = Vec::from_iter(ids.iter().map(|id| ApiPath::of("node", id, "")));
         Ok(ReadTable { rows: self.each_whole("nodes", &paths)?, coverage })
-    }
-
-    /// Nomad filters this list without saying so.
-    fn node_pools(&self) -> Result<ReadTable, LiveError> {
-        if self.rights.sees_all_pools() {
-            return self.plain(&ApiPath::new("node/pools"));
-        }
-        let missing_right = Some(READ_POOLS.to_owned());
-        Ok(ReadTable {
-            rows: Vec::new(),
-            coverage: TableCoverage { missing_right, ..TableCoverage::of(CoveredRows::Missing) },
-        })
     }
 
     fn scheduler(&self) -> Result<ReadTable, LiveError> {

@@ -59,18 +59,14 @@ impl NamespaceRule {
 }
 
 #[derive(Debug, Default)]
-struct TokenRules {
-    namespaces: BTreeMap<String, NamespaceRule>,
-    /// The capabilities for each name or pattern of node pools.
-    pools: BTreeMap<String, BTreeSet<String>>,
-}
+struct NamespaceRules(BTreeMap<String, NamespaceRule>);
 
-impl TokenRules {
+impl NamespaceRules {
     /// Adds a policy in HCL or JSON. It returns `None` for one that it does not understand.
     fn add(&mut self, rules: &str) -> Option<()> {
         let policy: Value = serde_json::from_str(rules).ok().or_else(|| hcl::from_str(rules).ok())?;
         for (name, block) in labelled(policy.as_object()?, "namespace")? {
-            let rule = self.namespaces.entry(name.to_owned()).or_default();
+            let rule = self.0.entry(name.to_owned()).or_default();
             rule.policies.extend(texts(block, "policy"));
             rule.capabilities.extend(texts(block, "capabilities"));
             for variables in fields(block, "variables") {
@@ -81,29 +77,20 @@ impl TokenRules {
                 }
             }
         }
-        for (name, block) in labelled(policy.as_object()?, "node_pool")? {
-            // The policy `write` allows reading, but the capability of that name does not.
-            let implied = texts(block, "policy").map(|policy| if policy == "write" { "read".into() } else { policy });
-            self.pools.entry(name.to_owned()).or_default().extend(implied.chain(texts(block, "capabilities")));
-        }
         Some(())
-    }
-
-    fn grant_all_pools(&self) -> bool {
-        self.pools.contains_key("*") && self.pools.values().all(|own| own.contains("read") && !own.contains("deny"))
     }
 
     /// Nomad takes the rule with the very name, or else the closest pattern. Here, every pattern that fits must agree.
     fn grant_in(&self, namespace: &str, right: NamespaceRight) -> bool {
-        if let Some(rule) = self.namespaces.get(namespace) {
+        if let Some(rule) = self.0.get(namespace) {
             return rule.grants(right);
         }
-        let mut fitting = self.namespaces.iter().filter(|(pattern, _)| is_glob_match(pattern, namespace)).peekable();
+        let mut fitting = self.0.iter().filter(|(pattern, _)| is_glob_match(pattern, namespace)).peekable();
         fitting.peek().is_some() && fitting.all(|(_, rule)| rule.grants(right))
     }
 
     fn grant_everywhere(&self, right: NamespaceRight) -> bool {
-        self.namespaces.contains_key("*") && self.namespaces.values().all(|rule| rule.grants(right))
+        self.0.contains_key("*") && self.0.values().all(|rule| rule.grants(right))
     }
 }
 
@@ -155,7 +142,7 @@ enum TokenPower {
     Unchecked,
     Management,
     /// The rules are empty if they could not be read or understood.
-    Rules(TokenRules),
+    Rules(NamespaceRules),
 }
 
 pub(super) struct TokenRights {
@@ -176,7 +163,7 @@ impl TokenRights {
             Err(error) if error.says("ACL support disabled") => TokenPower::Unchecked,
             // A workload identity cannot read its own rules, and a proxy may hide these endpoints.
             Err(error) if matches!(error.failure(), Some(RequestFailure::Refused { .. })) => {
-                TokenPower::Rules(TokenRules::default())
+                TokenPower::Rules(NamespaceRules::default())
             }
             other => other?,
         };
@@ -195,25 +182,20 @@ impl TokenRights {
         if let TokenPower::Rules(rules) = &self.power { rules.grant_everywhere(right) } else { true }
     }
 
-    /// Returns true if the list of node pools is whole.
-    pub fn sees_all_pools(&self) -> bool {
-        if let TokenPower::Rules(rules) = &self.power { rules.grant_all_pools() } else { true }
-    }
-
     /// Returns true if the list of namespaces is whole.
     pub fn sees_all_namespaces(&self) -> bool {
         self.has_everywhere(NamespaceRight::ListJobs)
     }
 }
 
-fn read_rules(api: &NomadApi) -> Result<TokenRules, LiveError> {
+fn read_rules(api: &NomadApi) -> Result<NamespaceRules, LiveError> {
     let names = api.list::<NamedRow>("policies", &ApiPath::new("acl/policies"))?;
     let policies =
         api.each("policies", &names, |row| api.get::<PolicyText>(&ApiPath::of("acl/policy", &row.name, "")))?;
-    let mut rules = TokenRules::default();
+    let mut rules = NamespaceRules::default();
     // A policy that is not understood could deny what the others grant.
     let are_understood = policies.iter().all(|policy| rules.add(&policy.rules).is_some());
-    Ok(if are_understood { rules } else { TokenRules::default() })
+    Ok(if are_understood { rules } else { NamespaceRules::default() })
 }
 
 #[cfg(test)]
@@ -221,8 +203,8 @@ mod tests {
     use super::NamespaceRight::*;
     use super::*;
 
-    fn rules(policies: &[&str]) -> TokenRules {
-        let mut rules = TokenRules::default();
+    fn rules(policies: &[&str]) -> NamespaceRules {
+        let mut rules = NamespaceRules::default();
         policies.iter().for_each(|policy| rules.add(policy).unwrap());
         rules
     }
@@ -260,7 +242,7 @@ mod tests {
     #[test]
     fn a_policy_in_an_unknown_form_is_not_guessed_at() {
         for policy in [r#"namespace { policy = "deny" }"#, r#"namespace "*" { policy = "read" x = 1 }"#] {
-            assert!(TokenRules::default().add(policy).is_none(), "{policy}");
+            assert!(NamespaceRules::default().add(policy).is_none(), "{policy}");
         }
     }
 
@@ -268,16 +250,5 @@ mod tests {
     fn the_recommended_policy_grants_every_right() {
         let rules = rules(&[&std::fs::read_to_string("deploy/nomad/raftscope-read.policy.hcl").unwrap()]);
         assert!([ListJobs, ReadJob, ReadHostVolumes, ListVariables].iter().all(|right| rules.grant_everywhere(*right)));
-        assert!(rules.grant_all_pools());
-    }
-
-    #[test]
-    fn node_pools_are_whole_only_if_every_pool_may_be_read() {
-        let all = r#"node_pool "*" { policy = "write" }"#;
-        assert!(rules(&[all]).grant_all_pools());
-        assert!(!rules(&[r#"node_pool "gpu" { policy = "read" }"#]).grant_all_pools());
-        for exception in [r#"node_pool "gpu" { policy = "deny" }"#, r#"node_pool "g*" { capabilities = ["write"] }"#] {
-            assert!(!rules(&[all, exception]).grant_all_pools(), "{exception}");
-        }
     }
 }

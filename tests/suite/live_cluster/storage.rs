@@ -46,7 +46,7 @@ fn the_tables_equal_those_of_the_backup_and_hide_their_secrets() {
     let shown = cluster.run(0, "state --unsafe-show-secrets");
     assert!(shown.stdout.contains("hush-volume-parameter"));
     let (live, whole) = (shown.json(), run_to(0, &["state", "--unsafe-show-secrets", &backup()]).json());
-    assert_eq!([&live["CSIPlugins"], &live["NodePools"]], [&whole["CSIPlugins"], &whole["NodePools"]]);
+    assert_eq!(live["CSIPlugins"], whole["CSIPlugins"]);
     for field in ["ID", "PluginID", "AccessMode", "RequestedCapabilities", "ReadAllocs", "WriteAllocs"] {
         let values = |state: &Value| [0, 1, 2].map(|position| state["CSIVolumes"][position][field].clone());
         assert_eq!(values(&live), values(&whole), "{field}");
@@ -75,7 +75,7 @@ fn a_job_without_a_node_gets_every_table_that_can_explain_it() {
         let report = diagnosis(&PlayedCluster::new(Token::OfCsiCluster).run_with(&[], &line));
         assert_eq!(report["coverage"]["tables"], json!([]), "{job}");
         let paths = paths_for(&line);
-        for path in ["nodes", "node/pools", "plugin/csi/disk", "volume/csi/orders-data"] {
+        for path in ["nodes", "plugin/csi/disk", "volume/csi/orders-data"] {
             assert!(paths.contains(&path.into()), "{job} lacks {path}");
         }
     }
