@@ -13,8 +13,8 @@ fn the_stop_of_a_controller_is_the_cause_for_its_plugin_and_the_users_of_that() 
     let [plugin, job] = ["plugin:disk", "job:db"].map(|name| problems(CSI, &[SICK_PLUGINS, name]).remove(0));
     for problem in [&plugin, &job] {
         assert!(problem["cause"]["text"].as_str().unwrap().starts_with("ops stopped disk-controller"), "{problem}");
-        assert_eq!(problem["severity"], "error");
     }
+    assert_eq!([&plugin["severity"], &job["severity"]], ["error", "warning"], "the old version of db still runs");
     assert_eq!(plugin["incident"], job["incident"]);
 }
 
