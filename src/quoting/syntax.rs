@@ -13,7 +13,7 @@ pub(super) enum KeySeparator {
     SpacedColon,
     /// `--key value`, or two words of a sentence.
     Space,
-    /// `"key", "value"` or `--key, value`.
+    /// `"key", "value"`, `{key, "value"}` or `--key, value`.
     Comma,
     /// `<key>value`.
     Tag,
@@ -55,7 +55,7 @@ pub(super) fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
     text.split(|c| !is_in_key(c)).filter(|word| !word.is_empty()).filter_map(move |word| {
         // In escaped text, the `n` of a line feed touches the next word.
         let is_after_escape = around(text, word).0.ends_with('\\');
-        let key = if is_after_escape { word.strip_prefix(['n', 't']).unwrap_or(word) } else { word };
+        let key = if is_after_escape { word.strip_prefix(['n', 'r', 't']).unwrap_or(word) } else { word };
         let (before, after) = around(text, key);
         let closed = after.trim_start_matches(['\\', '"', '\'', ']']);
         let sign = closed.trim_start_matches([' ', '\t']);
@@ -65,7 +65,9 @@ pub(super) fn keyed_texts(text: &str) -> impl Iterator<Item = KeyedText<'_>> {
             [b'=', ..] => (KeySeparator::Equals, 1),
             [b':', b' ' | b'\t' | b'\n', ..] => (KeySeparator::SpacedColon, 1),
             [b':', ..] => (KeySeparator::Colon, 1),
-            [b',', ..] if before.ends_with(QUOTES) || key.starts_with('-') => (KeySeparator::Comma, 1),
+            [b',', ..] if before.ends_with(QUOTES) || before.ends_with('{') || key.starts_with('-') => {
+                (KeySeparator::Comma, 1)
+            }
             [b'>', ..] if before.ends_with(['<', ':']) => (KeySeparator::Tag, 1),
             _ if sign.len() < closed.len() => (KeySeparator::Space, 0),
             _ => return None,

@@ -57,7 +57,7 @@ fn login_in(unit: &str) -> Option<&str> {
 fn cut_login(unit: &str) -> Option<&str> {
     let (_, address) = unit.split_once("://")?;
     let (user, password) = address.split_once(':')?;
-    let port = until(password, |c| "/?,;:.)]}>'\\".contains(c));
+    let port = until(password, |c| "/?,;:)]}>'\\".contains(c)).trim_end_matches('.');
     let is_port = port.is_empty() || port.parse::<u16>().is_ok();
     (!is_port && !address.contains('@') && user.chars().all(is_in_key)).then_some(password)
 }

@@ -18,7 +18,7 @@ const SENTENCE_WORDS: &str = "accepted access argument auth authentication bool 
     supplied change default entered prompt timeout token too updated validation value variable verification";
 
 /// Each code is replaced by its sign with padding, so that all positions in the text stay the same.
-const ENCODED_SIGNS: [(&str, char); 13] = [
+const ENCODED_SIGNS: [(&str, char); 16] = [
     ("&quot;", '"'),
     ("&#34;", '"'),
     ("&#39;", '"'),
@@ -32,28 +32,35 @@ const ENCODED_SIGNS: [(&str, char); 13] = [
     ("%20", ' '),
     ("%26", '&'),
     ("\\u0026", '&'),
+    ("\\u003c", '<'),
+    ("\\u003e", '>'),
+    ("\\t", ' '),
 ];
 
 const EMPTY_VALUES: &str = "true false yes no null nil <nil> none undefined";
 
 /// Returns the values that are labelled as credentials.
 pub(super) fn credentials(text: &str) -> Vec<&str> {
-    let mut found = values(text, credential_after);
+    let mut found = plain_and_encoded_values(text, credential_after);
     found.extend(text.lines().flat_map(attached_passwords));
+    found
+}
+
+fn plain_and_encoded_values(text: &str, value_of: fn(KeyedText<'_>) -> Option<&str>) -> Vec<&str> {
+    let mut found = values(text, value_of);
     let decoded = ENCODED_SIGNS.iter().fold(text.to_owned(), |text, (code, sign)| {
         let padding = if *sign == '"' { "\\" } else { " " };
         text.replace(code, &format!("{}{sign}", padding.repeat(code.len() - 1)))
     });
     if decoded != text {
-        found
-            .extend(values(&decoded, credential_after).into_iter().filter_map(|own| text.get(range_in(&decoded, own))));
+        found.extend(values(&decoded, value_of).into_iter().filter_map(|own| text.get(range_in(&decoded, own))));
     }
     found
 }
 
 /// Returns the values of environment variables and of queries, which can be secret whatever their keys are.
 pub(super) fn possible_secrets(text: &str) -> Vec<&str> {
-    values(text, |keyed| environment_value(keyed).or_else(|| query_value(keyed)))
+    plain_and_encoded_values(text, |keyed| environment_value(keyed).or_else(|| query_value(keyed)))
 }
 
 fn values<'t>(text: &'t str, value_of: impl Fn(KeyedText<'t>) -> Option<&'t str>) -> Vec<&'t str> {
@@ -87,8 +94,8 @@ fn credential_after(keyed: KeyedText<'_>) -> Option<&str> {
             None => value_in_sentence(keyed, meaning)?,
         },
         Equals if before.ends_with("[\"") && rest.starts_with('\n') => until(rest.trim_start(), |c| c == '\n'),
-        Colon | SpacedColon if is_place(keyed, meaning) => return None,
-        _ if matches!(glance(rest).trim_end(), "" | "|" | "|-" | ">" | ">-") => indented_block(before, rest),
+        Colon | SpacedColon if is_file_or_host(keyed, meaning) => return None,
+        _ if matches!(lookahead(rest).trim_end(), "" | "|" | "|-" | ">" | ">-") => indented_block(before, rest),
         _ => match enclosed_value(rest) {
             Some(value) => value,
             None if separator == SpacedColon && continues_sentence(keyed, meaning) => return None,
@@ -96,7 +103,7 @@ fn credential_after(keyed: KeyedText<'_>) -> Option<&str> {
             None if meaning == KeyMeaning::Ambiguous && separator == Colon && is_sentence_word(bare_word(rest)) => {
                 return None;
             }
-            None => bare_phrase(rest),
+            None => printed_struct(rest).unwrap_or_else(|| bare_phrase(rest)),
         },
     };
     (!is_among(value, EMPTY_VALUES) && !value.chars().all(|c| c == '*')).then_some(value)
@@ -112,7 +119,7 @@ fn credential_after_other_key(KeyedText { before, key, separator, rest }: KeyedT
     if ends_with_user_flag || is_among(key, "--user --proxy-user --login login userinfo") {
         let is_login =
             |value: &str| value.split_once(':').is_some_and(|(_, own)| !own.is_empty() && !own.starts_with("//"));
-        let is_likely = (separator != Colon || rest.starts_with(['"', '\\'])) && glance(rest).contains(':');
+        let is_likely = (separator != Colon || rest.starts_with(['"', '\\'])) && lookahead(rest).contains(':');
         return if is_likely { argument(rest).filter(|value| is_login(value)) } else { None };
     }
     if separator == Space && key.eq_ignore_ascii_case("basic") {
@@ -134,7 +141,7 @@ fn attached_passwords(line: &str) -> impl Iterator<Item = &str> {
         if before.ends_with(QUOTES) && rest.starts_with(['"', '\'', '\\']) {
             return None;
         }
-        let value = quotation(rest).map_or_else(|| bare_word(glance(rest)), |quoted| quoted.inside);
+        let value = quotation(rest).map_or_else(|| bare_word(lookahead(rest)), |quoted| quoted.inside);
         let name = value.split('=').next()?.trim_end_matches(':');
         let is_flag = name.len() < 12 && name.chars().all(|c| c.is_ascii_lowercase() || c == '-');
         let is_secret = if after.starts_with('u') { name.contains(':') } else { has_user || !is_flag };
@@ -152,7 +159,7 @@ fn environment_value(KeyedText { before, key, separator, rest }: KeyedText<'_>) 
         _ if LogLevel::named(key).is_some() || is_among(key, "message msg level") => None,
         Colon | SpacedColon if is_in_map || before.ends_with("  ") => match quotation(rest) {
             Some(quoted) => Some(quoted.inside),
-            None if is_in_map && (separator == Colon || !TextSigns::of(glance(rest)).reports_trouble()) => {
+            None if is_in_map && (separator == Colon || !TextSigns::of(lookahead(rest)).reports_trouble()) => {
                 argument(rest)
             }
             None => None,
@@ -170,9 +177,9 @@ fn query_value(KeyedText { before, separator, rest, .. }: KeyedText<'_>) -> Opti
 }
 
 /// Returns true if the key is a file or a host, as in `auth.py:12`, `token-api:8080` and `/secrets/token: is empty`.
-fn is_place(KeyedText { before, key, separator, rest }: KeyedText<'_>, meaning: KeyMeaning) -> bool {
+fn is_file_or_host(KeyedText { before, key, separator, rest }: KeyedText<'_>, meaning: KeyMeaning) -> bool {
     if separator == SpacedColon {
-        return before.ends_with('/') && TextSigns::of(glance(rest)).reports_trouble();
+        return before.ends_with('/') && TextSigns::of(lookahead(rest)).reports_trouble();
     }
     let number = until(rest, |c| !c.is_alphanumeric() && c != '-');
     meaning == KeyMeaning::Ambiguous
@@ -181,9 +188,9 @@ fn is_place(KeyedText { before, key, separator, rest }: KeyedText<'_>, meaning: 
 }
 
 fn continues_sentence(KeyedText { before, key, rest, .. }: KeyedText<'_>, meaning: KeyMeaning) -> bool {
-    let line = glance(rest);
+    let line = lookahead(rest);
     let word = bare_word(line);
-    let is_alone = !around(line, word).1.starts_with(' ');
+    let is_alone = !around(line, word).1.trim_start_matches([',', ';']).starts_with(' ');
     let is_status = meaning != KeyMeaning::Password && word.len() <= 3 && word.parse::<u16>().is_ok();
     // A header can begin with `Token`, and a phrase with `the`, so more than the first word must fit.
     let is_sentence = is_sentence_word(word)
@@ -204,7 +211,7 @@ fn continues_sentence(KeyedText { before, key, rest, .. }: KeyedText<'_>, meanin
 /// Finds the value in `with password "x"`, `the token is x1y2z3` and `requirepass x`.
 fn value_in_sentence(KeyedText { before, key, rest, .. }: KeyedText<'_>, meaning: KeyMeaning) -> Option<&str> {
     if meaning > KeyMeaning::Ambiguous && rest.starts_with("for ") {
-        let (_, value) = glance(rest).split_once(": ")?;
+        let (_, value) = lookahead(rest).split_once(": ")?;
         return if value.contains(' ') && TextSigns::of(value).reports_trouble() {
             None
         } else {
@@ -247,7 +254,7 @@ fn argument(rest: &str) -> Option<&str> {
 
 /// Finds the value in `("password", "x")` and in `"name": "password", "value": "x"`.
 fn second_of_pair(rest: &str) -> Option<&str> {
-    let second = quotation(rest.trim_start())?;
+    let second = quotation(rest.trim_start().trim_start_matches('<'))?;
     match second.after.strip_prefix(':') {
         Some(value) if is_among(second.inside, "value") => enclosed_value(value.trim_start()),
         Some(_) => None,
@@ -282,6 +289,17 @@ fn enclosed_value(rest: &str) -> Option<&str> {
     rest.get(..range_in(rest, bare_phrase(after)).end)
 }
 
+/// Returns a value such as `Login(user=a, word=x)` or `&{User:a Word:x}`, unless it describes an error.
+fn printed_struct(rest: &str) -> Option<&str> {
+    let after_name = rest.trim_start_matches('&').trim_start_matches(is_in_key);
+    let opened = if after_name.starts_with(" {") { after_name.trim_start() } else { after_name };
+    if TextSigns::of(lookahead(opened)).reports_trouble() {
+        return None;
+    }
+    let after = brackets(opened)?.after;
+    rest.get(..range_in(rest, bare_phrase(after)).end)
+}
+
 /// Returns the text up to the next space, or up to the end of the JSON string in which it stands.
 fn bare_word(rest: &str) -> &str {
     let ends = |(at, letter): &(usize, char)| {
@@ -306,8 +324,29 @@ fn bare_phrase(rest: &str) -> &str {
     }
     let phrase = rest.split_at(end).0;
     let further = phrase.split_at(first.len()).1.trim_start();
-    let is_sentence = is_sentence_word(bare_word(further)) && TextSigns::of(glance(further)).reports_trouble();
-    if is_sentence { first } else { phrase }
+    let is_sentence = is_sentence_word(bare_word(further)) && TextSigns::of(lookahead(further)).reports_trouble();
+    if is_sentence { first } else { extend_over_punctuation(rest, end) }
+}
+
+/// Extends the value that ends at `end`, because `one, two & three` can be one secret. The value still ends at a
+/// closing quote or bracket, and before a key, a long flag or the words of an error.
+fn extend_over_punctuation(text: &str, mut end: usize) -> &str {
+    let mut rest = text.split_at(end).1;
+    if TextSigns::of(lookahead(rest)).reports_trouble() {
+        return text.split_at(end).0;
+    }
+    while let Some(next) = rest.trim_start_matches([',', ';']).strip_prefix(' ') {
+        let word = bare_word(next);
+        if word.contains(char::is_alphanumeric) {
+            let is_key = word.trim_end_matches("==").split("://").take(1).any(|start| start.contains([':', '=']));
+            if is_key || word.starts_with("--") {
+                break;
+            }
+            end = range_in(text, word).end;
+        }
+        rest = next.split_at(word.len()).1;
+    }
+    text.split_at(end).0
 }
 
 fn header_value<'t>(before: &str, rest: &'t str) -> &'t str {
@@ -328,7 +367,7 @@ fn indented_block<'t>(before: &str, rest: &'t str) -> &'t str {
 }
 
 /// Returns the start of the rest of a line. Its limit keeps a long line of keys from being read once for each.
-fn glance(rest: &str) -> &str {
+fn lookahead(rest: &str) -> &str {
     let mut letters = 0;
     until(rest, |letter| {
         letters += 1;

@@ -44,10 +44,12 @@ impl OutputHider {
 
     fn search<'t>(&mut self, text: &'t str) -> Vec<&'t str> {
         let credentials = credentials_in(text);
-        for credential in
-            credentials.iter().filter(|value| !forms::is_plain_path(value) && !is_among(value, "password"))
-        {
-            self.known.add(CREDENTIAL, credential);
+        // The end of a value without quotes is uncertain, so its first word can be the whole credential.
+        let first_words = credentials.iter().filter_map(|value| value.split([' ', ',', ';', '&']).next());
+        for credential in credentials.iter().copied().chain(first_words) {
+            if !forms::is_plain_path(credential) && !is_among(credential, "password") {
+                self.known.add(CREDENTIAL, credential);
+            }
         }
         [credentials, labelled::possible_secrets(text), forms::random_values(text)].concat()
     }
