@@ -25,6 +25,8 @@ struct KnownSecret {
     marker: &'static str,
     /// A short secret counts only as a whole word.
     is_short: bool,
+    /// This many bytes at the end only serve to recognise the secret, and stay readable.
+    readable_end: usize,
 }
 
 impl KnownSecrets {
@@ -36,7 +38,19 @@ impl KnownSecrets {
     }
 
     pub fn add_even_if_short(&mut self, marker: &'static str, value: &str) {
-        let secret = KnownSecret { marker, is_short: value.len() < SHORTEST_COPY };
+        self.insert(value, KnownSecret { marker, is_short: value.len() < SHORTEST_COPY, readable_end: 0 });
+    }
+
+    /// Adds the start of a value, such as the host before a port. A short start counts only with the rest after it.
+    pub fn add_start_of(&mut self, marker: &'static str, value: &str, start: &str) {
+        if start.len() >= SHORTEST_COPY {
+            self.add(marker, start);
+        } else if !start.is_empty() && value.len() >= SHORTEST_COPY {
+            self.insert(value, KnownSecret { marker, is_short: false, readable_end: value.len() - start.len() });
+        }
+    }
+
+    fn insert(&mut self, value: &str, secret: KnownSecret) {
         for spelling in [value.to_owned(), value.replace('%', "%25"), value.replace('\t', "\\t")] {
             let bytes = Unescaped::of(&spelling).bytes;
             // The pieces overlap, so that they get one marker.
@@ -44,7 +58,8 @@ impl KnownSecrets {
             for piece in pieces {
                 if let Some(head) = piece.first_chunk() {
                     self.heads.insert(*head);
-                    self.secrets.entry(piece.to_vec()).or_insert(secret);
+                    let known = self.secrets.entry(piece.to_vec()).or_insert(secret);
+                    known.readable_end = known.readable_end.min(secret.readable_end);
                 }
             }
         }
@@ -70,8 +85,9 @@ impl KnownSecrets {
                 } else {
                     is_cut(text.get(range.clone()).unwrap_or_default(), after)
                 };
-                if is_copy {
-                    found.push(SecretSpan { range, name: secret.marker });
+                let hidden = length.min(value.len().saturating_sub(secret.readable_end)).max(1);
+                if is_copy && let Some(last_hidden) = sources.get(at + hidden - 1) {
+                    found.push(SecretSpan { range: range.start..last_hidden.end, name: secret.marker });
                 }
             }
         }

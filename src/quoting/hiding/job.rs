@@ -36,7 +36,7 @@ impl ValuePlace<'_> {
         self.secrecy.hides_text().unwrap_or(CREDENTIAL)
     }
 
-    /// Returns the part of a value that must be hidden, which is empty if an exception applies to all of it.
+    /// Returns the start of a value that must be hidden, which is empty if an exception applies to all of it.
     fn secret_part(self, value: &str) -> &str {
         if self.is_credential {
             return value;
@@ -47,7 +47,7 @@ impl ValuePlace<'_> {
         }
         let host = without_port(value);
         let may_be_login = may_take_password(self.key) || ends_with_word(self.key, "u user login account");
-        if !may_be_login && is_host_name(host) && host.len() >= SHORTEST_COPY { host } else { value }
+        if !may_be_login && is_host_name(host) { host } else { value }
     }
 }
 
@@ -109,9 +109,9 @@ impl KnownSecrets {
     fn add_value(&mut self, value: &str, place: ValuePlace<'_>) {
         if let Some((flag, argument)) = value.split_once('=')
             && is_flag(flag)
-            && !argument.is_empty()
-            && place.under(flag).secret_part(argument).is_empty()
+            && place.under(flag).secret_part(argument) != argument
         {
+            self.add_start_of(place.marker(), argument, place.under(flag).secret_part(argument));
             return;
         }
         let secret = place.secret_part(value);
@@ -121,7 +121,7 @@ impl KnownSecrets {
             self.add_even_if_short(place.marker(), secret);
             self.add(place.marker(), &STANDARD_NO_PAD.encode(secret));
         } else {
-            self.add(place.marker(), secret);
+            self.add_start_of(place.marker(), value, secret);
         }
         if (is_password || is_among(place.key, "-u --user"))
             && let Some((_, password)) = secret.split_once(':')
@@ -138,7 +138,7 @@ impl KnownSecrets {
         for credential in credentials.chain(random_values(text)).chain(in_path) {
             self.add(CREDENTIAL, credential);
             let last_part = credential.split_once(':').map(|(_, password)| password);
-            let first_word = credential.split([' ', ';', '&']).next();
+            let first_word = credential.split([' ', ',', ';', '&']).next();
             for part in last_part.into_iter().chain(first_word) {
                 self.add(CREDENTIAL, part);
             }
@@ -147,7 +147,7 @@ impl KnownSecrets {
             let is_query = unit.contains('?');
             for (key, value) in unit.split(|c| is_query && "?&#".contains(c)).filter_map(|part| part.split_once('=')) {
                 let secret = place.under(key).secret_part(value);
-                self.add(CREDENTIAL, secret);
+                self.add_start_of(CREDENTIAL, value, secret);
                 self.add(CREDENTIAL, secret.split_once(':').map_or("", |(_, password)| password));
             }
         }
@@ -200,7 +200,10 @@ impl KnownSecrets {
     fn add_payload_fields(&mut self, row: &Row, place: ValuePlace<'_>) {
         match row {
             Row::Text(text) => {
-                text.lines().for_each(|line| self.add_even_if_short(place.marker(), place.secret_part(line.trim())));
+                for line in text.lines().map(str::trim).filter(|line| !place.secret_part(line).is_empty()) {
+                    self.add_even_if_short(place.marker(), line);
+                    self.add(place.marker(), place.secret_part(line));
+                }
             }
             Row::Number(number) => self.add_even_if_short(place.marker(), &number.to_string()),
             Row::List(items) => items.iter().for_each(|item| self.add_payload_fields(item, place)),
@@ -211,7 +214,7 @@ impl KnownSecrets {
 
     fn add_payload_words(&mut self, text: &str, place: ValuePlace<'_>) {
         for word in text.split(|c: char| c.is_whitespace() || ",;:=&|<>\"'".contains(c)) {
-            self.add(place.marker(), place.secret_part(word));
+            self.add_start_of(place.marker(), word, place.secret_part(word));
         }
         for keyed in keyed_texts(text).filter(|keyed| keyed.separator != KeySeparator::Space) {
             self.add(place.marker(), quotation(keyed.rest).map_or("", |quoted| quoted.inside));

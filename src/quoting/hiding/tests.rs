@@ -29,6 +29,8 @@ fn addresses_paths_and_hosts_are_readable_unless_their_key_suggests_a_credential
         ("PEER", "10.20.30.40", "10.20.30.40"),
         ("PEER", "[fd00::1]:5432", "[fd00::1]:5432"),
         ("PEER", "db.internal:5432", "[Env#1]:5432"),
+        ("PEER", "redis:6379", "[Env#1]:6379"),
+        ("TOKEN", "redis:6379", "[Env#1]"),
         ("DB_ADDR", "db.internal:5432", "db.internal:5432"),
         ("LOGIN", "deployer:4821", "[Env#1]"),
         ("PGHOST", "orders-db", "orders-db"),
@@ -45,6 +47,30 @@ fn addresses_paths_and_hosts_are_readable_unless_their_key_suggests_a_credential
     }
     let task = with_args(&["--host=db.internal", "--password", "/open/sesame", "/data/correcthorse", "correcthorse"]);
     assert_eq!(hidden(task, "db.internal /open/sesame /data/correcthorse"), "db.internal [args#1] /data/[args#2]");
+}
+
+#[test]
+fn a_port_stays_readable_unless_the_same_value_is_also_a_password() {
+    assert_eq!(
+        hidden(with_args(&["--peer=redis:6379"]), "redis at --peer=redis:6379"),
+        "redis at --peer=[args#1]:6379"
+    );
+    assert_eq!(hidden(with_args(&["redis:6379", "-p", "redis:6379"]), "at redis:6379"), "at [args#1]");
+}
+
+#[test]
+fn a_value_without_quotes_ends_before_a_key_or_an_error() {
+    for rest in [", port=1", ", but the login failed", " (access denied)", " --verbose"] {
+        assert_eq!(hidden(json!({}), &format!("password=é{rest}")), format!("password=[Credential#1]{rest}"));
+    }
+    assert!(!hidden(json!({}), "password=correcthorse for bob\nsent correcthorse twice").contains("horse"));
+}
+
+#[test]
+fn encoded_tags_and_cut_logins_are_recognised() {
+    for line in [r"\u003cpassword\u003eotter\u003c/password\u003e", "postgres://bob:12.otter"] {
+        assert!(!hidden(json!({}), line).contains("otter"), "{line}");
+    }
 }
 
 #[test]
