@@ -188,7 +188,7 @@ impl<'t> ProblemText<'t> {
             if detail >= IncidentDetail::Causes && (quotes.len() > 1 || quote.origin != OutputOrigin::Stderr) {
                 self.line(indent, &format!("From the {}:", quote.label()));
             }
-            self.quoted_lines(indent, &quote.lines);
+            self.quoted_lines(indent, &quote.excerpt);
         }
     }
 
@@ -201,7 +201,7 @@ impl<'t> ProblemText<'t> {
     /// Quotes the version of the named job that was rolled back. On a terminal, it takes at most half of the rows.
     pub fn rolled_back(&mut self) {
         let Some(undone) = &self.report.rolled_back else { return };
-        if undone.output.iter().all(|quote| quote.lines.is_empty()) {
+        if undone.output.iter().all(|quote| quote.excerpt.is_empty()) {
             return;
         }
         let start = self.text.len();

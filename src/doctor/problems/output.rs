@@ -34,6 +34,7 @@ pub enum OutputOrigin {
     Check,
 }
 
+/// In all lines, the secrets that could be recognised are hidden, and control characters are escaped.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct QuotedOutput {
     /// The short ID.
@@ -41,12 +42,14 @@ pub struct QuotedOutput {
     pub origin: OutputOrigin,
     /// The name of the task or of the check.
     pub name: String,
-    /// The chosen lines. The secrets that could be recognised are hidden, and control characters are escaped.
+    /// The condensed end of a stream, or the start of a response. It is never empty, and only JSON has it.
     pub lines: Vec<String>,
+    /// The lines that were chosen to explain the failure.
+    pub excerpt: Vec<String>,
     /// The end of a task's stream.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub last_lines: Vec<String>,
-    /// The rank of each of `lines`. The lowest is the last to be left out.
+    /// The rank of each line of `excerpt`. The lowest is the last to be left out.
     #[serde(skip)]
     pub(crate) ranks: Vec<usize>,
     /// True if this stream has the error that best explains its task's failure.
@@ -69,18 +72,18 @@ pub(crate) fn keep_best_lines(quotes: Vec<&mut QuotedOutput>, most: usize) {
     for (position, quote) in quotes.iter().enumerate() {
         // The last lines of a task without an error, such as a sidecar, give way to the errors of the others.
         let has_error = quotes.iter().any(|other| other.has_reason && other.name == quote.name);
-        let handicap = if has_error || quote.origin == OutputOrigin::Check { 0 } else { 2 };
-        let lines = quote.ranks.iter().zip(&quote.lines).enumerate();
-        best.extend(lines.map(|(at, (rank, line))| ((rank + handicap, !has_error), (position, at), shape_of(line))));
+        let penalty = if has_error || quote.origin == OutputOrigin::Check { 0 } else { 2 };
+        let lines = quote.ranks.iter().zip(&quote.excerpt).enumerate();
+        best.extend(lines.map(|(at, (rank, line))| ((rank + penalty, !has_error), (position, at), shape_of(line))));
     }
     best.sort();
     let mut owners = HashMap::default();
     best.retain(|(_, (position, _), shape)| owners.entry(shape.clone()).or_insert(*position) == position);
     best.truncate(most);
     for (position, quote) in quotes.into_iter().enumerate() {
-        let lines = quote.lines.drain(..).zip(quote.ranks.drain(..)).enumerate();
+        let lines = quote.excerpt.drain(..).zip(quote.ranks.drain(..)).enumerate();
         let kept = lines.filter(|(at, _)| best.iter().any(|(_, place, _)| *place == (position, *at)));
-        (quote.lines, quote.ranks) = kept.map(|(_, line)| line).unzip();
+        (quote.excerpt, quote.ranks) = kept.map(|(_, line)| line).unzip();
     }
 }
 
@@ -89,8 +92,14 @@ impl QuotedOutput {
     pub fn best_of(quotes: &[QuotedOutput], most: usize) -> Vec<QuotedOutput> {
         let mut best = quotes.to_vec();
         keep_best_lines(best.iter_mut().collect(), most);
-        best.retain(|quote| !quote.lines.is_empty());
+        best.retain(|quote| !quote.excerpt.is_empty());
+        best.sort_by_key(|quote| (quote.origin != OutputOrigin::Check, !quote.has_best_line()));
         best
+    }
+
+    /// Returns true if the excerpt has the best line of its task or check.
+    pub(crate) fn has_best_line(&self) -> bool {
+        self.ranks.contains(&0)
     }
 
     /// `stderr of task app`.
@@ -105,7 +114,7 @@ impl QuotedOutput {
 
 impl Problem {
     pub(crate) fn has_quoted_lines(&self) -> bool {
-        self.output.iter().any(|quote| !quote.lines.is_empty())
+        self.output.iter().any(|quote| !quote.excerpt.is_empty())
     }
 
     pub(crate) fn quotes_error(&self) -> bool {

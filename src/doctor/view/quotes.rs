@@ -45,15 +45,24 @@ impl RolledBackOutput {
 
 impl QuotedOutput {
     pub(crate) fn new(allocation: String, origin: OutputOrigin, name: &str, excerpt: StreamExcerpt) -> Self {
-        let StreamExcerpt { lines, has_reason, last_lines } = excerpt;
-        let (lines, ranks) = lines.into_iter().map(|line| (line.text, line.rank)).unzip();
-        QuotedOutput { allocation, origin, name: name.to_owned(), lines, last_lines, ranks, has_reason }
+        let StreamExcerpt { lines, has_reason, last_lines, condensed_lines } = excerpt;
+        let (excerpt, ranks) = lines.into_iter().map(|line| (line.text, line.rank)).unzip();
+        QuotedOutput {
+            allocation,
+            origin,
+            name: name.to_owned(),
+            lines: condensed_lines,
+            excerpt,
+            last_lines,
+            ranks,
+            has_reason,
+        }
     }
 }
 
 fn logs_command(quotes: &[QuotedOutput], region: &str, namespace: &str) -> Option<NomadCommand> {
-    let best =
-        quotes.iter().filter(|quote| quote.origin != OutputOrigin::Check).min_by_key(|quote| !quote.has_reason)?;
+    let streams = quotes.iter().filter(|quote| quote.origin != OutputOrigin::Check);
+    let best = streams.min_by_key(|quote| (!quote.has_reason, !quote.has_best_line()))?;
     let subcommand = if best.origin == OutputOrigin::Stdout { "alloc logs -stdout" } else { "alloc logs -stderr" };
     Some(
         NomadCommand::new(subcommand).in_region(region).in_namespace(namespace).with(&best.allocation).with(&best.name),

@@ -19,7 +19,7 @@ pub(super) struct AllocQuoter<'q> {
 }
 
 impl AllocQuoter<'_> {
-    /// Returns a quotation for each stream that is not empty. The stream with the best line comes first.
+    /// Returns a quotation for each stream that is not empty. Readers of JSON rely on stderr coming first.
     pub fn quote_task(&mut self, task: &str, logs: &BothStreams<String>, run: Option<RunPeriod>) -> Vec<QuotedOutput> {
         let [stderr, stdout] = [&logs.stderr, &logs.stdout].map(|log| self.without_own_tokens(log));
         let mut logs = BothStreams { stderr, stdout };
@@ -29,7 +29,6 @@ impl AllocQuoter<'_> {
         let BothStreams { stderr, stdout } = choose_excerpt(logs.as_strs(), run);
         let mut streams = vec![(OutputOrigin::Stderr, stderr), (OutputOrigin::Stdout, stdout)];
         streams.retain(|(_, excerpt)| !excerpt.last_lines.is_empty());
-        streams.sort_by_key(|(_, excerpt)| excerpt.lines.iter().all(|line| line.rank > 0));
         streams.into_iter().map(|(origin, own)| QuotedOutput::new(short(self.alloc), origin, task, own)).collect()
     }
 
@@ -43,7 +42,8 @@ impl AllocQuoter<'_> {
         if lines.is_empty() {
             return None;
         }
-        let excerpt = StreamExcerpt { lines, ..StreamExcerpt::default() };
+        let condensed_lines = lines.iter().map(|line| line.text.clone()).collect();
+        let excerpt = StreamExcerpt { lines, condensed_lines, ..StreamExcerpt::default() };
         Some(QuotedOutput::new(short(self.alloc), OutputOrigin::Check, check, excerpt))
     }
 

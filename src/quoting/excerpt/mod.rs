@@ -42,6 +42,8 @@ pub struct StreamExcerpt {
     pub has_reason: bool,
     /// The end of the stream, whichever run has printed it.
     pub last_lines: Vec<String>,
+    /// The end of the stream without repeated lines and long stack traces.
+    pub condensed_lines: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -81,6 +83,7 @@ pub fn choose_excerpt(streams: BothStreams<&str>, run: Option<RunPeriod>) -> Bot
             lines: own.map(|(rank, one)| RankedLine { text: printable(&one.line.text), rank: *rank }).collect(),
             has_reason: first.name == name && first.failure.is_some(),
             last_lines: last_lines(text),
+            condensed_lines: condensed_lines(text),
         }
     };
     BothStreams {
@@ -112,6 +115,18 @@ fn end_of(text: &str) -> &str {
 fn last_lines(text: &str) -> Vec<String> {
     let last = Vec::from_iter(text.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES));
     last.into_iter().rev().map(printable).collect()
+}
+
+/// Lines that differ only in their digits count once. Indented lines are dropped if they would push out others.
+fn condensed_lines(text: &str) -> Vec<String> {
+    let mut seen = HashSet::default();
+    let lines = text.lines().rev().map(str::trim_end).filter(|line| !line.is_empty());
+    let mut last = Vec::from_iter(lines.filter(|line| seen.insert(line.replace(char::is_numeric, ""))));
+    let is_indented = |line: &&str| line.starts_with(char::is_whitespace);
+    if last.len() > LAST_LINES && !last.iter().all(is_indented) {
+        last.retain(|line| !is_indented(line));
+    }
+    last.into_iter().take(LAST_LINES).rev().map(printable).collect()
 }
 
 fn ranked_lines<'l>(first: &JudgedStream<'l>, second: &JudgedStream<'l>) -> Vec<ChosenLine<'l>> {

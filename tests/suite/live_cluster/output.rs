@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::server::{PlayedCluster, Token};
+use super::server::{PlayedCluster, Token, recorded_answer};
 use super::{diagnosis, problem, text};
 
 const WARNING: &str = "WARNING: the cache is cold\n";
@@ -22,7 +22,7 @@ fn printing(stderr: &str, stdout: &str) -> PlayedCluster {
 fn quoted_lines(report: &Value, job: &str) -> usize {
     let own = report["problems"].as_array().unwrap().iter().filter(|problem| problem["object"] == job);
     let quotes = own.filter_map(|problem| problem["output"].as_array()).flatten();
-    quotes.map(|quote| quote["lines"].as_array().unwrap().len()).sum()
+    quotes.map(|quote| quote["excerpt"].as_array().unwrap().len()).sum()
 }
 
 #[test]
@@ -39,10 +39,21 @@ fn the_next_command_names_the_stream_with_the_reason() {
     let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
     let api = problem(&report, "api");
     assert!(text(&api["next"]).starts_with("nomad alloc logs -stdout -namespace=shop "), "{api}");
-    assert_eq!(api["output"][0]["lines"], json!([REASON]));
-    assert_eq!(api["output"][1]["last_lines"], json!([WARNING.trim()]));
+    assert_eq!(api["output"][1]["excerpt"], json!([REASON]));
+    assert_eq!(api["output"][0]["last_lines"], json!([WARNING.trim()]));
     assert!(!cluster.run(1, "doctor --task-logs shop/api").stdout.contains(WARNING));
     assert!(cluster.run(1, "doctor --task-logs -v shop/api").stdout.contains(WARNING));
+}
+
+#[test]
+fn the_key_lines_has_the_condensed_end_of_each_stream_whatever_the_excerpt_is() {
+    let frames = String::from_iter(('a'..='z').map(|name| format!("\tat {name}.run\n")));
+    let cluster = printing("INFO try 1\nINFO try 2\n", &format!("{REASON}\n{frames}"));
+    let report = diagnosis(&cluster.run(1, "doctor --json --task-logs"));
+    let output = &problem(&report, "api")["output"];
+    assert_eq!(output[0]["excerpt"], json!([]));
+    assert_eq!(output[0]["lines"], json!(["INFO try 2"]));
+    assert_eq!(output[1]["lines"], json!([REASON]));
 }
 
 #[test]
@@ -86,4 +97,60 @@ fn a_short_terminal_keeps_the_best_line() {
     let settings = [("NOMAD_ADDR", &*cluster.address), ("NOMAD_TOKEN", Token::Recommended.secret())];
     let shown = crate::cli::terminal::shown(80, 6, &settings, &["doctor", "--live", "--task-logs", "shop/api"]);
     assert!(shown.contains(REASON) && !shown.contains("App.java") && !shown.contains("Next:"), "{shown}");
+}
+
+fn rows_of_api<'l>(list: &'l mut Value, key: &'static str) -> impl Iterator<Item = &'l mut Value> {
+    list.as_array_mut().unwrap().iter_mut().filter(move |row| row[key] == "api")
+}
+
+fn run_only_version_two(alloc: &mut Value) {
+    if alloc["JobVersion"] != 0 {
+        alloc["DesiredStatus"] = json!("stop");
+        return;
+    }
+    alloc["JobVersion"] = json!(2);
+    alloc["DesiredStatus"] = json!("run");
+    alloc["ClientStatus"] = json!("running");
+    alloc["TaskStates"] = json!({"api": {"State": "running"}});
+}
+
+/// Gives `api` a failed deployment of its crashing version 1, and a version 2 that replaces the record of version 0.
+/// Only the description of the deployment can then show a rollback.
+fn after_failed_deployment(description: &'static str) -> PlayedCluster {
+    PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if path.starts_with("jobs?") {
+            answer.edit(|jobs| rows_of_api(jobs, "ID").for_each(|job| job["JobModifyIndex"] = json!(138)));
+        } else if path.contains("allocations?") {
+            answer.edit(|allocs| rows_of_api(allocs, "JobID").for_each(run_only_version_two));
+        } else if path.starts_with("job/api/versions") {
+            answer.edit(|body| {
+                let restored = &mut body["Versions"][1];
+                restored["Version"] = json!(2);
+                restored["JobModifyIndex"] = json!(138);
+                restored["ModifyIndex"] = json!(138);
+            });
+        } else if path.contains("deployments?") {
+            *answer = recorded_answer(Token::Recommended, "deployments?namespace=%2A");
+            answer.edit(|list| {
+                list.as_array_mut().unwrap().retain(|own| own["JobID"] == "pay" && own["Status"] == "failed");
+                list[0]["JobID"] = json!("api");
+                list[0]["JobCreateIndex"] = json!(47);
+                list[0]["StatusDescription"] = json!(description);
+            });
+        } else if path.starts_with("client/fs/logs/") {
+            answer.set(200, if path.contains("stdout") { REASON } else { WARNING });
+        }
+    })
+}
+
+#[test]
+fn a_version_that_nomad_has_rolled_back_is_quoted() {
+    let line = "doctor --json --task-logs shop/api";
+    let cluster = after_failed_deployment("Failed due to unhealthy allocations - rolling back to job version 0");
+    let report = diagnosis(&cluster.run_with(&[], line));
+    assert_eq!(report["rolled_back"]["version"], 1, "{report}");
+    assert!(text(&report["rolled_back"]["next"]).starts_with("nomad alloc logs -stdout "), "{report}");
+    assert!(cluster.run_with(&[], "doctor --task-logs shop/api").stdout.contains(REASON));
+    let replaced = after_failed_deployment("Failed due to unhealthy allocations");
+    assert!(diagnosis(&replaced.run_with(&[], line)).get("rolled_back").is_none());
 }
