@@ -21,6 +21,9 @@ pub struct PluginUnhealthy {
     /// What a node says about an instance that is meant to run.
     #[serde(default)]
     report: Option<String>,
+    /// The evidence may lack some of the plugin's volumes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_unseen_volumes: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,11 +52,16 @@ impl Check for PluginUnhealthy {
                 .filter_map(|(_, row)| row.volume())
                 .filter(|volume| volume.plugin_id == plugin.id)
         };
-        if !cluster.has_lasted(PLUGIN_START, since) || (unhealthy.is_empty() && volumes().next().is_none()) {
+        if !cluster.has_lasted(PLUGIN_START, since) {
+            return None;
+        }
+        if unhealthy.is_empty() && cluster.state.as_far_as_known(|| volumes().next().is_none()) {
+            cluster.state.depend_on(TableName::CsiVolumes);
             return None;
         }
         found(move || {
-            let volumes = volumes().count();
+            let volumes = cluster.state.as_far_as_known(|| volumes().count());
+            let has_unseen_volumes = !cluster.state.has_all(TableName::CsiVolumes);
             let extent = match missing_part(plugin) {
                 Some(Facility::Controller(_)) => PluginTrouble::NoController { volumes },
                 Some(_) => PluginTrouble::NoNode { volumes },
@@ -79,7 +87,8 @@ impl Check for PluginUnhealthy {
             let [controllers, nodes] = parts_of(&plugin.id).map(|part| cluster.jobs_providing(part));
             let jobs = controllers.union(&nodes).copied().cloned().collect();
             let unhealthy_jobs = Some(unhealthy_jobs).filter(|names| !names.is_empty());
-            let mut diagnosis = Diagnosis::new(since, PluginUnhealthy { extent, jobs, unhealthy_jobs, report })
+            let symptom = PluginUnhealthy { extent, jobs, unhealthy_jobs, report, has_unseen_volumes };
+            let mut diagnosis = Diagnosis::new(since, symptom)
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
                 .needing(ProblemObject::Job, needed);
             diagnosis.inquiry = Inquiry::Plugin(plugin);
@@ -89,12 +98,17 @@ impl Check for PluginUnhealthy {
     }
 
     fn words(&self, tense: Tense) -> String {
+        let in_words = |volumes: &usize| match (self.has_unseen_volumes, volumes) {
+            (false, _) => counted(volumes, "volume"),
+            (true, 0) => "an unknown number of volumes".to_owned(),
+            (true, _) => format!("at least {}", counted(volumes, "volume")),
+        };
         match &self.extent {
             PluginTrouble::NoController { volumes } => {
-                format!("{} no healthy controller for {}", tense.has(), counted(volumes, "volume"))
+                format!("{} no healthy controller for {}", tense.has(), in_words(volumes))
             }
             PluginTrouble::NoNode { volumes } => {
-                format!("{} no healthy node for {}", tense.has(), counted(volumes, "volume"))
+                format!("{} no healthy node for {}", tense.has(), in_words(volumes))
             }
             PluginTrouble::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
         }

@@ -64,7 +64,7 @@ impl<'e> ClusterView<'e> {
         }
         let value = self.stored.value(self.state.row(TableName::CsiVolumes, volume)?.origin);
         let releases: VolumeReleases<'_> = value.read();
-        releases.claims.0.iter().find(|(id, _)| Id::new(id) == *holder).map(|(_, own)| ClaimState::of(own.state))
+        releases.claims.0.iter().find(|(id, _)| Id::new(id) == *holder)?.1.state.map(ClaimState::of)
     }
 
     fn faults_of_volume(&self, key: RowKey) -> Vec<StorageFault> {

@@ -29,10 +29,18 @@ fn refusing(start: &'static str, status: u16) -> PlayedCluster {
 fn an_unhealthy_plugin_and_a_stuck_claim_are_found_as_in_the_backup() {
     let live = diagnosis(&PlayedCluster::new(Token::OfCsiCluster).run(1, "doctor --json"));
     let whole = run_to(1, &["doctor", "--json", &backup()]).json();
+    // Only the backup shows how far the release has come.
+    let controller = "the controller of CSI plugin disk (provided by infra/disk-controllers)";
+    let in_backup = format!("the node has detached the volume, but {controller} has not");
+    let in_api = format!("the node and then {controller} must detach the volume");
+    assert!(text(&problem(&whole, "orders-data")["text"]).ends_with(&in_backup));
     for (object, check) in [("nfs", "plugin_unhealthy"), ("orders-data", "claim_stuck"), ("orders", "unplaceable")] {
         assert_eq!(problem(&live, object)["check"], check);
         for field in ["text", "severity"] {
-            assert_eq!(problem(&live, object)[field], problem(&whole, object)[field]);
+            assert_eq!(
+                problem(&live, object)[field],
+                text(&problem(&whole, object)[field]).replace(&in_backup, &in_api)
+            );
         }
     }
     assert!(problem(&live, "disk").is_null() && problem(&live, "ledger-data").is_null());
@@ -106,4 +114,15 @@ fn the_claim_of_an_allocation_that_is_newer_than_the_list_is_not_stuck() {
     });
     let report = diagnosis(&cluster.run(1, "doctor --json"));
     assert!(problem(&report, "ledger-data").is_null() && problem(&report, "orders-data").is_object());
+}
+
+#[test]
+fn a_plugin_is_unhealthy_even_if_some_volumes_are_unseen() {
+    for (path, status, words) in [
+        ("volumes?type=csi", 403, "an unknown number of volumes"),
+        ("volume/csi/ledger-data", 500, "at least 1 volume"),
+    ] {
+        let report = diagnosis(&refusing(path, status).run_with(&[], "doctor --json"));
+        assert!(text(&problem(&report, "nfs")["text"]).contains(words), "{}", report["problems"]);
+    }
 }

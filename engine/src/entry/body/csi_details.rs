@@ -12,6 +12,6 @@ wire_struct! {
         claims: Pairs<WireText<'a>, ClaimRelease<'a>> = "PastClaims",
     }
     ClaimRelease {
-        state: i64 = "State",
+        state: Option<i64> = "State",
     }
 }
