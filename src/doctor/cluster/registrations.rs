@@ -8,6 +8,7 @@ use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::thresholds::{REPORT_DELAY, TIME_TO_DEREGISTER, TIME_TO_REGISTER};
 use crate::model::TaskStage;
+use crate::model::settings::JobSetting;
 
 /// A service under which other jobs should find a running allocation, and do not.
 pub struct MissingRegistration<'e> {
@@ -53,7 +54,15 @@ impl<'e> CheckedJob<'e> {
         let settings = cluster.stored.settings(alloc.row.job.as_ref()?.origin, &alloc.row.task_group)?;
         let delay = settings.tasks().iter().map(|task| task.time_to_stop()).max().unwrap_or_default();
         let is_back = cluster.contact_regained(alloc.row).is_none_or(|at| cluster.has_passed(TIME_TO_DEREGISTER, at));
-        if !is_back || !cluster.has_lasted(TIME_TO_DEREGISTER.saturating_add(delay), absent.since) {
+        let wait = TIME_TO_DEREGISTER.saturating_add(delay);
+        // A restart that waits for the group's delay leaves no other trace, so a snapshot cannot rule it out.
+        let can_hide_restart = settings.number(JobSetting::GroupShutdownDelay) > 0;
+        let is_overdue = if can_hide_restart {
+            cluster.has_passed(wait, absent.since)
+        } else {
+            cluster.has_lasted(wait, absent.since)
+        };
+        if !is_back || !is_overdue {
             return None;
         }
         let mut missing = MissingRegistration { alloc, service: &absent.service, since: absent.since, deletion: None };

@@ -101,8 +101,8 @@ checks! {
     registration_rejected in NIGHT_2: "scheduler" at 1098 until 1099, not "scheduler" at 495,
     #[ignore = "slow"]
     eval_flood in NIGHT_2: "storefront" at 600 until 1284, not "proxy" at 600,
-    #[ignore = "slow"]
     service_unregistered in UNREGISTERED: "api" at 103, not "api" at 92,
+    #[ignore = "slow"]
     stale_service in NIGHT_2: "banner-http" at 67 until 1236, not "storefront-http" at 284,
     #[ignore = "slow"]
     missing_key in NIGHT_2: "config/smtp" at 21 until 1228, not "config/current" at 284,
