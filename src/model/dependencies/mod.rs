@@ -229,7 +229,7 @@ impl<'j> BlockOwner<'j> {
         values.extend(row.list("Templates").iter().map(|template| &template[TemplateModel::TEXT]));
         let mut needs = Vec::new();
         for text in texts_in(values) {
-            let text = self.interpolate(text).to_ascii_lowercase();
+            let text = names::with_whole_hosts(&self.interpolate(text).to_ascii_lowercase());
             needs.extend(ServiceQuery::in_text(&text).map(|query| self.need(ServiceRegistry::Consul, query)));
         }
         needs

@@ -50,8 +50,8 @@ impl<'t> ServiceQuery<'t> {
         words.filter_map(|word| {
             let host = word.trim_start_matches('-').trim_end_matches(['.', '}']).strip_suffix(".consul")?;
             let mut query = ServiceQuery::of_host(host)?;
-            if query.tag.contains('}') {
-                query.tag = "";
+            for part in [&mut query.tag, &mut query.datacenter].into_iter().filter(|part| part.contains('}')) {
+                *part = "";
             }
             (!query.name.is_empty() && !query.name.contains('}')).then_some(query)
         })
@@ -87,4 +87,21 @@ impl<'t> ServiceQuery<'t> {
         }
         Some(self)
     }
+}
+
+/// Shortens each variable or action in the middle of a host name to its closing brace, so that the name is one word.
+pub(super) fn with_whole_hosts(text: &str) -> String {
+    let shortened = |text: &str, opening: &str, closing: &str| {
+        let mut parts = text.split(opening);
+        let mut result = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let is_in_host = result.ends_with(['.', '-']) && !result.ends_with(".consul.");
+            match part.split_once(closing) {
+                Some((inside, after)) if is_in_host && !inside.contains(".consul") => result.extend(["}", after]),
+                _ => result.extend([opening, part]),
+            }
+        }
+        result
+    };
+    shortened(&shortened(text, "${", "}"), "{{", "}}")
 }

@@ -3,7 +3,9 @@ use serde_json::{Value, json};
 use super::*;
 
 fn job(group: Value) -> Row {
-    Row::from(json!({"Name": "store", "Region": "eu", "Meta": {"stage": "prod"}, "TaskGroups": [group]}))
+    Row::from(
+        json!({"Name": "store", "Region": "eu", "Meta": {"stage": "prod", "token": "hunter2"}, "TaskGroups": [group]}),
+    )
 }
 
 fn needs_of(group: Value) -> Vec<FacilityNeed> {
@@ -96,6 +98,21 @@ fn the_environment_the_arguments_and_the_upstreams_name_services() {
 #[test]
 fn only_the_variables_of_the_job_are_filled_in() {
     assert_eq!(offer(json!({"Name": "${NOMAD_JOB_NAME}-${NOMAD_META_stage}"})).name, "store-prod");
+    assert_eq!(offer(json!({"Name": "hook-${NOMAD_META_token}"})).name, "hook-${NOMAD_META_token}");
     let numbered = offer(json!({"Name": "pg-${NOMAD_ALLOC_INDEX}"}));
     assert!(numbered.may_be_named("pg-2") && !numbered.may_be_named("web-2"));
+}
+
+#[test]
+fn an_unknown_datacenter_can_be_any() {
+    for text in [
+        "pg.service.${NOMAD_DC}.consul",
+        r#"{{ if .A }}http://pg.service.eu-{{ env "node.datacenter" }}.consul:80{{ end }}"#,
+        "pg.service.consul.{{ else }}localhost",
+        r#"-{{ or .Host "pg.service.consul" }}"#,
+    ] {
+        let needs = in_template(text);
+        assert!(names_pg(&needs) && needs[0].datacenter.is_none(), "{text}");
+    }
+    assert!(!names_pg(&in_template("pg-${A}.service.consul pg.${A}.service.consul pg.service.${A}.ns.consul")));
 }

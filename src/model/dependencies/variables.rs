@@ -1,6 +1,7 @@
 //! Fills in the variables that have the same value in every allocation of a group.
 
 use super::BlockOwner;
+use crate::entry::redact::suggests_credential;
 
 /// A longer value is no part of a host name, and copying it for each use could take any amount of memory.
 const LONGEST_VALUE: usize = 253;
@@ -30,7 +31,8 @@ impl<'j> BlockOwner<'j> {
             "NOMAD_GROUP_NAME" => Some(self.group.name()),
             "NOMAD_TASK_NAME" => Some(self.task?.name()),
             _ => {
-                let key = variable.strip_prefix("NOMAD_META_")?;
+                // The name of a service is printed and stored.
+                let key = variable.strip_prefix("NOMAD_META_").filter(|key| !suggests_credential(key.as_bytes()))?;
                 let mut pairs =
                     [self.row(), self.group.row(), self.job()].into_iter().flat_map(|row| row["Meta"].fields());
                 pairs.find(|(own, _)| own.eq_ignore_ascii_case(key))?.1.as_text()
