@@ -5,8 +5,16 @@ use std::collections::{BTreeSet, HashMap};
 use crate::health::Mark;
 use crate::health::graph::DependencyGraph;
 use crate::model::JobModel;
-use crate::model::dependencies::{FacilityNeed, services_needed};
+use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
 use crate::types::JobKey;
+
+/// Where the providers of a job's services can be.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ProviderReach {
+    OwnNamespace,
+    /// Consul does not separate Nomad's namespaces.
+    AllNamespaces,
+}
 
 /// What the jobs that have been read offer and need.
 #[derive(Default)]
@@ -29,7 +37,12 @@ impl ReadDependencies {
             .collect()
     }
 
-    pub fn names_service(&self, job: &JobKey) -> bool {
-        self.needs.get(job).is_some_and(|needs| !needs.is_empty())
+    /// Returns `None` if none of these jobs names a service.
+    pub fn reach_of<'j>(&self, jobs: impl Iterator<Item = &'j JobKey>) -> Option<ProviderReach> {
+        let reach = |need: &FacilityNeed| match need.facility {
+            Facility::NomadService { .. } => ProviderReach::OwnNamespace,
+            _ => ProviderReach::AllNamespaces,
+        };
+        jobs.filter_map(|job| self.needs.get(job)).flatten().map(reach).max()
     }
 }

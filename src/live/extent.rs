@@ -6,11 +6,11 @@ use raftscope_client::connect::variable;
 use serde::de::IgnoredAny;
 
 use super::api::{ApiPath, NomadApi};
+use super::dependencies::ProviderReach;
 use super::failure::{LiveError, unless};
 use super::jobs::JobSpecs;
 use super::lists::{JobLists, ListedJob};
 use super::rights::{NamespaceRight, TokenRights};
-use crate::doctor::LiveChecks;
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::types::{JobKey, suggest};
@@ -29,10 +29,8 @@ pub(super) struct ReadExtent {
     pub family: Option<JobKey>,
     /// The jobs that the named job depends on.
     providers: BTreeSet<JobKey>,
-    /// All namespaces are read although the question is about one, because Consul does not separate them.
-    crosses_namespaces: bool,
-    /// The lists of the named job have shown trouble.
-    has_trouble: bool,
+    /// How far the reading has been extended to find them.
+    reach: Option<ProviderReach>,
 }
 
 impl ReadExtent {
@@ -72,10 +70,11 @@ impl ReadExtent {
 
     /// The namespace whose lists are read; `None` stands for all.
     pub fn listed_namespace(&self) -> Option<&str> {
-        if self.crosses_namespaces {
-            return None;
+        match self.reach {
+            Some(ProviderReach::AllNamespaces) => None,
+            Some(ProviderReach::OwnNamespace) => self.job.as_ref().map(|job| &*job.namespace),
+            None => self.family.as_ref().map(|root| &*root.namespace).or(self.namespace.as_deref()),
         }
-        self.family.as_ref().map(|root| &*root.namespace).or(self.namespace.as_deref())
     }
 
     /// Returns true if the question is about this job, or about one that depends on it.
@@ -90,8 +89,7 @@ impl ReadExtent {
             let page = api.list::<IgnoredAny>("jobs", &path.with("per_page", &(SMALL_CLUSTER + 1).to_string()))?;
             Ok::<_, LiveError>(page.len() <= SMALL_CLUSTER)
         };
-        self.has_trouble = lists.show_trouble();
-        let is_widened = self.family.is_some() && (lists.show_lack_of_room() || (self.has_trouble && is_small()?));
+        let is_widened = self.family.is_some() && (lists.show_lack_of_room() || (lists.show_trouble() && is_small()?));
         self.family.take_if(|_| is_widened);
         Ok(is_widened)
     }
@@ -102,17 +100,20 @@ impl ReadExtent {
         }
     }
 
-    /// Extends the reading to all jobs if the named one has trouble and names a service. Only the specifications show
+    /// Extends the reading to the jobs that can provide the services behind the named one. Only the specifications show
     /// which job provides a service that is down. It returns true if there is more to read.
-    pub fn widen_for_dependencies(&mut self, specs: &JobSpecs, checks: &LiveChecks) -> bool {
+    pub fn widen_for_dependencies(&mut self, specs: &JobSpecs) -> bool {
         let Some((job, dependencies)) = self.job.as_ref().zip(specs.dependencies.as_ref()) else { return false };
-        let has_trouble = self.has_trouble || checks.all().any(|(_, own)| own.unsound().next().is_some());
-        if !has_trouble || !dependencies.names_service(job) || self.listed_namespace().is_none() {
-            return false;
+        let reach = dependencies.reach_of(self.providers.iter().chain([job]));
+        let is_wider = match reach {
+            Some(ProviderReach::AllNamespaces) => self.listed_namespace().is_some(),
+            Some(ProviderReach::OwnNamespace) => self.family.is_some(),
+            None => false,
+        };
+        if is_wider {
+            (self.family, self.reach) = (None, reach);
         }
-        self.family = None;
-        self.crosses_namespaces = true;
-        true
+        is_wider
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
@@ -15,6 +16,7 @@ use super::extent::is_in_family;
 use super::failure::{LiveError, unless};
 use super::{LivePurpose, ReadPlan};
 use crate::fsm::table::TableName;
+use crate::health::thresholds::RECENT_CHANGE;
 use crate::model::statuses::{
     ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasStatus, JobStatus, JobType, TaskStatus,
 };
@@ -28,6 +30,9 @@ const MOST_RENEWED: usize = 50;
 
 /// How often the rows of a named job are read, if it keeps changing meanwhile.
 const ATTEMPTS: usize = 3;
+
+/// Until an allocation has this age, it needs no explanation for not working yet.
+const TIME_TO_START: SignedDuration = SignedDuration::from_secs(30);
 
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -111,6 +116,8 @@ pub(super) struct ListedAlloc {
     pub deployment_status: Option<ListedHealth>,
     task_states: Option<BTreeMap<String, ListedTask>>,
     pub modify_index: u64,
+    #[serde(default)]
+    create_time: i64,
     pub modify_time: i64,
 }
 
@@ -151,8 +158,12 @@ impl ListedAlloc {
 
     /// Returns true unless the allocation has simply run or ended.
     pub fn shows_trouble(&self) -> bool {
+        !(self.is_running() || self.client_status == ClientStatus::Complete) || self.has_had_failure()
+    }
+
+    fn has_had_failure(&self) -> bool {
         let has_failed = |task: &ListedTask| task.failed || (task.restarts > 0 && self.is_live());
-        !(self.is_running() || self.client_status == ClientStatus::Complete)
+        self.client_status == ClientStatus::Failed
             || self.is_healthy() == Some(false)
             || self.task_states.iter().flat_map(BTreeMap::values).any(has_failed)
     }
@@ -303,6 +314,21 @@ impl JobLists {
 
     pub fn have_job_on_every_node(&self) -> bool {
         self.jobs.iter().any(|job| job.kind.is_on_every_node())
+    }
+
+    /// Unlike [`Self::show_trouble`], this ignores failures that are long over, and a deployment that is going well.
+    pub fn show_present_failure(&self, now: Timestamp) -> bool {
+        let age = |nanos| now.as_duration().saturating_sub(SignedDuration::from_nanos(nanos));
+        let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
+        let fails = |alloc: &ListedAlloc| {
+            let is_wanted = alloc.desired_status == DesiredStatus::Run && alloc.next_allocation.is_empty();
+            let is_awaited = newest.is_some_and(|last| last.is_active() && last.job_version == alloc.job_version);
+            let works = alloc.has_succeeded() || (alloc.is_running() && alloc.is_healthy().unwrap_or(!is_awaited));
+            (alloc.has_had_failure() && age(alloc.modify_time) < RECENT_CHANGE)
+                || (is_wanted && !works && age(alloc.create_time) > TIME_TO_START)
+        };
+        newest.is_some_and(|last| last.status == DeploymentStatus::Failed)
+            || self.allocs.iter().any(|alloc| fails(alloc))
     }
 
     pub fn show_trouble(&self) -> bool {

@@ -32,7 +32,7 @@ mod wait;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use raftscope_client::connect::variable;
 
 use crate::coverage::{namespaces_in_words, stale_read_in_words};
@@ -45,10 +45,11 @@ use crate::fsm::state::fold;
 use crate::fsm::table::TableName;
 use crate::replay::notes::Notes;
 use crate::types::JobKey;
-use api::NomadApi;
+use api::{ListedRow, NamedRow, NomadApi};
 pub use api::{LiveProgress, ProgressListener};
 use extent::{JobAccess, ReadExtent};
 use failure::{LiveError, RequestFailure};
+use jobs::JobSpecs;
 use lists::JobLists;
 use rights::TokenRights;
 pub use wait::{DeployRequest, wait_for_deploy};
@@ -122,6 +123,15 @@ struct ReadPlan<'p> {
     refusals: Mutex<Vec<String>>,
 }
 
+/// Everything that was read for one extent.
+struct Reading {
+    state: AnsweredState,
+    specs: JobSpecs,
+    checks: LiveChecks,
+    warnings: Vec<String>,
+    extent_in_words: String,
+}
+
 /// Reads the cluster that the environment names, as the `nomad` command would find it.
 pub fn read(
     request: &LiveRequest<'_>,
@@ -170,38 +180,36 @@ fn read_in_mode(
         refusals: Mutex::default(),
     };
     let mut lists = JobLists::read(&plan)?;
+    let lists_show_failure = lists.show_present_failure(first.time);
     if request.purpose == LivePurpose::Diagnosis && mode == ReadMode::Once && plan.extent.widen_for(&lists, &api)? {
         plan.access = JobAccess::learn(&api, &rights, plan.extent.listed_namespace())?;
         lists = JobLists::read(&plan)?;
     }
 
-    let (mut state, warnings, checks) = loop {
-        let mut state = AnsweredState::default();
-        let specs = jobs::add(&plan, &mut lists, &mut state)?;
-        plan.extent.note_providers(&specs);
-        let running = allocs::add(&plan, &mut lists, &specs, first.time, &mut state)?;
-        plan.add_listed_rows(&lists, &mut state)?;
-        launches::add(&plan, &lists, &specs, first.time, &mut state)?;
-        let mut warnings = others::add(&plan, &lists, &specs, &first.namespaces, &mut state)?;
-        let checks = match request.purpose {
-            LivePurpose::Diagnosis => checks::read(&plan, running, &mut warnings)?,
-            _ => LiveChecks::default(),
-        };
-        if !plan.extent.widen_for_dependencies(&specs, &checks) {
-            break (state, warnings, checks);
+    let mut reading = plan.read_details(lists, first.time, &first.namespaces)?;
+    let is_failing = lists_show_failure || reading.checks.all().any(|(_, own)| own.unsound().next().is_some());
+    while is_failing && plan.extent.widen_for_dependencies(&reading.specs) {
+        let wider = JobAccess::learn(&api, &rights, plan.extent.listed_namespace()).and_then(|access| {
+            plan.access = access;
+            plan.read_details(JobLists::read(&plan)?, first.time, &first.namespaces)
+        });
+        match wider {
+            Ok(wider) => reading = wider,
+            Err(error) => {
+                reading.warnings.push(format!("cannot read the jobs that this one may depend on: {error}"));
+                break;
+            }
         }
-        plan.access = JobAccess::learn(&api, &rights, None)?;
-        lists = JobLists::read(&plan)?;
-    };
+    }
+    let Reading { mut state, checks, warnings, extent_in_words, .. } = reading;
     api.report(LiveProgress::Done);
 
     state.coverage.stale = api.stale_read();
     if let Some(stale) = state.coverage.stale {
         notes.warn(stale_read_in_words(stale));
     }
-    notes.note(format!("read {} from {}", plan.extent_in_words(), api.address()));
-    let refusals = plan.refusals.into_inner().unwrap_or_else(PoisonError::into_inner);
-    refusals.into_iter().chain(warnings).for_each(|warning| notes.warn(warning));
+    notes.note(format!("read {extent_in_words} from {}", api.address()));
+    warnings.into_iter().for_each(|warning| notes.warn(warning));
     let age = state.coverage.stale.and_then(|stale| stale.age_seconds).unwrap_or(0);
     let time = first.time.saturating_sub(SignedDuration::from_secs(age.into())).unwrap_or(first.time);
     let evidence = state.finish(api.address(), time).map_err(LiveError::from)?;
@@ -210,6 +218,28 @@ fn read_in_mode(
 }
 
 impl ReadPlan<'_> {
+    fn read_details(
+        &mut self,
+        mut lists: JobLists,
+        now: Timestamp,
+        namespaces: &[ListedRow<NamedRow>],
+    ) -> Result<Reading, LiveError> {
+        let mut state = AnsweredState::default();
+        let specs = jobs::add(self, &mut lists, &mut state)?;
+        self.extent.note_providers(&specs);
+        let running = allocs::add(self, &mut lists, &specs, now, &mut state)?;
+        self.add_listed_rows(&lists, &mut state)?;
+        launches::add(self, &lists, &specs, now, &mut state)?;
+        let mut warnings = others::add(self, &lists, &specs, namespaces, &mut state)?;
+        let checks = match self.purpose {
+            LivePurpose::Diagnosis => checks::read(self, running, &mut warnings)?,
+            _ => LiveChecks::default(),
+        };
+        let refusals = std::mem::take(self.refusals.get_mut().unwrap_or_else(PoisonError::into_inner));
+        let warnings = [refusals, warnings].concat();
+        Ok(Reading { state, specs, checks, warnings, extent_in_words: self.extent_in_words() })
+    }
+
     /// Returns `None` in place of a refusal to give one object, which must not hide the problems of all others. Nomad
     /// redirects the request for a job whose ID has two slashes in a row, for example.
     fn tolerate<T>(&self, answer: Result<T, LiveError>) -> Result<Option<T>, LiveError> {

@@ -3,9 +3,9 @@
 use std::io::Read;
 use std::sync::LazyLock;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::server::{PlayedCluster, Token};
+use super::server::{Answer, PlayedCluster, Token};
 use super::{diagnosis, problem, text};
 use crate::support::commands::fixture;
 
@@ -17,13 +17,18 @@ static RECORDING: LazyLock<Value> = LazyLock::new(|| {
 });
 
 fn cluster() -> PlayedCluster {
-    PlayedCluster::changed(Token::Recommended, |path, answer| {
+    cluster_with(|_, _| {})
+}
+
+fn cluster_with(change: fn(&str, &mut Answer)) -> PlayedCluster {
+    PlayedCluster::changed(Token::Recommended, move |path, answer| {
         let path = path.split("?filter=").next().unwrap().replace("&stale=true", "").replace("?stale=true", "");
         answer.headers = vec![format!("Date: {}", text(&RECORDING["date"]))];
         match RECORDING["answers"][&path].as_str() {
             Some(body) => answer.set(200, body),
             None => answer.set(501, &format!("{path} was not recorded")),
         }
+        change(&path, answer);
     })
 }
 
@@ -70,4 +75,33 @@ fn the_answer_about_one_job_has_its_chain() {
 fn a_provider_is_found_outside_the_namespace_of_the_question() {
     let output = cluster().run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor --json accounts");
     assert_eq!(root_of(&diagnosis(&output), "accounts"), "ledger-db");
+}
+
+#[test]
+fn the_answer_stands_if_the_providers_cannot_be_read() {
+    let cluster = cluster_with(|path, answer| {
+        if path.starts_with("allocations?namespace=%2A") {
+            answer.set(500, "overloaded");
+        }
+    });
+    let output = cluster.run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor accounts").expect_code(1);
+    assert!(output.stderr.contains("cannot read the jobs that this one may depend on"), "{}", output.stderr);
+    assert!(output.stdout.contains("shop/accounts"), "{}", output.stdout);
+}
+
+#[test]
+fn a_missing_registration_may_be_a_restart_that_waits_for_its_shutdown_delay() {
+    for (seconds, is_reported) in [(0_i64, true), (30, false)] {
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            answer.headers = vec!["Date: Fri, 01 Jan 2027 00:00:00 GMT".to_owned()];
+            if path.starts_with("job/web/services") {
+                answer.set(200, "[]");
+            } else if path.starts_with("job/web/versions") {
+                answer
+                    .edit(|job| job["Versions"][0]["TaskGroups"][0]["ShutdownDelay"] = json!(seconds * 1_000_000_000));
+            }
+        });
+        let printed = cluster.run(0, "doctor web").stdout;
+        assert_eq!(printed.contains("lacks a registration"), is_reported, "{printed}");
+    }
 }
