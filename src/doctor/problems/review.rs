@@ -141,7 +141,8 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
     let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
     let nodes = HashSet::from_iter(problem.failing_nodes());
     if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
-        return Some(CauseEvidence::NeighboursFail);
+        let may_be_chance = problem.has_only_generic_exits();
+        return Some(if may_be_chance { CauseEvidence::OtherJobFails } else { CauseEvidence::NeighboursFail });
     }
     let jobs = HashSet::from_iter(recent.iter().map(|other| other.object_key()));
     let is_doubtful = weight > 0

@@ -22,6 +22,7 @@ use crate::health::Mark;
 use crate::types::Index;
 
 pub const EXIT: &str = "a task ended with exit code 1";
+pub const RARE_EXIT: &str = "a task ended with exit code 132";
 
 /// Each second is also an entry.
 pub fn moment(second: u64) -> Mark {
@@ -33,6 +34,7 @@ pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<
     let parsed = ClientError::parse(error);
     let (trouble, shared) = match error {
         EXIT => (Trouble::Exit { code: 1, signal: 0 }, SharedError::common(error)),
+        RARE_EXIT => (Trouble::Exit { code: 132, signal: 0 }, SharedError::common(error)),
         _ => (Trouble::Killed { message: Some(error.to_owned()) }, SharedError::reported(error, &parsed, &[job])),
     };
     let scope = json!({"share": null, "nodes": NameList::of([node.to_owned()]), "next_attempt": null});

@@ -2,7 +2,7 @@ use super::*;
 use crate::doctor::causes::cause::CauseBasis::{self, Proven, Suspected};
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence::*;
-use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
+use crate::doctor::problems::samples::{EXIT, RARE_EXIT, deployed, failure, moment};
 
 const MESSAGE: &str = "failed to set up the network";
 
@@ -29,7 +29,9 @@ fn untouched_jobs_with_the_same_failure_speak_against_an_update() {
         (EXIT, &[OldVersionStarts], &["birch"], Some(Suspected)),
         (EXIT, &[OldVersionStarts], &["birch", "birch"], Some(Suspected)),
         (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["alder"], Some(Suspected)),
-        (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["birch"], None),
+        (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["birch"], Some(Suspected)),
+        (RARE_EXIT, &[OldVersionStarts], &["birch", "birch"], None),
+        (RARE_EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["birch"], None),
     ];
     for (error, evidence, nodes, expected) in table {
         let mut problems = vec![deployed("web", "web:2", "birch", error, evidence)];
