@@ -150,6 +150,32 @@ fn a_periodic_job_has_providers_too() {
 }
 
 #[test]
+fn only_a_good_run_after_the_rollout_clears_the_update_of_a_provider() {
+    for (has_started, root) in [(false, "db"), (true, "")] {
+        let mut story = Story::new();
+        let old = story.run(&db());
+        story.submit(&periodic("backup", "* * * * *").connects_to("pg.service.consul"));
+        let new = story.deploy(old, &db().command("/bin/with-password"));
+        let start_run = |story: &mut Story| {
+            let run = story.wait(1.minute()).launch("backup");
+            let alloc = story.place(&run, "ash");
+            story.start(alloc);
+            alloc
+        };
+        if has_started {
+            story.start(new);
+        }
+        let good = start_run(&mut story);
+        story.succeed(good);
+        if !has_started {
+            story.start(new);
+        }
+        let bad = start_run(&mut story);
+        assert_eq!(Answer::of(story.fail(bad)).root_of("backup"), root);
+    }
+}
+
+#[test]
 fn a_node_is_not_blamed_for_the_users_of_a_failed_provider() {
     let mut story = Story::new();
     let allocs = [db(), user("a", "pg"), user("b", "pg"), user("c", "pg")].map(|job| story.run(&job));
@@ -177,6 +203,8 @@ fn dns_names_upstreams_and_other_namespaces_lead_to_a_stopped_job() {
     let answer = Answer(report("reports/consul-dependencies/raft.tar.xz", &["--all"]));
     assert_eq!(answer.incidents(), "books budget forum notes wiki");
     assert!(answer.headline().starts_with("5 jobs that depend on store"), "{}", answer.headline());
+    let cause = &answer.0["incidents"][0]["cause"];
+    assert_eq!((&cause["text"], &cause["basis"]), (&answer.problem("budget")["cause"]["text"], &json!("suspected")));
     for (job, basis) in [("wiki", "proven"), ("budget", "proven"), ("notes", "suspected"), ("forum", "suspected")] {
         assert_eq!((answer.root_of(job), &answer.problem(job)["cause"]["basis"]), ("store", &json!(basis)), "{job}");
     }

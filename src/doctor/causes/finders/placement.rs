@@ -50,7 +50,7 @@ fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> 
         Blocker::Resource(resource) => capacity::shortage(job, needs, *resource, since, &displaced),
         Blocker::Port(port) => Vec::from_iter(ports::holder(job, &group.name, *port, since)),
         Blocker::OtherLimit => Vec::new(),
-        _ => missing_need(job, needs, since.index),
+        _ => missing_need(job, needs, &group.blockers, since.index),
     };
     // If something else has taken the room, a drain or a higher count only makes the group ask for it.
     let is_room_taken = candidates.iter().any(|other| other.is_suspect() && !other.has(CauseEvidence::ReducedRoom));
@@ -105,7 +105,7 @@ pub fn of_loss<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<Candidate> {
     let now = job.cluster.now.index;
     let candidates = displacements(job.cluster, &displaced(job, group), now);
     match job.needs().group(group) {
-        Some(needs) if candidates.is_empty() => missing_need(job, needs, now),
+        Some(needs) if candidates.is_empty() => missing_need(job, needs, &[], now),
         _ => candidates,
     }
 }
@@ -129,8 +129,8 @@ fn displaced<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedAlloc<'e>> 
 }
 
 /// Proposes what took away a volume that the group needs, or else the last node that fitted it.
-fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index) -> Vec<Candidate> {
-    let mut candidates = storage::of_group(job, needs);
+fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blocker], by: Index) -> Vec<Candidate> {
+    let mut candidates = storage::of_group(job, needs, blockers);
     candidates.retain(|candidate| candidate.act.index <= by);
     if candidates.is_empty() {
         candidates.extend(last_fitting_node(job, needs, by));

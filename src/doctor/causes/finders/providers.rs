@@ -111,8 +111,14 @@ fn or_failure(candidates: Vec<Candidate>, provider: &CheckedJob<'_>, since: Mark
     vec![super::of_state(failure).with_if(since.or_earlier, CauseEvidence::UnseenActs)]
 }
 
+pub struct ProviderRollout {
+    pub update: Candidate,
+    /// When the update last reached an allocation before the symptom. Until then, the old version may have served.
+    pub reached: Mark,
+}
+
 /// Proposes the last update of a provider, if it reached an allocation shortly before a symptom that began at `since`.
-pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterView<'e>) -> Option<Candidate> {
+pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterView<'e>) -> Option<ProviderRollout> {
     let job = CheckedJob::new(cluster, cluster.state.job(&provider.job).filter(|job| job.version > 0 && !job.stop)?);
     // If only a bound is known, the symptom may have begun much closer to the update.
     let limit = if since.or_earlier { RECENT_CHANGE } else { SOON_AFTER_PROVIDER_UPDATE };
@@ -128,9 +134,16 @@ pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterV
         alloc.version() >= version.number()
             && (is_recent(version.at()) || (replaces_older && is_recent(alloc.tracked.placed)))
     };
-    if version.number() == 0 || !job.allocs().any(|alloc| *alloc.row.task_group == *group && is_rollout(&alloc)) {
+    let updated = Vec::from_iter(job.allocs().filter(|alloc| *alloc.row.task_group == *group && is_rollout(alloc)));
+    if version.number() == 0 || updated.is_empty() {
         return None;
     }
+    let starts = updated.iter().flat_map(|alloc| [Some(alloc.tracked.placed), alloc.tracked.running_since()]).flatten();
+    let reached = starts
+        .filter(|at| since.is_after(*at))
+        .fold(version.at(), |last, at| if at.is_after(last) { at } else { last });
     let act = ChangeFocus::on(group, SuspectFields::Usual).act(version);
-    Some(Candidate { through: Some(job_name(&provider.job)), ..Candidate::new(act, CauseEvidence::ProviderUpdated) })
+    let update =
+        Candidate { through: Some(job_name(&provider.job)), ..Candidate::new(act, CauseEvidence::ProviderUpdated) };
+    Some(ProviderRollout { update, reached })
 }

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::providers::{RootSearch, recent_update};
+use super::providers::{ProviderRollout, RootSearch, recent_update};
 use super::tasks::{TaskSymptom, TroubleKind};
 use crate::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
@@ -94,9 +94,9 @@ fn of_updates(job: &CheckedJob<'_>, need: &FacilityNeed, symptom: &TaskSymptom<'
     }
     let mut candidates = Vec::new();
     for provider in job.cluster.providers(need).into_iter().filter(|provider| provider.job != job.row.key) {
-        if let Some(update) = recent_update(provider, symptom.since, job.cluster)
+        if let Some(ProviderRollout { update, reached }) = recent_update(provider, symptom.since, job.cluster)
             && (job.is_child() || job.row.indexes.create < update.act.index)
-            && !has_worked_since(job, symptom, update.act.at())
+            && !has_worked_since(job, symptom, reached)
         {
             let service = provider.offer.name.clone();
             candidates.push(update.linked(CauseLink::ProviderUpdated { service, reader: job_name(&job.row.key) }));

@@ -11,6 +11,7 @@ use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
+use crate::doctor::cluster::refusal::Blocker;
 use crate::doctor::cluster::storage::{missing_part, parts_of};
 use crate::doctor::cluster::tracker::storage::TrackedClaim;
 use crate::doctor::cluster::view::ClusterView;
@@ -40,7 +41,8 @@ pub fn of_plugin<'e>(cluster: &'e ClusterView<'e>, plugin: &Plugin, since: Mark)
     let unhealthy =
         parts.filter(|(own, half)| Some(own) == part.as_ref() || half.infos.values().any(|info| !info.healthy));
     let providers = unhealthy.flat_map(|(part, _)| cluster.providers(&part.into()));
-    let mut updates = Vec::from_iter(providers.filter_map(|provider| recent_update(provider, since, cluster)));
+    let mut updates =
+        Vec::from_iter(providers.filter_map(|provider| Some(recent_update(provider, since, cluster)?.update)));
     updates.dedup_by(|a, b| a.act.is_same(&b.act));
     updates
 }
@@ -111,7 +113,8 @@ fn end_of_holder<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedC
 }
 
 /// Proposes the deletion of a volume that the group asks for, and what has broken its claims or its plugin.
-pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds) -> Vec<Candidate> {
+/// `blockers` is empty unless the scheduler has refused the group.
+pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blocker]) -> Vec<Candidate> {
     let cluster = job.cluster;
     let deletion = deleted_sticky_volume(job, &needs.name).or_else(|| deleted_volume(job, needs));
     let mut candidates = Vec::from_iter(deletion.map(|act| Candidate::new(act, CauseEvidence::RemovedNeed)));
@@ -124,11 +127,17 @@ pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds) -> Vec<Candidat
                 .flat_map(|(holder, claim)| of_claim(cluster, &volume, holder, claim)),
         );
     }
+    // The scheduler can list a plugin among the constraints. The job's own constraints are compared below.
+    let may_be_plugin =
+        |blocker: &Blocker| matches!(blocker, Blocker::CsiVolume(_) | Blocker::Constraint(_) | Blocker::Other);
+    if !blockers.first().is_none_or(may_be_plugin) {
+        return candidates;
+    }
     for cause in of_mounts(job, &needs.name, cluster.now) {
         // The scheduler refuses every node for such a volume, which decides the matter only if one would fit otherwise.
         let would_fit = cluster.nodes().any(|node| node.takes_work() && needs.may_fit(node.tracked));
         if would_fit && !candidates.iter().any(|known| known.act.is_same(&cause.act)) {
-            candidates.push(cause.with(CauseEvidence::RemovedNeed));
+            candidates.push(cause.with_if(blockers.iter().all(may_be_plugin), CauseEvidence::RemovedNeed));
         }
     }
     candidates
