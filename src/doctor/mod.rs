@@ -426,7 +426,7 @@ impl Subscriber for Doctor<'_> {
         }
         let outdated = self.episodes.follow_operations(&self.tracker, self.now.index);
         self.tracker.touched.extend(outdated);
-        let users = self.episodes.users_of_changed_storage(&self.tracker);
+        let users = self.episodes.users_of_changed_storage(&self.tracker, entry.state);
         self.tracker.touched.extend(users);
         self.episodes.note_placements(&entry);
         let mut touched = targets::touched(&entry, &mut self.tracker);

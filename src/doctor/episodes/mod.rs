@@ -38,6 +38,7 @@ use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::severity::{MeasuredHarm, severity};
+use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::runs::RunOutcome;
@@ -275,16 +276,28 @@ impl Episodes {
         outdated
     }
 
-    /// Returns the jobs with a problem that use CSI volumes, if a volume or a plugin is among the touched targets.
-    pub fn users_of_changed_storage(&self, tracker: &Tracker) -> Vec<CheckTarget> {
-        let is_storage = |target| matches!(target, &CheckTarget::Row(TableName::CsiVolumes | TableName::CsiPlugins, _));
-        if !tracker.touched.iter().any(is_storage) {
+    /// Returns the jobs with a problem that ask for a touched CSI volume, or for a volume of a touched plugin.
+    pub fn users_of_changed_storage(&self, tracker: &Tracker, state: &State) -> Vec<CheckTarget> {
+        let mut volumes = Vec::new();
+        for target in &tracker.touched {
+            match target {
+                CheckTarget::Row(TableName::CsiVolumes, key) => volumes.push(key),
+                CheckTarget::Row(TableName::CsiPlugins, plugin) => {
+                    let rows = state.rows(TableName::CsiVolumes);
+                    volumes
+                        .extend(rows.filter_map(|(key, row)| (*row.volume()?.plugin_id == *plugin.id).then_some(key)));
+                }
+                _ => {}
+            }
+        }
+        if volumes.is_empty() {
             return Vec::new();
         }
         let uses_volumes = |target: &&CheckTarget| {
             let CheckTarget::Job(job) = target else { return false };
             let groups = tracker.health.job(job).needs.as_ref().and_then(|needs| needs.groups());
-            groups.into_iter().flatten().any(|group| !group.csi_volumes.is_empty())
+            let mut needs = groups.into_iter().flatten().flat_map(|group| &group.csi_volumes);
+            needs.any(|need| volumes.iter().any(|key| key.namespace == job.namespace && need.is_met_by(&key.id)))
         };
         self.of_target.keys().filter(uses_volumes).cloned().collect()
     }
