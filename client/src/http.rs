@@ -111,6 +111,10 @@ impl Client {
 impl ConsulTransport for Client {
     type Error = Error;
 
+    fn says(error: &Error, words: &str) -> bool {
+        matches!(error, Error::Refused { text, .. } if text.contains(words))
+    }
+
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
         let without_query = path.split('?').next().unwrap_or(path);
         self.read(without_query, &self.send("GET", path, None, TIMEOUT)?)

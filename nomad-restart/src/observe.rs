@@ -240,8 +240,13 @@ impl<'a> Observer<'a> {
         if self.consul_allocs.insert(alloc.id.clone()) {
             self.consul_reader = None;
         }
-        let reader = self.consul_reader.take().map_or_else(|| self.read_consul(), Ok)?;
-        Ok(self.consul_reader.insert(reader).health_of(&alloc.id, &group.consul_services()))
+        let mut reader = self.consul_reader.take().map_or_else(|| self.read_consul(), Ok)?;
+        let health = reader.health_of(&alloc.id, &group.consul_services());
+        if let Some(error) = reader.take_failure() {
+            return Err(error);
+        }
+        self.consul_reader = Some(reader);
+        Ok(health)
     }
 
     /// Every restart deregisters services for a while, so other datacenters are not searched for them.

@@ -100,6 +100,8 @@ impl CheckReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnreadChecks {
+    /// A service without checks may be on a Consul node that is in trouble.
+    UnseenNode,
     ConsulNotSet,
     /// Consul lacks a check of an allocation that may not have registered it yet.
     NotInConsul,
@@ -124,6 +126,9 @@ impl UnreadChecks {
                                     another datacenter or Consul namespace";
         let reason = match self {
             UnreadChecks::ConsulNotSet => "they are in Consul, and CONSUL_HTTP_ADDR is not set".to_owned(),
+            UnreadChecks::UnseenNode => {
+                "a service without checks may be on a Consul node that is not healthy".to_owned()
+            }
             UnreadChecks::NotInConsul => {
                 format!("Consul does not list them all; a task may have yet to start, {OUT_OF_SIGHT}")
             }
@@ -176,14 +181,17 @@ impl AllocChecks {
         self.reports.iter().filter(|report| report.is_fatal()).chain(self.reports.iter().filter(is_minor))
     }
 
+    pub fn has_pending(&self) -> bool {
+        self.reports.iter().any(|report| report.is_required && report.status == CheckStatus::Pending)
+    }
+
     /// `is_in_grace` says that the allocation is new, and still has time to become healthy.
     pub fn verdict(&self, is_in_grace: bool) -> CheckVerdict {
-        let is_pending = |report: &CheckReport| report.is_required && report.status == CheckStatus::Pending;
         match self.unsound().next() {
             Some(worst) if is_in_grace && worst.kind.is_about_job() => CheckVerdict::Starting,
             Some(worst) if worst.is_fatal() => CheckVerdict::Failing,
             _ if self.unread.is_some() => CheckVerdict::Unseen,
-            _ if self.reports.is_empty() || self.reports.iter().any(is_pending) => CheckVerdict::Starting,
+            _ if self.reports.is_empty() || self.has_pending() => CheckVerdict::Starting,
             _ => CheckVerdict::Passing,
         }
     }

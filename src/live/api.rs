@@ -173,6 +173,10 @@ impl ApiEndpoint {
 impl ConsulTransport for &ApiEndpoint {
     type Error = LiveError;
 
+    fn says(error: &LiveError, words: &str) -> bool {
+        error.says(words)
+    }
+
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, LiveError> {
         let path = ApiPath(path.to_owned());
         let body = BufReader::new(self.open(&path, ReplyLimits { head: OF_CONSUL.head, ..SMALL })?.body);

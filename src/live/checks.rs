@@ -1,6 +1,6 @@
 //! Reads the results of health checks: Nomad's own from the clients that run them, and the others from Consul.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
@@ -113,8 +113,12 @@ pub(super) fn read(
     for id in stopped.into_iter().flatten() {
         results.insert(id, AllocChecks::default());
     }
+    // Nothing says that a job without any check passes, so a doubt about its nodes need not be mentioned.
+    let has_checks = |own: &AllocChecks| !own.reports.is_empty() || own.unread != Some(UnreadChecks::UnseenNode);
+    let checked = allocs.iter().filter(|alloc| results.get(&*alloc.id).is_some_and(has_checks));
+    let checked: HashSet<&JobKey> = checked.map(|alloc| &alloc.job).collect();
     let mut checks = LiveChecks::default();
-    for alloc in &allocs {
+    for alloc in allocs.iter().filter(|alloc| checked.contains(&alloc.job)) {
         if let Some(own) = results.remove(&*alloc.id) {
             checks.insert(Id::new(&alloc.id), &alloc.job, own);
         }

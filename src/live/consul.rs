@@ -31,7 +31,7 @@ struct SharedPorts {
     ports: Option<Vec<AllocPort>>,
 }
 
-/// An allocation whose services have no checks gets results only if Consul has something against it.
+/// An allocation whose services have no checks gets results only if Consul has, or may have, something against it.
 pub(super) fn read<'a>(
     plan: &ReadPlan<'_>,
     allocs: &'a [RunningAlloc],
@@ -43,10 +43,10 @@ pub(super) fn read<'a>(
         let checked = allocs.into_iter().filter(|alloc| alloc.has_checks_in(ServiceRegistry::Consul));
         return checked.map(|alloc| (alloc, AllocChecks::unread(UnreadChecks::ConsulNotSet))).collect();
     }
-    ask(plan, &allocs).unwrap_or_else(|error| {
+    ask(plan, &allocs, warnings).unwrap_or_else(|error| {
         warnings.push(error.to_string());
-        let checked = allocs.into_iter().filter(|alloc| expects_results(alloc));
-        checked.map(|alloc| (alloc, AllocChecks::unread(UnreadChecks::SilentConsul))).collect()
+        let reason = |alloc| if expects_results(alloc) { UnreadChecks::SilentConsul } else { UnreadChecks::UnseenNode };
+        allocs.into_iter().map(|alloc| (alloc, AllocChecks::unread(reason(alloc)))).collect()
     })
 }
 
@@ -57,6 +57,7 @@ fn expects_results(alloc: &RunningAlloc) -> bool {
 fn ask<'a>(
     plan: &ReadPlan<'_>,
     allocs: &[&'a RunningAlloc],
+    warnings: &mut Vec<String>,
 ) -> Result<Vec<(&'a RunningAlloc, AllocChecks)>, LiveError> {
     let consul = ApiEndpoint::from_environment(ApiOwner::Consul)?;
     let options = ReadOptions { allows_stale: plan.mode == ReadMode::Once, searches_datacenters: true };
@@ -76,6 +77,7 @@ fn ask<'a>(
             health = reader.health_of(&alloc.id, &Vec::from_iter(with_ports));
         }
         if health.seen.is_empty() && health.unseen.is_empty() {
+            results.extend(health.has_unseen_node.then(|| (*alloc, AllocChecks::unread(UnreadChecks::UnseenNode))));
             continue;
         }
         let reports = Vec::from_iter(health.seen.iter().map(|check| report(check, &health, &consul)));
@@ -88,6 +90,7 @@ fn ask<'a>(
         };
         results.push((*alloc, AllocChecks { reports, unread }));
     }
+    warnings.extend(reader.take_failure().map(|error| error.to_string()));
     Ok(results)
 }
 

@@ -48,6 +48,8 @@ pub struct AllocHealth<'j> {
     pub seen: Vec<SeenCheck<'j>>,
     /// The checks that should have a result, and have none.
     pub unseen: Vec<ExpectedCheck<'j>>,
+    /// Its services have no checks, and may be on a node that is in trouble.
+    pub has_unseen_node: bool,
 }
 
 impl<'j> AllocHealth<'j> {
@@ -63,7 +65,7 @@ impl<'j> AllocHealth<'j> {
         }
         let unseen =
             expected.into_iter().enumerate().filter(|(at, check)| check.is_lasting && !pairing.has_result(*at));
-        AllocHealth { seen, unseen: unseen.map(|(_, check)| check).collect() }
+        AllocHealth { seen, unseen: unseen.map(|(_, check)| check).collect(), has_unseen_node: false }
     }
 
     /// Returns true if it is unknown whether a deployment needs one of the critical checks.

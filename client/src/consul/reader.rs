@@ -32,6 +32,9 @@ pub trait ConsulTransport {
 
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, Self::Error>;
 
+    /// Returns true if Consul has refused a request with these words.
+    fn says(error: &Self::Error, words: &str) -> bool;
+
     fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, Self::Error> {
         self.object(path)
     }
@@ -86,16 +89,23 @@ struct NodeServices {
     services: HashMap<String, IgnoredAny>,
 }
 
+struct NodeTrouble {
+    /// The checks that do not pass on the node of each allocation.
+    by_alloc: HashMap<String, Vec<ConsulCheck>>,
+    /// The services of every node in trouble were read.
+    is_whole: bool,
+}
+
 /// What Consul says at one moment. It keeps every answer, so a later moment needs a new reader.
-pub struct ConsulReader<T> {
+pub struct ConsulReader<T: ConsulTransport> {
     transport: T,
     options: ReadOptions,
     filter: String,
     home: Scope,
     results: HashMap<Scope, ScopeResults>,
     datacenters: Option<Vec<String>>,
-    /// The checks that do not pass on the node of each allocation.
-    node_trouble: Option<HashMap<String, Vec<ConsulCheck>>>,
+    node_trouble: Option<NodeTrouble>,
+    failure: Option<T::Error>,
     start: Instant,
 }
 
@@ -117,6 +127,7 @@ impl<T: ConsulTransport> ConsulReader<T> {
             results: HashMap::new(),
             datacenters: None,
             node_trouble: None,
+            failure: None,
             start: Instant::now(),
         };
         reader.results.insert(reader.home.clone(), reader.fetch(&reader.home)?);
@@ -130,11 +141,18 @@ impl<T: ConsulTransport> ConsulReader<T> {
         if results.is_empty() {
             results = if services.iter().any(PlacedService::expects_results) {
                 self.in_other_datacenter(alloc, services)
+            } else if let Some(checks) = self.of_node_with(alloc) {
+                checks
             } else {
-                self.of_node_with(alloc)
+                return AllocHealth { has_unseen_node: true, ..AllocHealth::of(services, &[]) };
             };
         }
         AllocHealth::of(services, &results)
+    }
+
+    /// Returns why a namespace that a job names could not be read. Its checks are unseen, but may well be registered.
+    pub fn take_failure(&mut self) -> Option<T::Error> {
+        self.failure.take()
     }
 
     fn path_in(&self, scope: &Scope, path: &str) -> String {
@@ -164,7 +182,13 @@ impl<T: ConsulTransport> ConsulReader<T> {
         for namespace in BTreeSet::from_iter(named.chain([self.home.namespace.clone()])) {
             let scope = Scope { datacenter: datacenter.map(str::to_owned), namespace };
             if !self.results.contains_key(&scope) && (datacenter.is_none() || self.has_time()) {
-                self.results.insert(scope.clone(), self.fetch(&scope).unwrap_or_default());
+                let results = self.fetch(&scope).unwrap_or_else(|error| {
+                    if datacenter.is_none() && !T::says(&error, "Enterprise feature") {
+                        self.failure = Some(error);
+                    }
+                    ScopeResults::default()
+                });
+                self.results.insert(scope.clone(), results);
             }
             let mut more = self.results.get(&scope).map(|results| results.of(alloc)).unwrap_or_default();
             more.retain(|check| !found.iter().any(|known| known.id == check.id && known.node == check.node));
@@ -187,26 +211,34 @@ impl<T: ConsulTransport> ConsulReader<T> {
     }
 
     /// A service without checks has no result that names its node, so the nodes in trouble are asked for their services.
-    fn of_node_with(&mut self, alloc: &str) -> Vec<ConsulCheck> {
+    /// It returns `None` if that leaves open whether the allocation's node is in trouble.
+    fn of_node_with(&mut self, alloc: &str) -> Option<Vec<ConsulCheck>> {
         let trouble = self.node_trouble.take().unwrap_or_else(|| self.read_node_trouble());
-        self.node_trouble.insert(trouble).get(alloc).cloned().unwrap_or_default()
+        let trouble = self.node_trouble.insert(trouble);
+        match trouble.by_alloc.get(alloc) {
+            // The services of a dead agent may be registered again under another node, and no result would show that.
+            Some(checks) if checks.iter().any(ConsulCheck::shows_dead_agent) => None,
+            Some(checks) => Some(checks.clone()),
+            None => trouble.is_whole.then(Vec::new),
+        }
     }
 
-    fn read_node_trouble(&self) -> HashMap<String, Vec<ConsulCheck>> {
-        let nodes = self.results.get(&self.home).into_iter().flat_map(|results| &results.by_node);
-        // The services of a dead agent may be registered again under another node, and no result would show that.
-        let alive = nodes.filter(|(_, checks)| !checks.iter().any(ConsulCheck::shows_dead_agent));
-        let mut trouble = HashMap::new();
-        for (node, checks) in alive.take(MOST_SEARCHED_NODES) {
+    fn read_node_trouble(&self) -> NodeTrouble {
+        let mut nodes = Vec::from_iter(self.results.get(&self.home).into_iter().flat_map(|results| &results.by_node));
+        nodes.sort_by_key(|(_, checks)| checks.iter().any(ConsulCheck::shows_dead_agent));
+        let (mut by_alloc, mut read) = (HashMap::new(), 0);
+        for &(node, checks) in nodes.iter().take(MOST_SEARCHED_NODES) {
             if !self.has_time() {
                 break;
             }
             let path = self.path_in(&self.home, &format!("catalog/node/{}", escape(node)));
             let Ok(NodeServices { services }) = self.transport.object(&path) else { continue };
-            let ids = services.keys().filter_map(|id| ServiceId::parse(id));
-            trouble.extend(ids.map(|id| (id.alloc.to_owned(), checks.clone())));
+            read += 1;
+            for id in services.keys().filter_map(|id| ServiceId::parse(id)) {
+                by_alloc.entry(id.alloc.to_owned()).or_insert_with(|| checks.clone());
+            }
         }
-        trouble
+        NodeTrouble { by_alloc, is_whole: read == nodes.len() }
     }
 }
 

@@ -31,11 +31,15 @@ fn with(mut result: Value, field: &str, value: &str) -> Value {
     result
 }
 
-/// Answers each path with a function. Null stands for an error.
+/// Answers each path with a function. Null or a text stands for an error.
 struct Answers<F>(F);
 
 impl<F: Fn(&str) -> Value> ConsulTransport for Answers<F> {
     type Error = serde_json::Error;
+
+    fn says(error: &serde_json::Error, words: &str) -> bool {
+        error.to_string().contains(words)
+    }
 
     fn object<T: DeserializeOwned>(&self, path: &str) -> serde_json::Result<T> {
         from_value(self.0(path))
@@ -174,4 +178,29 @@ fn a_service_without_checks_has_those_of_its_node() {
         _ => json!([critical_node("elm", "disk"), critical_node("oak", "_node_maintenance")]),
     });
     assert_eq!(Vec::from_iter(health.seen.iter().map(|check| &check.result.node)), ["oak"]);
+}
+
+#[test]
+fn a_service_without_checks_is_unknown_if_its_agent_is_dead_or_a_node_is_unread() {
+    let spec = service("web", Value::Null);
+    let is_unknown = |nodes: usize, check: &str, services: Value| {
+        let checks = Value::from_iter((0..nodes).map(|node| critical_node(&node.to_string(), check)));
+        let answer =
+            |path: &str| if path.starts_with("catalog/") { json!({"Services": services}) } else { checks.clone() };
+        read(&[placed(&spec)], answer).has_unseen_node
+    };
+    assert!(is_unknown(1, "serfHealth", json!({service_id("web"): {}})));
+    assert!(is_unknown(1, "disk", Value::Null) && is_unknown(51, "disk", json!({})));
+    assert!(!is_unknown(1, "serfHealth", json!({})));
+}
+
+#[test]
+fn a_refused_namespace_is_a_failure_unless_consul_has_no_namespaces() {
+    let spec = service("web", json!([{"Name": "up"}]));
+    for (refusal, is_failure) in [("No cluster leader", true), ("Namespaces is a Consul Enterprise feature", false)] {
+        let answer = |path: &str| if path.contains("ns=shop") { json!(refusal) } else { json!([]) };
+        let mut reader = ConsulReader::read(Answers(answer), &[ALLOC], ReadOptions::default()).unwrap();
+        reader.health_of(ALLOC, &[PlacedService { namespace: Some("shop"), ..placed(&spec) }]);
+        assert_eq!(reader.take_failure().is_some(), is_failure, "{refusal}");
+    }
 }

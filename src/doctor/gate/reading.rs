@@ -201,7 +201,10 @@ fn checks<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> CheckFacts {
     match (results.verdict(false), results.unread) {
         (CheckVerdict::Passing, _) => CheckFacts::Fine,
         (CheckVerdict::Failing, _) => CheckFacts::Failing,
-        (_, Some(UnreadChecks::ConsulNotSet | UnreadChecks::OverBudget)) => CheckFacts::Unreadable,
+        (_, Some(UnreadChecks::UnseenNode)) if results.has_pending() => CheckFacts::Pending,
+        (_, Some(UnreadChecks::UnseenNode | UnreadChecks::ConsulNotSet | UnreadChecks::OverBudget)) => {
+            CheckFacts::Unreadable
+        }
         (_, None) if !results.reports.is_empty() => CheckFacts::Pending,
         _ => CheckFacts::Unread,
     }
