@@ -56,7 +56,7 @@ impl<'e> CheckedJob<'e> {
         let is_back = cluster.contact_regained(alloc.row).is_none_or(|at| cluster.has_passed(TIME_TO_DEREGISTER, at));
         let wait = TIME_TO_DEREGISTER.saturating_add(delay);
         // A restart that waits for the group's delay leaves no other trace, so a snapshot cannot rule it out.
-        let can_hide_restart = settings.number(JobSetting::GroupShutdownDelay) > 0;
+        let can_hide_restart = settings.tasks().iter().any(|task| task.has(JobSetting::GroupShutdownDelay));
         let is_overdue = if can_hide_restart {
             cluster.has_passed(wait, absent.since)
         } else {
