@@ -8,7 +8,6 @@
 mod acts;
 mod changes;
 mod event;
-mod needs;
 mod operations;
 mod placement;
 mod restores;

@@ -16,6 +16,7 @@ pub mod request;
 mod room;
 pub mod usage;
 pub mod volumes;
+mod words;
 
 pub use changes::property_name;
 

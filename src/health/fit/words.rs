@@ -1,11 +1,11 @@
 //! The words for what a group needs, and for what the nodes have instead.
 
-use super::{Tense, counted, joined};
-use crate::health::fit::nearest::{NearestNodes, OtherNodes};
-use crate::health::fit::need::{Lack, Need};
-use crate::health::fit::reason::{CountedValue, NeedReason, ReasonScope};
+use super::nearest::{NearestNodes, OtherNodes};
+use super::need::{Lack, Need};
+use super::reason::{CountedValue, NeedReason, ReasonScope};
 use crate::model::derived::JobFeature;
 use crate::model::resources::Resource;
+use crate::words::{Tense, counted, joined};
 
 impl NearestNodes {
     pub(crate) fn words(&self, tense: Tense) -> String {
