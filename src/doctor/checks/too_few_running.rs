@@ -220,8 +220,12 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let broken = objection
         .filter(|(_, objection)| matches!(objection, NodeNeed::Driver(_)))
         .map(|(node, _)| node.tracked.name.clone());
-    // An evaluation can come a moment after the loss that it answers.
-    let effect = if !is_busy && job.short_since().is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {
+    // An evaluation can come a moment after the loss that it answers, or after the arrival of a node that a system job lacks.
+    let missing_since = match group.zip(absent.first()) {
+        Some((group, node)) => job.tracked.allocs.group(group).and_then(|group| group.lacking.get(*node).copied()),
+        None => job.short_since(),
+    };
+    let effect = if !is_busy && missing_since.is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {
         SymptomEffect::Stuck
     } else if job.is_child() {
         SymptomEffect::delay(since)

@@ -69,7 +69,7 @@ fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
 #[test]
 fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
     let shipper = problem(LONG_NIGHT, "unplaceable log-shipper");
-    says(&shipper, "has no working driver");
+    says(&shipper, "the driver raw_exec is undetected");
     let of_stages = Vec::from_iter(shipper["stages"].as_array().unwrap().iter().map(|stage| &stage["cause"]["index"]));
     assert_eq!(of_stages, [2454, 3432]);
     assert_eq!(shipper["cause"]["index"], 3432);

@@ -178,6 +178,17 @@ fn a_large_node_is_named_although_a_small_one_lacks_less() {
 }
 
 #[test]
+fn a_node_that_has_just_become_eligible_gets_time_for_its_evaluation() {
+    let mut story = Story::new();
+    let old = story.make_ineligible("birch").run(&system("logs"));
+    story.wait(5.minutes()).stop(old).shut_down(old).replace(old, "ash");
+    story.wait(20.seconds()).make_eligible("birch");
+    assert!(open_problems(&story).iter().all(|problem| problem["severity"] == "warning"));
+    let late = open_problems(story.wait(20.seconds()));
+    assert!(late.iter().any(|problem| problem["object"] == "logs" && problem["severity"] == "error"), "{late:?}");
+}
+
+#[test]
 fn real_clients_show_dynamic_volumes_and_limits() {
     for (job, expected) in [
         ("books", "the host volume ledger is held by allocation 24cae87b of clerk"),
