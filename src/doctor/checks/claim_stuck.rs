@@ -4,7 +4,7 @@ use super::support::inquiry::Inquiry;
 use super::*;
 use crate::acts::job_name;
 use crate::acts::storage::ClaimState;
-use crate::doctor::cluster::tracker::storage::VolumeHolder;
+use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
 use crate::fsm::csi::Volume;
 use crate::fsm::table::global;
 use crate::model::dependencies::Facility;
@@ -24,16 +24,17 @@ pub struct ClaimStuck {
 struct AwaitedController {
     plugin: String,
     jobs: NameList,
-    /// False if the evidence does not show how far the release has come.
+    /// False if the log does not show how far the release has come.
     is_last_step: bool,
 }
 
 impl AwaitedController {
-    fn of(volume: &Volume, step: Option<ClaimState>, cluster: &ClusterView<'_>) -> Option<Self> {
+    fn of(volume: &Volume, claim: &TrackedClaim, cluster: &ClusterView<'_>) -> Option<Self> {
         let plugin = cluster.state.as_far_as_known(|| cluster.plugin_of(volume));
         let is_required = plugin.map_or(volume.plugin.controller_required, |plugin| plugin.controller_required);
-        let is_last_step = step == Some(ClaimState::NodeDetached);
-        if !is_required || !(is_last_step || (step.is_none() && cluster.state.is_partial())) {
+        // Only the log counts here, because neither a printed state nor the API shows the step of a release.
+        let is_last_step = claim.detached == Some(ClaimState::NodeDetached);
+        if !is_required || !(is_last_step || (claim.releases == 0 && claim.taken.or_earlier)) {
             return None;
         }
         let plugin = volume.plugin_id.to_string();
@@ -71,7 +72,7 @@ impl Check for ClaimStuck {
         let since = claim.first_release.into_iter().chain(claim.ended).max_by_key(|at| at.index)?;
         found(move || {
             let status = cluster.state.alloc(id).map(|alloc| alloc.client_status.to_string());
-            let controller = AwaitedController::of(volume, cluster.release_step(key, id, claim), cluster);
+            let controller = AwaitedController::of(volume, claim, cluster);
             let symptom =
                 ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases, controller };
             let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).extent(claim.releases);

@@ -29,18 +29,13 @@ fn refusing(start: &'static str, status: u16) -> PlayedCluster {
 fn an_unhealthy_plugin_and_a_stuck_claim_are_found_as_in_the_backup() {
     let live = diagnosis(&PlayedCluster::new(Token::OfCsiCluster).run(1, "doctor --json"));
     let whole = run_to(1, &["doctor", "--json", &backup()]).json();
-    // Only the backup shows how far the release has come.
     let controller = "the controller of CSI plugin disk (provided by infra/disk-controllers)";
-    let in_backup = format!("the node has detached the volume, but {controller} has not");
-    let in_api = format!("the node and then {controller} must detach the volume");
-    assert!(text(&problem(&whole, "orders-data")["text"]).ends_with(&in_backup));
+    let release = format!("the node and then {controller} must detach the volume");
+    assert!(text(&problem(&whole, "orders-data")["text"]).ends_with(&release));
     for (object, check) in [("nfs", "plugin_unhealthy"), ("orders-data", "claim_stuck"), ("orders", "unplaceable")] {
         assert_eq!(problem(&live, object)["check"], check);
         for field in ["text", "severity"] {
-            assert_eq!(
-                problem(&live, object)[field],
-                text(&problem(&whole, object)[field]).replace(&in_backup, &in_api)
-            );
+            assert_eq!(problem(&live, object)[field], problem(&whole, object)[field]);
         }
     }
     assert!(problem(&live, "disk").is_null() && problem(&live, "ledger-data").is_null());
