@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use super::support::waits::AllocWait;
 use super::*;
 use crate::doctor::settings::DecidingSetting;
+use crate::fsm::table::TableName;
 use crate::health::losses::{Loss, LossKind};
 use crate::health::timeline::GroupOutage;
 
@@ -39,6 +40,10 @@ impl Check for Interrupted {
         };
         let outage =
             outages_to_list(job).filter(|outage| !is_by_design(outage)).min_by_key(|outage| outage.since.index)?;
+        // Only an evaluation would show that the replacement cannot be placed.
+        if job.unplaced_group().is_some() {
+            job.cluster.state.depend_on_job(TableName::Evals, &job.row.key);
+        }
         found(move || {
             // An allocation that works again no longer shows when it was interrupted.
             let is_back = |alloc: &CheckedAlloc<'_>| {
