@@ -80,6 +80,7 @@ words! {
         Disconnected = "disconnected",
         Down = "down",
     }
+    HostVolumeState { Ready = "ready" }
     NodeEligibility { Eligible = "eligible", Ineligible = "ineligible" }
 }
 

@@ -195,8 +195,10 @@ impl<'n> NodeFit<'n> {
     }
 
     pub fn is_certainly_right_kind(&self) -> bool {
-        self.is_right_kind()
-            && self.unknown.iter().all(|need| matches!(need, Need::Resource { .. } | Need::Port { .. }))
+        let decides_kind = |need: &&Need| {
+            matches!(need, Need::Constraint { .. } | Need::Feature { .. } | Need::Device { .. } | Need::Topology { .. })
+        };
+        self.is_right_kind() && !self.unknown.iter().any(decides_kind)
     }
 
     /// Returns true if the node is in the job's pool and datacenters.

@@ -10,6 +10,7 @@ use crate::fsm::id::Id;
 use crate::fsm::table::{HostVolume, RowKey, VolumeClaim};
 use crate::health::nodes::TrackedNode;
 use crate::model::needs::VolumeNeed;
+use crate::model::statuses::HostVolumeState;
 
 /// The volumes that bear on a group, from all namespaces.
 #[derive(Default)]
@@ -100,7 +101,7 @@ fn dynamic_volume(
     if need.is_sticky && !claimed.contains(&&*volume.key.id) && claimed.iter().any(is_vacant) {
         return NeedAnswer::lacking(Lack::Unclaimed);
     }
-    if volume.row.state != "ready" {
+    if HostVolumeState::named(volume.row.state.as_str()) != HostVolumeState::Ready {
         return NeedAnswer::unmet(Lack::Unavailable, [volume.row.state.to_string()]);
     }
     let users =

@@ -101,12 +101,12 @@ fn every_job_has_the_same_verdict() {
 
 /// A node joins, which outdates the reason why a run of `pidle` fits nowhere. At entry 1476, another run joins its problem.
 #[test]
-fn a_reason_stays_old_when_another_run_shares_the_problem() {
+fn a_reason_follows_the_nodes_when_another_run_shares_the_problem() {
     let (log, ledger) = (fixture("servers/disasters/frozen-leader-other-server.tar.xz"), TestLedger::new());
     ledger.add(&[&log]);
     for path in [&log, &ledger.path] {
         let text = run(&["doctor", "--until", "1476", "pidle", path]).stdout;
-        assert!(text.contains("that reason is old"), "{text}");
+        assert!(text.contains("it asks for ${node.class} = none, and s4 has"), "{text}");
     }
 }
 

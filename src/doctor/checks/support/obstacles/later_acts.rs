@@ -23,7 +23,7 @@ pub(super) enum LaterAct {
     /// Only the ledgers of 0.6.0 and earlier have an objection, which is why the node does not fit all the same.
     Node {
         name: String,
-        change: NodeArrival,
+        change: ArrivalKind,
         entry: Index,
         objection: Option<Unfitness>,
     },
@@ -35,7 +35,7 @@ pub(super) enum LaterAct {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum NodeArrival {
+pub(super) enum ArrivalKind {
     Joined,
     CameBack,
     BecameEligible,
@@ -52,14 +52,14 @@ pub(super) fn since<'e>(
     let cluster = job.cluster;
     let arrival = |node: CheckedNode<'_>| {
         let turn = node.tracked.last_arrival().map(|turn| match turn.kind {
-            NodeTurnKind::Joined => (turn.at.index, NodeArrival::Joined),
-            NodeTurnKind::Returned => (turn.at.index, NodeArrival::CameBack),
-            _ => (turn.at.index, NodeArrival::BecameEligible),
+            NodeTurnKind::Joined => (turn.at.index, ArrivalKind::Joined),
+            NodeTurnKind::Returned => (turn.at.index, ArrivalKind::CameBack),
+            _ => (turn.at.index, ArrivalKind::BecameEligible),
         });
         let made_fit =
             |act: &&RecentAct| act.node_changes().iter().any(|change| needs.was_unfit_before(change, node.tracked));
         let changes = cluster.health.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));
-        let change = changes.iter().rfind(made_fit).map(|act| (act.at.index, NodeArrival::Changed));
+        let change = changes.iter().rfind(made_fit).map(|act| (act.at.index, ArrivalKind::Changed));
         let (entry, change) = turn.into_iter().chain(change).max().filter(|(index, _)| *index > evaluated)?;
         next.compare(node).unmet.is_empty().then(|| LaterAct::Node {
             name: node.tracked.name.clone(),
@@ -82,10 +82,10 @@ impl LaterAct {
             LaterAct::VolumeRegistered { name, entry } => format!("volume {name} was registered (entry {entry})"),
             LaterAct::Node { name, change, entry, objection } => {
                 let verb = match change {
-                    NodeArrival::Joined => "joined",
-                    NodeArrival::CameBack => "came back",
-                    NodeArrival::BecameEligible => "became eligible",
-                    NodeArrival::Changed => "changed",
+                    ArrivalKind::Joined => "joined",
+                    ArrivalKind::CameBack => "came back",
+                    ArrivalKind::BecameEligible => "became eligible",
+                    ArrivalKind::Changed => "changed",
                 };
                 let but = objection.as_ref().map(|why| format!(", but that node {}", why.words(tense)));
                 format!("node {name} {verb} (entry {entry}){}", but.unwrap_or_default())
