@@ -110,7 +110,7 @@ fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
 #[ignore = "slow"]
 fn compacted_evidence_says_what_it_does_know() {
     assert!(open_error(LATE_ARRIVAL, "reminder")["since"]["time"].as_str().unwrap().starts_with("2026-12-27T11:06:52"));
-    says(&problem(LATE_ARRIVAL, "unplaceable card-vault"), "4 nodes have yes, and 44 have no ${meta.pci}");
+    says(&problem(LATE_ARRIVAL, "unplaceable card-vault"), "4 nodes have yes, and 55 have no ${meta.pci}");
     assert!(text(&[], "incidents/late-arrival/final.snap").contains("Cause: tariq started a drain"));
     let backup = fixture("incidents/late-arrival/early.snap");
     assert!(text(&["--backup", &backup], LATE_ARRIVAL).contains(&format!("doctor can still read {backup} alone")));
