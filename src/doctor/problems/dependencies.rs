@@ -8,7 +8,7 @@ use super::problem::Problem;
 use crate::acts::job_name;
 use crate::acts::trouble::Trouble;
 use crate::doctor::checks::Symptom;
-use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
 use crate::types::JobKey;
 
@@ -73,6 +73,8 @@ impl Problem {
     pub(crate) fn providing_jobs(&self) -> &[JobKey] {
         match self.stage_facts().next().map(|stage| &stage.symptom) {
             Some(Symptom::PluginUnhealthy(plugin)) => &plugin.jobs,
+            // Every purge leaves a registration behind for a moment, which says nothing about the job once it is gone.
+            Some(Symptom::StaleService(_)) if !self.open && self.severity != ProblemSeverity::Error => &[],
             Some(Symptom::StaleService(service)) => service.job.as_slice(),
             _ => &[],
         }
