@@ -128,13 +128,19 @@ fn cause_of<'m>(
         lead.origin.is_some_and(|own| own.through.is_some() && !own.is_proven())
             && lead.problem.has_only_generic_exits()
     };
-    let is_explained = |lead: &&IncidentMember<'_>| lead.explanation == Some(key) && !is_only_dependent(lead);
+    // A job that reads the service of another follows from it, even if it lost an allocation first.
+    let is_dependent = |lead: &IncidentMember<'_>| lead.origin.is_some_and(|own| own.through.is_some());
+    let is_explained = |lead: &&IncidentMember<'_>| {
+        (lead.explanation == Some(key) || (lead.cause == Some(key) && is_dependent(lead))) && !is_only_dependent(lead)
+    };
     let explains_all = causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(is_explained);
     let cause = match group.members.iter().find(|member| member.cause == Some(key))?.operation {
         Some(operation) => operations::as_cause(operation),
         None => causes
             .into_iter()
-            .min_by_key(|cause| (cause.through.is_some(), !cause.is_proven(), cause.links.len(), &cause.text))?
+            .min_by_key(|cause| {
+                (cause.through.is_some(), cause.through.is_some() && !cause.is_proven(), cause.links.len(), &cause.text)
+            })?
             .clone(),
     };
     Some(cause.judged_by(if explains_all { CauseEvidence::ExplainsAll } else { CauseEvidence::CameBefore }))
