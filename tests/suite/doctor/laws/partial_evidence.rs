@@ -106,6 +106,11 @@ fn figures(problem: &Value) -> BTreeSet<i64> {
     words.filter_map(|word| word.parse().ok()).collect()
 }
 
+/// Returns true for a system job that fits no node, although no evaluation has failed. A namespace's token cannot see that.
+fn is_shown_only_by_nodes(problem: &Value) -> bool {
+    problem["placement"][0]["scheduler"].as_array().is_some_and(Vec::is_empty)
+}
+
 fn backups_in(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let (folders, mut files): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_dir());
@@ -278,6 +283,7 @@ fn withheld_tables_and_namespaces_add_no_claim() {
     let mut score = Score::new(&[SAME, PROBLEM, PROOF, REPAIR, FIGURE, ALL_CLEAR]);
     let (mut all, mut in_prints, mut for_tokens) = (0, 0, 0);
     let (mut backups, mut doubted) = (0, 0);
+    let mut visible_without_nodes = 0;
     for backup in chosen_backups() {
         let Some(trial) = Trial::of(&backup, &file) else { continue };
         backups += 1;
@@ -286,6 +292,7 @@ fn withheld_tables_and_namespaces_add_no_claim() {
             trial.compare(&withheld, &mut score);
         }
         all += trial.doctor.of_jobs().count();
+        visible_without_nodes += trial.doctor.of_jobs().filter(|problem| !is_shown_only_by_nodes(problem)).count();
         in_prints += trial.compare(&Withheld::all_but(OF_PRINT), &mut score);
         for own in trial.print.namespaces() {
             let namespaces = trial.print.namespaces().into_iter().chain(["other".to_owned()]).filter(|one| *one != own);
@@ -296,7 +303,10 @@ fn withheld_tables_and_namespaces_add_no_claim() {
     println!("of {all} problems of jobs, {in_prints} remain in prints, and {for_tokens} with read tokens");
     score.finish();
     if Effort::of_run() != Effort::Sample {
-        assert!(100 * in_prints >= 97 * all && 100 * for_tokens >= 90 * all, "too few problems remain");
+        assert!(
+            100 * in_prints >= 97 * all && 100 * for_tokens >= 90 * visible_without_nodes,
+            "too few problems remain"
+        );
         assert!(20 * doubted <= backups, "{doubted} of {backups} whole prints seem to be filtered");
     }
 }
