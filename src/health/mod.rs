@@ -31,6 +31,7 @@ pub mod jobs;
 pub mod joint_exits;
 pub mod live_checks;
 pub mod losses;
+mod lost_events;
 pub mod nodes;
 pub mod outages;
 pub mod recount;

@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::clean_exits::CleanExits;
 use super::client_clock::ClientClock;
+use super::lost_events::LostRuns;
 use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
 use super::runs::FailedTaskFacts;
-use super::thresholds::{SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, UNRELATED_FAILURES};
+use super::thresholds::{SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, TIME_TO_START, UNRELATED_FAILURES};
 use crate::acts::tasks::{
     ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
 };
@@ -206,11 +207,16 @@ impl TrackedTask {
         let has_restarted = state.restarts > self.restarts;
         (self.restarts, self.pending) = (state.restarts, TaskWait::of(state));
         let all_news = self.reader.read(state);
+        let mut lost_runs = None;
         if let (false, Some(oldest), Some(newest)) = (all_news.is_empty(), state.events.first(), state.events.last()) {
             self.clock.observe(oldest.time, newest.time, context.placed, context.at);
-            // If the events in a snapshot begin long after the placement, the task may have worked until then.
-            let silence = Mark::at(context.at.index, oldest.time).elapsed(context.placed).unwrap_or_default();
-            if context.at.or_earlier && silence > STEADY_RUN && self.started == 0 && !self.has_failed_here {
+            if self.started == 0 && !self.has_failed_here {
+                let oldest = Mark::at(context.at.index, self.clock.server_time(oldest.time));
+                lost_runs = oldest
+                    .elapsed(context.placed)
+                    .map(|silence| LostRuns::of(state, silence, self.time_to_work_unseen()));
+            }
+            if context.at.or_earlier && lost_runs == Some(LostRuns::MaybeSteady) {
                 self.down_since = None;
             }
         }
@@ -224,7 +230,13 @@ impl TrackedTask {
             has_run |= matches!(news.step, TaskStep::Started | TaskStep::Missed);
             let happened = Mark::at(context.at.index, self.clock.server_time(news.time));
             let at = if context.at.or_earlier { happened.at_the_latest() } else { context.at };
+            if news.step == TaskStep::Missed && matches!(lost_runs, Some(LostRuns::None | LostRuns::Brief)) {
+                continue;
+            }
             self.note(news, &EventContext { at, ..context });
+            if self.has_failed_here && lost_runs.take() == Some(LostRuns::Brief) && at.or_earlier {
+                self.include_lost_failures(context.placed);
+            }
         }
         // The task's state decides whether it runs. Its events only explain.
         if state.status() == TaskStatus::Running {
@@ -232,6 +244,24 @@ impl TrackedTask {
             self.run.take_if(|run| run.failure.is_at_start() && self.running_since.is_none());
         }
         has_run
+    }
+
+    /// Returns how much time must be unaccounted for before the task may have worked. A replacement of a task that kept
+    /// failing also gets the time to start.
+    fn time_to_work_unseen(&self) -> SignedDuration {
+        self.run.as_ref().map_or(STEADY_RUN, |run| run.steady_after().saturating_add(TIME_TO_START))
+    }
+
+    /// Dates the first failure that the events show back to the brief runs before them.
+    fn include_lost_failures(&mut self, placed: Mark) {
+        let Some(run) = self.run.as_deref_mut().filter(|run| run.count == 1 && !run.follows_steady_run()) else {
+            return;
+        };
+        if self.good.is_some_and(|good| good.placed == placed.index) {
+            return;
+        }
+        run.first = run.first.earliest(Mark { time: placed.after(STEADY_RUN.unsigned_abs()).time, ..run.first });
+        self.down_since = Some(self.down_since.map_or(run.first, |since| since.earliest(run.first)));
     }
 
     /// Gives each message the form without the secrets of the job.

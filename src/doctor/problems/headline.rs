@@ -11,6 +11,7 @@ use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::wording::Audience;
+use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
 
@@ -29,7 +30,7 @@ pub struct ViewHeadline {
     pub state: Option<String>,
     /// `0 of 2 running`.
     pub count: Option<String>,
-    /// `7 min`: how long the job has had that count without a break.
+    /// `7 min`: the length of the outage, if the job has had that count throughout.
     pub lasted: Option<String>,
     /// Further clauses, each with its separator: `; 3 other jobs are affected`.
     pub harm: String,
@@ -156,13 +157,18 @@ impl Problem {
         Some(format!("; down for {down}, and unknown for {unknown}"))
     }
 
-    /// How long an open problem has had this count. An outage can have begun earlier, with more running.
+    /// Returns the length of an open problem that has had this count from its start. A headline gives no shorter time,
+    /// which would read as a second duration of the outage.
     fn time_at(&self, supply: &Supply) -> Option<String> {
         let is_unbroken = self.open && self.links.lowest.is_some_and(|lowest| lowest.is_unbroken());
         let lowest = self.shortfall.filter(|_| is_unbroken && supply.group.is_none())?;
+        let seconds = self.seconds?;
         // A lower bound of a few seconds would make a long outage look short.
-        let seconds = lowest.seconds.filter(|seconds| *seconds >= if lowest.partial { 60 } else { 1 })?;
-        let at_least = if lowest.partial { "at least " } else { "" };
+        let shortest = if self.since.or_earlier { 60 } else { 1 };
+        if seconds < shortest || seconds - lowest.seconds? > FIRST_ATTEMPT.as_secs() {
+            return None;
+        }
+        let at_least = if self.since.or_earlier { "at least " } else { "" };
         ((lowest.working, lowest.wanted, lowest.unknown) == (supply.running, supply.wanted, supply.unknown))
             .then(|| format!("{at_least}{}", super::problem::seconds_in_words(seconds)))
     }

@@ -1,0 +1,83 @@
+//! Decides whether a task can have worked before its oldest event.
+//!
+//! A client keeps ten events of a task, which three crashes fill. It also counts the restarts, so the events that remain
+//! show how many runs are lost, and how much of the time since the placement those restarts have taken.
+
+use jiff::SignedDuration;
+
+use crate::entry::body::task_events::{TaskEvent, TaskState};
+
+/// A client adds up to a quarter to each restart delay. No more than this is assumed, so that no long run can hide.
+const MOST_JITTER: SignedDuration = SignedDuration::from_secs(5);
+
+/// What a task did between the placement of its allocation and its oldest event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LostRuns {
+    None,
+    /// The task was started, but its restarts leave no time for a steady run.
+    Brief,
+    MaybeSteady,
+}
+
+impl LostRuns {
+    /// `silence` is the time from the placement to the oldest event, and `steady` is the length of a steady run.
+    pub fn of(task: &TaskState<'_>, silence: SignedDuration, steady: SignedDuration) -> Self {
+        if task.events.first().is_none_or(|oldest| oldest.kind == "Received") {
+            // A client that has lost its state receives an allocation again.
+            return if silence > steady { LostRuns::MaybeSteady } else { LostRuns::None };
+        }
+        let restarts = Vec::from_iter(task.events.iter().filter(|event| event.kind == "Restarting"));
+        let lost_restarts = task.restarts.saturating_sub(restarts.len() as u64);
+        let mut kinds = task.events.iter().map(|event| &*event.kind);
+        let first_turn = kinds.find(|kind| ["Started", "Driver Failure", "Terminated", "Restarting"].contains(kind));
+        if lost_restarts == 0 && matches!(first_turn, Some("Started" | "Driver Failure")) {
+            return LostRuns::None;
+        }
+        let explained = time_per_restart(&restarts, steady).saturating_mul(lost_restarts.try_into().unwrap_or(0));
+        if silence.saturating_sub(explained) < steady { LostRuns::Brief } else { LostRuns::MaybeSteady }
+    }
+}
+
+/// Returns the time of a delay and a failed attempt, or zero unless the events show that the attempts are brief.
+fn time_per_restart(restarts: &[&TaskEvent<'_>], steady: SignedDuration) -> SignedDuration {
+    let attempts = restarts.iter().zip(restarts.iter().skip(1)).map(|(restart, next)| {
+        SignedDuration::from_nanos(next.time.saturating_sub(restart.time).saturating_sub(restart.start_delay))
+    });
+    let attempt = attempts.max().unwrap_or_default();
+    let delay = SignedDuration::from_nanos(restarts.iter().map(|restart| restart.start_delay).min().unwrap_or(0));
+    if attempt >= steady {
+        return SignedDuration::ZERO;
+    }
+    attempt.saturating_add(delay).saturating_add(MOST_JITTER.min(delay / 4))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The events show `crashes` attempts that each failed at once, with a delay of 15 seconds after each.
+    fn lost_runs(crashes: i64, restarts: u64, silence: i64) -> LostRuns {
+        const DELAY: i64 = 15_000_000_000;
+        let attempt = |number: i64| {
+            ["Started", "Terminated", "Restarting"].map(|kind| TaskEvent {
+                kind: kind.into(),
+                time: number * DELAY,
+                start_delay: DELAY,
+                ..TaskEvent::default()
+            })
+        };
+        let task = TaskState { restarts, events: (0..crashes).flat_map(attempt).collect(), ..TaskState::default() };
+        LostRuns::of(&task, SignedDuration::from_secs(silence), SignedDuration::from_secs(15))
+    }
+
+    #[test]
+    fn a_slow_start_is_not_a_run() {
+        assert_eq!(lost_runs(3, 3, 600), LostRuns::None);
+    }
+
+    #[test]
+    fn only_time_that_the_restarts_leave_over_can_hide_a_steady_run() {
+        assert_eq!(lost_runs(3, 13, 170), LostRuns::Brief);
+        assert_eq!(lost_runs(3, 13, 230), LostRuns::MaybeSteady);
+    }
+}
