@@ -1,6 +1,7 @@
 //! How the answer is said: the report, the view of an incident, and the verdict on one job.
 
 pub mod attribution;
+mod command_evidence;
 pub mod ending;
 pub mod gaps;
 pub mod gate_verdict;

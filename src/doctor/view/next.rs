@@ -11,16 +11,15 @@ use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
 use crate::evidence::Evidence;
 use crate::fsm::id::Id;
-use crate::shell::quote;
 use crate::types::{Index, JobKey};
 
 impl NextCommand {
-    /// Returns the command for a problem, or `None` if an older release stored only its text. `log` is `None` for a ledger.
-    fn choose(problem: &Problem, log: Option<&Evidence>) -> Option<Self> {
+    /// Returns the command for a reader who has no log, or `None` if an older release stored only its text.
+    fn choose(problem: &Problem) -> Option<Self> {
         if let Some(question) = problem.question_for_client() {
             return Some(question);
         }
-        if let Some(changes) = NextCommand::showing_update(problem, log) {
+        if let Some(changes) = NextCommand::showing_update(problem, None) {
             return Some(changes);
         }
         if let Some(history) = problem.cause.as_ref().and_then(NextCommand::listing_parts) {
@@ -93,16 +92,6 @@ impl NextCommand {
         }
         NextCommand::History(arguments)
     }
-
-    pub fn evidence_use(&self) -> EvidenceUse {
-        match self {
-            NextCommand::History(_) | NextCommand::Why(_) | NextCommand::Audit { .. } | NextCommand::JobDiff { .. } => {
-                EvidenceUse::Replays
-            }
-            NextCommand::EntryTypes => EvidenceUse::Reads,
-            NextCommand::Nomad(_) | NextCommand::Repair(_) => EvidenceUse::Nothing,
-        }
-    }
 }
 
 /// Returns true if the log has this entry, and a replay can reach the entry before it.
@@ -120,39 +109,15 @@ fn sender_of(operation: &Operation) -> Option<&str> {
     }
 }
 
-/// Returns the command for an incident whose cause stands for a whole operation. `path` is that of the evidence.
-pub(crate) fn operation_history(cause: &ProblemCause, path: &str) -> Option<String> {
-    let operation = cause.operation.as_deref().filter(|_| cause.act.is_none())?;
-    Some(format!("{} {}", NextCommand::showing_operation(operation).line(), quote(path)))
-}
-
-/// What a suggested command does with the evidence, which decides the arguments that it needs.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum EvidenceUse {
-    Nothing,
-    /// The command needs the path.
-    Reads,
-    /// The command needs the path and the backups.
-    Replays,
-}
-
-impl EvidenceUse {
-    /// Migrates the problems of older ledgers, which have only the text of their command.
-    pub fn of_released_command(line: &str) -> Self {
-        match Vec::from_iter(line.split(' ').take(2))[..] {
-            ["raftscope", "info"] => EvidenceUse::Reads,
-            ["raftscope", _] => EvidenceUse::Replays,
-            _ => EvidenceUse::Nothing,
-        }
+/// Returns the command for an incident whose cause stands for a whole operation.
+pub(super) fn operation_history(cause: &ProblemCause) -> Option<NextCommand> {
+    if cause.act.is_some() {
+        return None;
     }
+    Some(NextCommand::showing_operation(cause.operation.as_deref()?))
 }
 
 impl Problem {
-    pub(crate) fn evidence_use(&self) -> EvidenceUse {
-        let next = self.links.next.as_ref();
-        next.map_or_else(|| EvidenceUse::of_released_command(&self.next), NextCommand::evidence_use)
-    }
-
     pub(super) fn live_detail(&self) -> Option<&LiveDetail> {
         if self.open { self.links.live_detail.as_deref() } else { None }
     }
@@ -165,24 +130,15 @@ impl Problem {
         Some(NextCommand::Nomad(command.clone()))
     }
 
-    /// Settles the command that a report prints for the problem. `path` is that of the evidence.
-    pub(crate) fn suggest_commands(&mut self, path: &str) {
-        self.suggest(None, &format!(" {}", quote(path)));
+    /// Replaces the command of the problem's check by the one that adds most to its cause.
+    pub(super) fn choose_command(&mut self) {
+        self.links.next = Some(NextCommand::choose(self).unwrap_or_else(|| NextCommand::Released(self.next.clone())));
     }
 
-    /// Chooses the command again if it depends on whether the reader has a log. `path` is quoted, and follows a space.
-    pub(crate) fn suggest_for_log(&mut self, log: Option<&Evidence>, path: &str) {
-        if NextCommand::showing_update(self, log).is_some() {
-            self.suggest(log, path);
-        }
-    }
-
-    fn suggest(&mut self, log: Option<&Evidence>, path: &str) {
-        if let Some(command) = NextCommand::choose(self, log) {
-            (self.next, self.links.next) = (command.line(), Some(command));
-        }
-        if self.evidence_use() != EvidenceUse::Nothing {
-            self.next += path;
+    /// Chooses the command again if it depends on whether the reader has a log.
+    pub(super) fn choose_command_for(&mut self, log: Option<&Evidence>) {
+        if let Some(command) = NextCommand::showing_update(self, log) {
+            self.links.next = Some(command);
         }
     }
 }

@@ -5,8 +5,9 @@ use std::path::Path;
 
 use serde::{Serialize, Serializer};
 
+use super::command_evidence::CommandEvidence;
 use super::gate_verdict::GateVerdict;
-use super::next::{EvidenceUse, operation_history};
+use super::next::operation_history;
 use super::verdict::JobCondition;
 use super::verdict::stops::JobStop;
 use crate::acts::Subject;
@@ -27,7 +28,6 @@ use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::health::Mark;
 use crate::replay::Replay;
-use crate::shell;
 use crate::types::{JobKey, Term};
 
 #[derive(Clone, Debug)]
@@ -68,8 +68,7 @@ pub struct DoctorReport {
     pub(crate) stops: Vec<JobStop>,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
-    /// The path of the evidence as the suggested commands have it, and the options for backups that follow it.
-    local_arguments: [String; 2],
+    evidence: CommandEvidence,
 }
 
 impl Serialize for DoctorReport {
@@ -122,17 +121,14 @@ impl DoctorReport {
         assign_ids(&mut problems);
         cross_check(&mut problems);
         complete_operations(&mut problems);
-        let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);
-            problem.suggest_commands(&path);
+            problem.choose_command();
         }
-        let mut incidents = incidents::find(&mut problems);
-        for incident in &mut incidents {
-            incident.operation_history = incident.cause.as_ref().and_then(|cause| operation_history(cause, &path));
-        }
+        let incidents = incidents::find(&mut problems);
         let (summary, condition, standing, healthy_since) = (None, None, None, None);
-        DoctorReport {
+        let evidence = CommandEvidence::at(path);
+        let mut report = DoctorReport {
             complete,
             coverage: None,
             at,
@@ -146,7 +142,21 @@ impl DoctorReport {
             rolled_back: None,
             stops: Vec::new(),
             incidents,
-            local_arguments: [format!(" {}", shell::quote(&path)), String::new()],
+            evidence: evidence.clone(),
+        };
+        report.print_commands(|command| evidence.line(command));
+        report
+    }
+
+    /// Fills in the command lines of the problems and the incidents.
+    fn print_commands(&mut self, print: impl Fn(&NextCommand) -> String) {
+        for problem in &mut self.problems {
+            if let Some(command) = &problem.links.next {
+                problem.next = print(command);
+            }
+        }
+        for incident in &mut self.incidents {
+            incident.operation_history = incident.cause.as_ref().and_then(operation_history).as_ref().map(&print);
         }
     }
 
@@ -159,38 +169,24 @@ impl DoctorReport {
     /// Suggests the commands that need this log, and adds its backups to the commands that replay it.
     #[doc(hidden)]
     pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
-        let options = shell::backup_options(evidence);
-        for problem in &mut self.problems {
-            problem.suggest_for_log(Some(evidence), &self.local_arguments[0]);
-            if problem.evidence_use() == EvidenceUse::Replays {
-                problem.next += &options;
-            }
-        }
-        for command in self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut()) {
-            *command += &options;
-        }
-        self.local_arguments[1] += &options;
+        self.problems.iter_mut().for_each(|problem| problem.choose_command_for(Some(evidence)));
+        self.evidence.add_backups(evidence);
+        let log = self.evidence.clone();
+        self.print_commands(|command| log.line(command));
         self
     }
 
     /// Puts a ledger in place of the log and its backups, in the suggested commands that a ledger can answer.
     /// `knows_id` says whether the ledger has an event of an allocation or another object.
     pub(crate) fn suggest_ledger(&mut self, ledger: &Path, knows_id: impl Fn(&str) -> bool) {
-        let (log, ledger) = (self.local_arguments.concat(), ledger.to_string_lossy());
-        for problem in &mut self.problems {
-            problem.suggest_for_log(None, &log);
-        }
-        let problems = self.problems.iter_mut().filter(|problem| match &problem.links.next {
-            Some(NextCommand::History(_)) => true,
-            Some(NextCommand::Why(id)) => knows_id(id),
-            _ => false,
+        self.problems.iter_mut().for_each(|problem| problem.choose_command_for(None));
+        let log = self.evidence.clone();
+        let ledger = CommandEvidence::at(ledger);
+        self.print_commands(|command| match command {
+            NextCommand::History(_) => ledger.line(command),
+            NextCommand::Why(id) if knows_id(id) => ledger.line(command),
+            _ => log.line(command),
         });
-        let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
-        for command in problems.map(|problem| &mut problem.next).chain(histories) {
-            if let Some(start) = command.strip_suffix(&log) {
-                *command = format!("{start} {}", shell::quote(&ledger));
-            }
-        }
     }
 
     pub(super) fn forget_operation_histories(&mut self) {
@@ -202,14 +198,8 @@ impl DoctorReport {
         if self.is_live() {
             return;
         }
-        let [path, backups] = std::mem::replace(&mut self.local_arguments, [" PATH".to_owned(), String::new()]);
-        let problems = self.problems.iter_mut().filter(|problem| problem.evidence_use() != EvidenceUse::Nothing);
-        let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
-        for command in problems.map(|problem| &mut problem.next).chain(histories) {
-            if let Some(start) = command.strip_suffix(&backups).unwrap_or(command).strip_suffix(&path) {
-                *command = format!("{start} PATH");
-            }
-        }
+        let placeholder = CommandEvidence::at(Path::new("PATH"));
+        self.print_commands(|command| placeholder.line(command));
     }
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.

@@ -26,6 +26,8 @@ pub(crate) enum NextCommand {
     Nomad(NomadCommand),
     /// The command line of the problem's repair.
     Repair(String),
+    /// An older ledger has only the command line, without the path of the evidence.
+    Released(String),
 }
 
 /// What the cluster still has that says more about an open problem.
@@ -107,7 +109,7 @@ impl NextCommand {
             }
             NextCommand::EntryTypes => "raftscope info --types".to_owned(),
             NextCommand::Nomad(command) => command.line(),
-            NextCommand::Repair(line) => line.clone(),
+            NextCommand::Repair(line) | NextCommand::Released(line) => line.clone(),
         }
     }
 }
