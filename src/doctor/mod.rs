@@ -83,6 +83,8 @@ pub(crate) use incidents::page_id;
 pub(crate) use limits::DoctorQuestion;
 #[doc(hidden)]
 pub use problems::headline::ViewHeadline;
+#[doc(hidden)]
+pub use problems::hint::ProblemHint;
 pub(crate) use problems::identity::ProblemKey;
 #[doc(hidden)]
 pub use problems::node_table::{NodeTable, NodeTableRow};

@@ -96,7 +96,7 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
         let explanation = Vec::from_iter(attributions.iter().map(|one| one.words(None).sentence)).join(". ");
         let repair = if let [only] = view.repairs[..] { Some(only) } else { None };
-        let hints = view.hints.join(" ");
+        let hints = Vec::from_iter(view.hints.iter().map(ToString::to_string)).join(" ");
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))
             .text("headline", &view.headline.to_string())

@@ -187,7 +187,7 @@ impl PageLayout<'_> {
             next: view.next.map(shown),
             repairs: Shortened::of(view.repairs.iter(), |repair| shown(&repair.command)),
             repair_notes: Shortened::of(view.repairs.iter(), |repair| repair.note.as_deref().map(shown)),
-            hints: Shortened::of(view.hints.iter().copied(), shown),
+            hints: Shortened::of(view.hints.iter(), |hint| shown(&hint.to_string())),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use raftscope::doctor::{
     CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, OutputOrigin, Problem,
-    ProblemObject, ProblemSeverity, ProblemView, QuotedOutput, ViewClock, ViewPeriod, share_lines,
+    ProblemHint, ProblemObject, ProblemSeverity, ProblemView, QuotedOutput, ViewClock, ViewPeriod, share_lines,
 };
 use raftscope::quoting::{MOST_LINES, SHORT_LINES};
 use raftscope::render::text::{visible, wrapped};
@@ -333,12 +333,28 @@ impl<'t> ProblemText<'t> {
         }
         let shown = if detail == IncidentDetail::All { usize::MAX } else { HINTS };
         for hint in view.hints.iter().take(shown) {
-            self.line(2, &format!("Hint: {hint}"));
+            self.hint(hint);
         }
         if let more @ 1.. = view.hints.len().saturating_sub(shown) {
             self.line(2, &format!("and {}; see --all", counted(more, "more hint")));
         }
         self.text.push('\n');
+    }
+
+    /// A command that would be broken between lines gets a line of its own.
+    fn hint(&mut self, hint: &ProblemHint) {
+        let start = self.text.len();
+        self.line(2, &format!("Hint: {hint}"));
+        let Some(command) = hint.command.as_deref().map(visible) else { return };
+        if self.text.get(start..).is_some_and(|lines| lines.contains(&*command)) {
+            return;
+        }
+        self.text.truncate(start);
+        self.line(2, format!("Hint: {}", hint.before).trim_end());
+        self.unwrapped(&format!("    {command}"), Tone::Plain);
+        if let Some(rest) = hint.after.strip_prefix(' ') {
+            self.line(2, rest);
+        }
     }
 
     /// Commands are copied, so they are not wrapped.

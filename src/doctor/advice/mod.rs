@@ -72,7 +72,7 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
     let mut inputs = AdviceInputs::default();
     for problem in problems.iter_mut() {
         problem.withdraw_repair();
-        problem.hints.clear();
+        problem.edit_hints(Vec::clear);
         problem.links.live_detail = None;
     }
     match target {
@@ -132,7 +132,7 @@ impl Problem {
     fn take_advice(&mut self, advice: &Advice, needs: &RepairNeeds, scope: CommandScope<'_>) {
         self.repair = advice.repair.as_ref().map(|step| step.repair(scope));
         self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
-        self.hints = advice.hints.iter().map(|hint| hint.words(scope)).collect();
+        self.edit_hints(|hints| hints.extend(advice.hints.iter().map(|hint| hint.words(scope))));
         if let (Some(repair), Some(basis), false) =
             (self.repair.clone(), self.links.repair_basis, *needs == RepairNeeds::default())
         {
@@ -151,7 +151,7 @@ impl Problem {
 
     fn withdraw_repair(&mut self) {
         if let Some(outdated) = self.links.dependent_repair.take().and_then(|dependent| dependent.hint) {
-            self.hints.retain(|hint| *hint != outdated);
+            self.remove_hint(&outdated);
         }
         self.repair = None;
         self.links.repair_basis = None;

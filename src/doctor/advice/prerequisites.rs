@@ -17,6 +17,7 @@ use crate::doctor::cluster::errors::{ErrorKind, FailedStep, FailureReason, host,
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::problems::dependencies::{Dependency, DependencyId};
 use crate::doctor::problems::ending::EndingKind;
+use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
@@ -161,19 +162,20 @@ impl DependencyState {
     }
 
     /// Returns the hint to print instead of the repair, or `None` if the repair need not wait for this dependency.
-    fn hint_for(&self, problem: &Problem, command: &str) -> Option<String> {
+    fn hint_for(&self, problem: &Problem, command: &str) -> Option<ProblemHint> {
         let (failures, job) = (self.failures_against(problem), problem.object_name());
         if failures.is_empty() {
             return None;
         }
         let (first, jobs) = (self.dependency.words(), NameList::of(failures.iter().map(|one| one.job.clone())));
-        Some(if matches!(self.dependency, Dependency::Job(_) | Dependency::Plugin(_)) {
-            format!("{first} is down, and must work again first. Then run `{command}`.")
+        let condition = if matches!(self.dependency, Dependency::Job(_) | Dependency::Plugin(_)) {
+            format!("{first} is down, and must work again first. Then run ")
         } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {
-            format!("{first} has refused the login of {jobs}. If it accepts the login of {job}, run `{command}`.")
+            format!("{first} has refused the login of {jobs}. If it accepts the login of {job}, run ")
         } else {
-            format!("{first} must work again first, because it has failed for {jobs}. Then run `{command}`.")
-        })
+            format!("{first} must work again first, because it has failed for {jobs}. Then run ")
+        };
+        Some(ProblemHint::new(condition, command, "."))
     }
 }
 
@@ -310,15 +312,15 @@ pub fn apply(problems: &mut [Problem]) {
         let without_choice = dependent.choices.iter().filter(|choice| choice.iter().all(|id| hint_for(id).is_some()));
         let hint = dependent.needs.iter().chain(without_choice.flatten()).find_map(hint_for);
         let Some(dependent) = problem.links.dependent_repair.as_deref_mut() else { continue };
-        if let Some(outdated) = dependent.hint.take() {
-            problem.hints.retain(|hint| *hint != outdated);
+        let outdated = std::mem::replace(&mut dependent.hint, hint.as_ref().map(ToString::to_string));
+        problem.repair = hint.is_none().then(|| dependent.repair.clone());
+        problem.links.repair_basis = Some(dependent.basis);
+        if let Some(outdated) = outdated {
+            problem.remove_hint(&outdated);
         }
-        let Some(hint) = hint else {
-            (problem.repair, problem.links.repair_basis) = (Some(dependent.repair.clone()), Some(dependent.basis));
-            continue;
-        };
-        problem.hints.insert(0, hint.clone());
-        (dependent.hint, problem.repair) = (Some(hint), None);
+        if let Some(hint) = hint {
+            problem.edit_hints(|hints| hints.insert(0, hint));
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use crate::acts::job_name;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::fsm::table::RowKey;
@@ -24,19 +25,23 @@ pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &Clus
 
 pub fn add_hints<'e>(job: &JobKey, problem: &mut Problem, cluster: &'e ClusterView<'e>) {
     let hints = [restart(job, problem, cluster), undated_provider(job, problem, cluster)];
-    problem.hints.extend(hints.into_iter().flatten());
+    problem.edit_hints(|known| known.extend(hints.into_iter().flatten()));
 }
 
-fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option<String> {
+fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option<ProblemHint> {
     let Symptom::ServiceUnregistered(missing) = &problem.stage_facts().next()?.symptom else { return None };
     let scope = CommandScope { region: &cluster.region(), job };
     let command = scope.in_namespace("alloc restart").with(missing.allocs.shown().next()?).line();
     let others = if missing.allocs.len() > 1 { " Restart the other allocations after it, one at a time." } else { "" };
-    Some(format!("`{command}` registers the service of {} again, but interrupts its tasks.{others}", job_name(job)))
+    Some(ProblemHint::new(
+        "",
+        command,
+        format!(" registers the service of {} again, but interrupts its tasks.{others}", job_name(job)),
+    ))
 }
 
 /// A provider that fails its health checks is no suspect for an older failure, although it may have failed first.
-fn undated_provider<'e>(job: &JobKey, problem: &Problem, cluster: &'e ClusterView<'e>) -> Option<String> {
+fn undated_provider<'e>(job: &JobKey, problem: &Problem, cluster: &'e ClusterView<'e>) -> Option<ProblemHint> {
     let mut suspects = problem.cause.iter().flat_map(|cause| cause.alternative.as_deref().into_iter().chain([cause]));
     if cluster.health.live_checks.is_none()
         || !problem.is_outage()
@@ -47,10 +52,10 @@ fn undated_provider<'e>(job: &JobKey, problem: &Problem, cluster: &'e ClusterVie
     let needs = cluster.stored.named_services(cluster.state.job(job)?.origin);
     let mut outages = needs.iter().filter_map(|need| cluster.outage_at(need, cluster.now));
     let provider = outages.find(|outage| outage.since.or_earlier && outage.provider.job != *job)?.provider;
-    Some(format!(
+    Some(ProblemHint::plain(format!(
         "{} reads the service {} of {}, which is down too. The cluster does not show which of them failed first.",
         job_name(job),
         provider.offer.name,
         job_name(&provider.job)
-    ))
+    )))
 }

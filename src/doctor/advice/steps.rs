@@ -9,6 +9,7 @@ use super::stopped::{JobStart, StoppedJob};
 use crate::acts::job_name;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
+use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::types::JobKey;
 use crate::words::{counted, first_few, job_changes};
@@ -219,7 +220,7 @@ impl NewVersion {
 }
 
 impl StoppedJob {
-    fn words(&self, region: &str) -> String {
+    fn words(&self, region: &str) -> ProblemHint {
         let (scope, job) = (CommandScope { region, job: &self.job }, job_name(&self.job));
         let (verb, rest, command) = match &self.start {
             JobStart::Version(version) => ("stopped", "", scope.for_job("job revert").with(version)),
@@ -229,7 +230,7 @@ impl StoppedJob {
             Some(by) => format!("{by} {verb} {job}{rest}"),
             None => format!("{job} was {verb}{rest}"),
         };
-        format!("{act}. If that was a mistake, `{}` starts it again.", command.line())
+        ProblemHint::new(format!("{act}. If that was a mistake, "), command.line(), " starts it again.")
     }
 }
 
@@ -253,28 +254,28 @@ impl Revert {
 }
 
 impl Hint {
-    pub fn words(&self, scope: CommandScope<'_>) -> String {
+    pub fn words(&self, scope: CommandScope<'_>) -> ProblemHint {
         let job = job_name(scope.job);
         match self {
             Hint::GivenUp { reason, is_partial, step, replaced } => {
                 given_up_words(*reason, *is_partial, step.as_ref(), *replaced, scope)
             }
-            Hint::NeedsRepair => "Nomad does not try again by itself.".to_owned(),
-            Hint::NeedsRoom(step) => format!(
-                "The nodes cannot hold all that {job} wants. Once it has room and the fault of its tasks is fixed, `{}` \
-                 starts them again.",
-                step.command(scope)
-            ),
+            Hint::NeedsRepair => ProblemHint::plain("Nomad does not try again by itself."),
+            Hint::NeedsRoom(step) => {
+                let lack = format!("The nodes cannot hold all that {job} wants.");
+                let condition = format!("{lack} Once it has room and the fault of its tasks is fixed, ");
+                ProblemHint::new(condition, step.command(scope), " starts them again.")
+            }
             Hint::StartStoppedJob(stopped) => stopped.words(scope.region),
             Hint::Unverified { step, precautions } => {
                 let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
                 let note = step.note().map(|note| format!(" {note}")).unwrap_or_default();
-                format!("`{}` may repair {job}.{note} First check {checks}.", step.command(scope))
+                ProblemHint::new("", step.command(scope), format!(" may repair {job}.{note} First check {checks}."))
             }
-            Hint::AfterTrial(step) => format!(
-                "The new version of {job} has only just started, and may yet crash. If it keeps working, `{}` lets it \
-                 replace the old allocations.",
-                step.command(scope)
+            Hint::AfterTrial(step) => ProblemHint::new(
+                format!("The new version of {job} has only just started, and may yet crash. If it keeps working, "),
+                step.command(scope),
+                " lets it replace the old allocations.",
             ),
             Hint::CostlyRevert { revert, cost } => {
                 let cost = match cost {
@@ -285,7 +286,10 @@ impl Hint {
                         counted(count, "working allocation")
                     ),
                 };
-                format!("Going back to version {} of {job} may help, but it would {cost}.", revert.version)
+                ProblemHint::plain(format!(
+                    "Going back to version {} of {job} may help, but it would {cost}.",
+                    revert.version
+                ))
             }
             Hint::SkipRestartDelay { short_id, working_tasks } => {
                 let command = RepairStep::ReplaceAllocation { short_id: short_id.clone() }.command(scope);
@@ -294,7 +298,8 @@ impl Hint {
                     1 => format!(" That also stops its working task {}.", first_few(working_tasks)),
                     _ => format!(" That also stops its working tasks {}.", first_few(working_tasks)),
                 };
-                format!("Once the fault of {job} is fixed, `{command}` replaces that allocation without a delay.{cost}")
+                let effect = format!(" replaces that allocation without a delay.{cost}");
+                ProblemHint::new(format!("Once the fault of {job} is fixed, "), command, effect)
             }
         }
     }
@@ -306,7 +311,7 @@ fn given_up_words(
     step: Option<&RepairStep>,
     replaced: usize,
     scope: CommandScope<'_>,
-) -> String {
+) -> ProblemHint {
     let job = job_name(scope.job);
     let state = match reason {
         NoRetry::DeploymentFailed | NoRetry::DeploymentCollected if is_partial => {
@@ -330,7 +335,7 @@ fn given_up_words(
         NoRetry::SystemJob => format!("does not reschedule the system job {job}"),
         NoRetry::SysbatchJob => format!("does not reschedule the sysbatch job {job}"),
     };
-    let Some(step) = step else { return format!("Nomad {state}.") };
+    let Some(step) = step else { return ProblemHint::plain(format!("Nomad {state}.")) };
     let effect = match step {
         _ if reason == NoRetry::SysbatchJob => "runs it again on every node, even where it has succeeded".to_owned(),
         RepairStep::Redeploy(NewVersion::ChangedMeta { .. }) => "starts all its allocations anew".to_owned(),
@@ -338,5 +343,5 @@ fn given_up_words(
         _ if is_partial => "makes it replace the allocations that have failed".to_owned(),
         _ => "makes it try again".to_owned(),
     };
-    format!("Nomad {state}. Once the fault is fixed, `{}` {effect}.", step.command(scope))
+    ProblemHint::new(format!("Nomad {state}. Once the fault is fixed, "), step.command(scope), format!(" {effect}."))
 }

@@ -6,6 +6,7 @@ use super::prerequisites;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::facts::StageFacts;
+use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{RepairBasis, RepairKind};
 use crate::doctor::problems::review::review;
@@ -35,13 +36,13 @@ pub fn cross_check(problems: &mut [Problem]) {
         // A ledger closes a problem that ended in a gap without describing it again.
         if !problem.open {
             problem.withdraw_repair();
-            problem.hints.clear();
+            problem.edit_hints(Vec::clear);
         }
         match (problem.links.repair_basis, &problem.repair) {
             (Some(RepairBasis::Update(entry)), _) if cleared.contains(&entry) => problem.withdraw_repair(),
             (None, Some(repair)) if UNCHECKED_KINDS.contains(&repair.kind) => {
                 problem.withdraw_repair();
-                problem.hints.push(UNCONFIRMED.to_owned());
+                problem.edit_hints(|hints| hints.push(ProblemHint::plain(UNCONFIRMED)));
             }
             _ => {}
         }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::facts::ProblemFacts;
+use super::hint::ProblemHint;
 use super::node_table::NodeTable;
 use super::output::OutputSource;
 use super::repair::{DependentRepair, RepairBasis};
@@ -40,6 +41,8 @@ pub(crate) struct ProblemLinks {
     pub(crate) next: Option<NextCommand>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) live_detail: Option<Box<LiveDetail>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hints: Vec<ProblemHint>,
     /// Only an open problem of placement has these, and only if it was described from a state.
     #[serde(skip)]
     pub(crate) node_tables: Vec<NodeTable>,

@@ -4,6 +4,7 @@ pub mod dependencies;
 pub mod ending;
 pub mod facts;
 pub mod headline;
+pub mod hint;
 pub mod identity;
 pub mod links;
 pub mod node_table;

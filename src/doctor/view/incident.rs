@@ -13,6 +13,7 @@ use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::{Account, ViewHeadline};
+use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words};
 use crate::doctor::problems::repair::ProblemRepair;
 use crate::health::Mark;
@@ -87,7 +88,7 @@ pub struct IncidentView<'p> {
     /// A command that shows more. It is never one of the repairs.
     pub next: Option<&'p str>,
     pub repairs: Vec<&'p ProblemRepair>,
-    pub hints: Vec<&'p str>,
+    pub hints: Vec<ProblemHint>,
     /// The listed problems apart from `lead`. There can be thousands, so [`IncidentView::members`] words them on demand.
     others: Vec<&'p Problem>,
     clock: ViewClock,
@@ -387,10 +388,11 @@ impl<'p> Incident<'p> {
     }
 
     /// Returns the hints of the incident's problems, each once. The first hint of every problem comes before the others.
-    pub(crate) fn hints(&self) -> Vec<&'p str> {
-        let mut hints = Vec::from_iter(self.problems.iter().flat_map(|problem| problem.hints.iter().enumerate()));
+    pub(crate) fn hints(&self) -> Vec<ProblemHint> {
+        let mut hints =
+            Vec::from_iter(self.problems.iter().flat_map(|problem| problem.hint_values().into_iter().enumerate()));
         hints.sort_by_key(|(position, _)| *position);
         let mut seen = HashSet::default();
-        hints.into_iter().map(|(_, hint)| hint.as_str()).filter(|hint| seen.insert(*hint)).collect()
+        hints.into_iter().map(|(_, hint)| hint).filter(|hint| seen.insert(hint.clone())).collect()
     }
 }

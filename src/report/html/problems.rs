@@ -146,7 +146,13 @@ fn advice(problem: &Problem) -> Markup {
             p { "Repair: " code { (visible(&repair.command)) } }
             @if let Some(note) = &repair.note { p.quiet { (visible(note)) } }
         }
-        @for hint in &problem.hints { p.quiet { "Hint: " (visible(hint)) } }
+        @for hint in problem.hint_values() {
+            p.quiet {
+                "Hint: " (visible(&hint.before))
+                @if let Some(command) = &hint.command { code { (visible(command)) } }
+                (visible(&hint.after))
+            }
+        }
     }
 }
 

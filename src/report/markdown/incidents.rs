@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::text::{command, plain};
 use crate::doctor::{
-    CauseAttribution, Incident, IncidentView, Problem, ProblemCause, ProblemObject, ProblemRepair, ProblemSeverity,
-    ProblemView, ViewPeriod,
+    CauseAttribution, Incident, IncidentView, Problem, ProblemCause, ProblemHint, ProblemObject, ProblemRepair,
+    ProblemSeverity, ProblemView, ViewPeriod,
 };
 use crate::report::fit::Allowance;
 use crate::report::length;
@@ -99,8 +99,16 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     items.extend(view.part_of.iter().map(|whole| format!("**Part of:** {}", plain(whole))));
     items.extend(view.next.map(|next| format!("**Next:** {}", command(next))));
     items.extend(repairs(view));
-    items.extend(view.hints.iter().take(REPAIRS).map(|hint| format!("**Hint:** {}", plain(hint))));
+    items.extend(view.hints.iter().take(REPAIRS).map(hint));
     format!("\n### {}\n\n{}", title(one), String::from_iter(items.iter().map(|item| format!("- {item}\n"))))
+}
+
+fn hint(hint: &ProblemHint) -> String {
+    let mut parts = vec!["**Hint:**".to_owned(), plain(&hint.before)];
+    parts.extend(hint.command.as_deref().map(command));
+    parts.retain(|part| !part.is_empty());
+    let space = if hint.after.starts_with(' ') { " " } else { "" };
+    format!("{}{space}{}", parts.join(" "), plain(&hint.after))
 }
 
 fn line(one: &NumberedIncident<'_>, clock: ReportClock) -> String {

@@ -1,0 +1,58 @@
+//! A hint as data. Its command stays apart from its prose, so that each output can mark it as code.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::problem::Problem;
+
+/// Ledgers store this type. It displays with its command between backticks.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ProblemHint {
+    /// The prose before the command, with the space between them.
+    pub before: String,
+    pub command: Option<String>,
+    pub after: String,
+}
+
+impl ProblemHint {
+    pub(crate) fn plain(text: impl Into<String>) -> Self {
+        ProblemHint { before: text.into(), command: None, after: String::new() }
+    }
+
+    pub(crate) fn new(before: impl Into<String>, command: impl Into<String>, after: impl Into<String>) -> Self {
+        ProblemHint { before: before.into(), command: Some(command.into()), after: after.into() }
+    }
+}
+
+impl fmt::Display for ProblemHint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.before)?;
+        if let Some(command) = &self.command {
+            write!(f, "`{command}`")?;
+        }
+        f.write_str(&self.after)
+    }
+}
+
+impl Problem {
+    /// An older ledger has only the text of each hint.
+    pub(crate) fn hint_values(&self) -> Vec<ProblemHint> {
+        if self.links.hints.is_empty() {
+            return self.hints.iter().map(ProblemHint::plain).collect();
+        }
+        self.links.hints.clone()
+    }
+
+    /// Changes the hints, and prints them again.
+    pub(crate) fn edit_hints(&mut self, edit: impl FnOnce(&mut Vec<ProblemHint>)) {
+        let mut hints = self.hint_values();
+        edit(&mut hints);
+        self.hints = hints.iter().map(ToString::to_string).collect();
+        self.links.hints = hints;
+    }
+
+    pub(crate) fn remove_hint(&mut self, text: &str) {
+        self.edit_hints(|hints| hints.retain(|hint| hint.to_string() != text));
+    }
+}
