@@ -55,8 +55,18 @@ fn choose(job: &JobSituation) -> Advice {
     {
         let working_tasks = job.stalled.working_tasks.iter().cloned().collect();
         hints.push(Hint::SkipRestartDelay { short_id: alloc.clone(), working_tasks });
+    } else if repair.is_none() && can_skip_reschedule_delay(job) {
+        hints.push(Hint::SkipRescheduleDelay);
     }
     Advice { repair, hints }
+}
+
+/// A forced reschedule overrides a delay, also in a deployment that is under way.
+fn can_skip_reschedule_delay(job: &JobSituation) -> bool {
+    job.stalled.has_failed_alloc
+        && job.stalled.outlook.next_attempt.is_some()
+        && obstacle(job).is_none()
+        && matches!(job.deployment, DeploymentState::Done | DeploymentState::Running)
 }
 
 /// Failed tasks need not wait for their next attempt if what broke them has been undone.

@@ -56,6 +56,7 @@ pub enum Hint {
         revert: Revert,
         cost: RevertCost,
     },
+    SkipRescheduleDelay,
     SkipRestartDelay {
         short_id: String,
         working_tasks: Vec<String>,
@@ -290,6 +291,9 @@ impl Hint {
                     "Going back to version {} of {job} may help, but it would {cost}.",
                     revert.version
                 ))
+            }
+            Hint::SkipRescheduleDelay => {
+                ProblemHint::new("Once the fault is fixed, ", RepairStep::Reschedule.command(scope), " tries at once.")
             }
             Hint::SkipRestartDelay { short_id, working_tasks } => {
                 let command = RepairStep::ReplaceAllocation { short_id: short_id.clone() }.command(scope);
