@@ -89,7 +89,7 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
         let proven = incident.cause.filter(|cause| cause.is_proven());
         let suspect = incident.cause.filter(|cause| !cause.is_proven());
-        let mut view = incident.view(ViewClock { now: report.at, today: None });
+        let mut view = incident.view(ViewClock { today: None, ..report.clock() });
         // A label that grows with time would begin a new series at every scrape.
         view.headline.lasted = None;
         // Without an explanation, the rules would take the series for one of 0.3.0.

@@ -7,7 +7,6 @@ use raftscope::doctor::{
 use raftscope::quoting::{MOST_LINES, SHORT_LINES};
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
-use raftscope::words::times::TimeStyle;
 use raftscope::words::{self, counted};
 
 use crate::cli::terminal;
@@ -244,7 +243,9 @@ impl<'t> ProblemText<'t> {
         if !names.is_empty() {
             times += &format!(": {}", words::first_of(names, NAMES));
         }
-        self.line(2, &times);
+        if self.clock.moment(view.period.since).is_some() || view.earlier_start.is_some() || !names.is_empty() {
+            self.line(2, &times);
+        }
         for attribution in &view.attributions {
             let is_shown = if attribution.is_background() {
                 detail >= IncidentDetail::Background
@@ -259,8 +260,10 @@ impl<'t> ProblemText<'t> {
     }
 
     fn member(&mut self, member: &ProblemView<'_>) {
-        let (problem, period) = (member.problem, self.period(member.period));
-        self.signed(2, problem.open.then_some(problem.severity), &format!("{} ({period})", member.headline));
+        let problem = member.problem;
+        let is_dated = self.clock.moment(member.period.since).is_some();
+        let period = if is_dated { format!(" ({})", self.period(member.period)) } else { String::new() };
+        self.signed(2, problem.open.then_some(problem.severity), &format!("{}{period}", member.headline));
         self.reason(4, member.reason.as_deref());
         self.output(4, &problem.output, IncidentDetail::Usual);
         for attribution in &member.attributions {
@@ -277,7 +280,7 @@ impl<'t> ProblemText<'t> {
 
     fn attribution(&mut self, indent: usize, attribution: &CauseAttribution<'_>) {
         let words = attribution.words(self.clock.today);
-        let at = words.at.map(|at| format!(" ({})", self.mark(at))).unwrap_or_default();
+        let at = words.at.and_then(|at| self.clock.moment(at)).map(|at| format!(" ({at})")).unwrap_or_default();
         self.line(indent, &format!("{}{at}.", words.sentence));
     }
 
@@ -373,8 +376,9 @@ impl<'t> ProblemText<'t> {
     /// `unlisted` open problems do not match the filter or exceed the limit.
     pub fn totals(&mut self, unlisted: usize, all: bool) {
         let (at, mut words) = (self.report.at, self.report.outcome_words(unlisted));
-        let time = at.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
-        words += &format!(" at {time}entry {}.", at.index);
+        let moment = ViewClock { today: None, ..self.clock }.moment(Mark { or_earlier: false, ..at });
+        words.extend(moment.map(|moment| format!(" at {moment}")));
+        words.push('.');
         if unlisted > 0 {
             words += &format!(" Not listed: {}.", counted(unlisted, "open problem"));
         }
@@ -405,7 +409,7 @@ impl<'t> ProblemText<'t> {
 
     /// The date appears only if it is not that of the last entry.
     fn mark(&self, mark: Mark) -> String {
-        mark.words(self.clock.today)
+        self.clock.moment(mark).unwrap_or_else(|| "an unknown time".to_owned())
     }
 
     /// `severity` is `None` for something that has ended.

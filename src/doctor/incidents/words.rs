@@ -17,6 +17,7 @@ use crate::acts::operations::OperationKind;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::support::wording::Audience;
 use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
 use crate::health::Mark;
@@ -312,7 +313,7 @@ impl<'a> Story<'a> {
 }
 
 fn headline_of(member: &IncidentMember<'_>) -> String {
-    member.problem.account(None).headline.to_string()
+    member.problem.account(Audience::Person { today: None, cites_entries: true }).headline.to_string()
 }
 
 fn after_semicolon(clause: Option<&str>) -> String {

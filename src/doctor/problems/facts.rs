@@ -174,13 +174,16 @@ impl ProblemFacts {
         {
             *message = None;
         }
-        Wording { tense: Tense::Past, audience: Audience::Person { today } }.failure(&failure)
+        Wording { tense: Tense::Past, audience: Audience::Person { today, cites_entries: true } }.failure(&failure)
     }
 
     /// The remark that follows the name of a run if other runs had the symptom before it.
-    pub(crate) fn own_start(&self) -> String {
-        let start = self.others.as_ref().and_then(|others| others.own_start);
-        start.map(|start| format!(" (since entry {start}, and other runs before it)")).unwrap_or_default()
+    pub(crate) fn own_start(&self, audience: Audience) -> String {
+        match self.others.as_ref().and_then(|others| others.own_start) {
+            Some(start) if audience.cites_entries() => format!(" (since entry {start}, and other runs before it)"),
+            Some(_) => " (like other runs before it)".to_owned(),
+            None => String::new(),
+        }
     }
 
     /// `0 of 2 running`, or `at worst 0 of 2 running`.
@@ -208,7 +211,7 @@ impl ProblemFacts {
     pub(crate) fn predicate(&self, is_open: bool, audience: Audience) -> String {
         let recovery = if self.is_recovering(is_open) { format!(" {}: it", Self::RECOVERING) } else { String::new() };
         let count = self.count(is_open).map(|count| format!("; {count}")).unwrap_or_default();
-        format!("{}{recovery} {}{count}{}", self.own_start(), self.symptoms(audience), self.remarks())
+        format!("{}{recovery} {}{count}{}", self.own_start(audience), self.symptoms(audience), self.remarks())
     }
 }
 

@@ -4,8 +4,6 @@
 
 use std::fmt;
 
-use jiff::Timestamp;
-
 use super::facts::ProblemFacts;
 use super::problem::Problem;
 use crate::doctor::checks::Symptom;
@@ -68,10 +66,9 @@ pub(crate) fn fits_headline(text: &str) -> bool {
 }
 
 impl Problem {
-    /// Times of `today` need no date.
-    pub(crate) fn account(&self, today: Option<Timestamp>) -> Account {
+    pub(crate) fn account(&self, audience: Audience) -> Account {
         let mut account = match &self.links.facts {
-            Some(facts) => self.account_of_facts(facts, Audience::Person { today }),
+            Some(facts) => self.account_of_facts(facts, audience),
             None => self.account_of_sentence(),
         };
         if !self.count_explanation.is_empty() {
@@ -92,7 +89,7 @@ impl Problem {
     fn account_of_facts(&self, facts: &ProblemFacts, audience: Audience) -> Account {
         let subject = &facts.subject;
         let mut headline = ViewHeadline::of_clause(subject.clone());
-        let sentence = format!("{subject}{} {}", facts.own_start(), facts.symptoms(audience));
+        let sentence = format!("{subject}{} {}", facts.own_start(audience), facts.symptoms(audience));
         let (count, remarks) = (facts.count(self.open), facts.remarks());
         let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short());
         let is_recovering = facts.is_recovering(self.open);
@@ -117,7 +114,7 @@ impl Problem {
             (self.state_of_check(), Some(self.with_excerpt(&sentence)))
         } else {
             let details = facts.details(audience);
-            (phrase.state, (!details.is_empty()).then(|| format!("{subject}{}: {details}", facts.own_start())))
+            (phrase.state, (!details.is_empty()).then(|| format!("{subject}{}: {details}", facts.own_start(audience))))
         };
         Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
     }

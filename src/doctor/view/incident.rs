@@ -11,6 +11,7 @@ use super::report::DoctorReport;
 use super::screen::IncidentClaim;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::checks::support::wording::Audience;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::{Account, ViewHeadline};
 use crate::doctor::problems::hint::ProblemHint;
@@ -29,6 +30,30 @@ pub struct ViewClock {
     pub now: Mark,
     /// Times of this day need no date and no zone, because the output gives those elsewhere.
     pub today: Option<Timestamp>,
+    /// False for a running cluster, whose entries the reader cannot open.
+    pub cites_entries: bool,
+}
+
+impl ViewClock {
+    /// `11:09:21, entry 411 or earlier`, or only the time. It is `None` if the reader would learn nothing from either.
+    pub fn moment(self, mark: Mark) -> Option<String> {
+        if self.cites_entries {
+            return Some(mark.words(self.today));
+        }
+        if self.is_unknown(mark) {
+            return None;
+        }
+        Some(format!("{}{}", times::beside(mark.time?, self.today), if mark.or_earlier { " or earlier" } else { "" }))
+    }
+
+    /// Returns true if the mark says only that something happened before now.
+    pub(super) fn is_unknown(self, mark: Mark) -> bool {
+        mark.or_earlier && mark.time.is_some() && mark.time == self.now.time
+    }
+
+    fn audience(self) -> Audience {
+        Audience::Person { today: self.today, cites_entries: self.cites_entries }
+    }
 }
 
 /// When a problem or an incident was open.
@@ -161,7 +186,7 @@ impl DoctorReport {
     /// The clock for an output that gives the date and the zone of the moment that was diagnosed.
     #[doc(hidden)]
     pub fn clock(&self) -> ViewClock {
-        ViewClock { now: self.at, today: self.at.time }
+        ViewClock { now: self.at, today: self.at.time, cites_entries: !self.is_live() }
     }
 }
 
@@ -332,7 +357,7 @@ impl<'p> Incident<'p> {
 
 impl<'p> IncidentView<'p> {
     fn lead_with(&mut self, lead: &'p Problem) {
-        let Account { headline, reason } = lead.account(self.clock.today);
+        let Account { headline, reason } = lead.account(self.clock.audience());
         (self.headline, self.reason, self.lead) = (headline, reason, Some(lead));
         self.attributions.retain(|attribution| !attribution.restates(lead));
         self.others.retain(|other| !std::ptr::eq(*other, lead));
@@ -341,7 +366,7 @@ impl<'p> IncidentView<'p> {
     /// The listed problems apart from `lead`. The one that says most is first.
     pub fn members(&self) -> impl ExactSizeIterator<Item = ProblemView<'p>> {
         self.others.iter().map(|&problem| {
-            let Account { mut headline, reason } = problem.account(self.clock.today);
+            let Account { mut headline, reason } = problem.account(self.clock.audience());
             // Each output gives the period of a member right after its headline.
             headline.lasted = None;
             let mut attributions = problem.attributions();

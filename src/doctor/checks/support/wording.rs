@@ -21,10 +21,14 @@ pub(crate) enum Audience {
     /// A page that has room for whole errors gives them with local times.
     Page,
     /// A person gets the telling part of a long error, and local times. Those of `today` need no date.
-    Person { today: Option<Timestamp> },
+    Person { today: Option<Timestamp>, cites_entries: bool },
 }
 
 impl Audience {
+    pub fn cites_entries(self) -> bool {
+        !matches!(self, Audience::Person { cites_entries: false, .. })
+    }
+
     pub fn wants_brevity(self) -> bool {
         matches!(self, Audience::Person { .. })
     }
@@ -35,7 +39,7 @@ impl Wording {
         match self.audience {
             Audience::Program => times::in_utc(time),
             Audience::Page => times::beside(time, None),
-            Audience::Person { today } => times::beside(time, today),
+            Audience::Person { today, .. } => times::beside(time, today),
         }
     }
 

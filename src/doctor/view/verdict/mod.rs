@@ -15,6 +15,7 @@ use foldhash::HashMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::incident::ViewClock;
 use super::report::DoctorReport;
 use crate::acts::Subject;
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
@@ -448,6 +449,7 @@ impl Verdict {
         if !is_idle && !has_all_problems && report.is_examined {
             return;
         }
+        let clock = ViewClock { today: None, ..report.clock() };
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
         let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));
@@ -456,11 +458,11 @@ impl Verdict {
         let is_standing_known = report.complete || (report.is_live() && report.is_answered());
         report.standing = of_job.filter(|_| is_standing_known).and_then(HealthStanding::condition_without_problems);
         if !is_clear && report.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
-            report.summary = Some(self.sentence_without_all_clear(report.at));
+            report.summary = Some(self.sentence_without_all_clear(clock));
         }
         if is_clear || is_idle || !report.is_examined {
             let since = self.healthy_since(report);
-            report.summary = Some(self.sentence(since, report.at));
+            report.summary = Some(self.sentence(since, clock));
             report.healthy_since =
                 since.filter(|_| !matches!(self.standing(), Some(HealthStanding::Unrecorded { .. })));
         }

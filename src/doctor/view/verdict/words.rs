@@ -7,6 +7,7 @@ use super::{
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::view::incident::ViewClock;
 use crate::health::Mark;
 use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::timeline::Supply;
@@ -14,20 +15,20 @@ use crate::words::{Tense, counted, first_few, time_span, times};
 
 impl Verdict {
     /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.
-    pub(super) fn sentence_without_all_clear(&self, now: Mark) -> String {
+    pub(super) fn sentence_without_all_clear(&self, clock: ViewClock) -> String {
         match (&self.subject, self.standing()) {
-            (Subject::Job(key), Some(HealthStanding::Working(working))) if working.is_steady(now) => {
-                format!("{} {}", job_name(key), working.words(Some(working.since), false))
+            (Subject::Job(key), Some(HealthStanding::Working(working))) if working.is_steady(clock.now) => {
+                format!("{} {}", job_name(key), working.words(Some(working.since), false, clock))
             }
             (Subject::Job(key), Some(HealthStanding::Parent(parent))) => {
-                format!("{} {}", job_name(key), parent.words(Some("has no known problem".to_owned()), now))
+                format!("{} {}", job_name(key), parent.words(Some("has no known problem".to_owned()), clock))
             }
-            _ => self.sentence(None, now),
+            _ => self.sentence(None, clock),
         }
     }
 
-    /// `healthy_since` is `None` unless the object is healthy `now`.
-    pub(super) fn sentence(&self, healthy_since: Option<Mark>, now: Mark) -> String {
+    /// `healthy_since` is `None` unless the object is healthy now.
+    pub(super) fn sentence(&self, healthy_since: Option<Mark>, clock: ViewClock) -> String {
         let name = match &self.subject {
             Subject::Job(key) => job_name(key),
             Subject::Node(id, name) => format!("node {}", if name.is_empty() { short(id) } else { name.clone() }),
@@ -38,13 +39,13 @@ impl Verdict {
             other => other.to_string(),
         };
         let rest = match &self.finding {
-            VerdictFinding::HealthStanding { standing, allocs } => standing.words(healthy_since, *allocs, now),
+            VerdictFinding::HealthStanding { standing, allocs } => standing.words(healthy_since, *allocs, clock),
             VerdictFinding::Volume(holders) if holders.is_empty() => "is not in use".to_owned(),
             VerdictFinding::Volume(holders) => {
                 format!("is held by {}", first_few(&Vec::from_iter(holders.iter().map(ToString::to_string))))
             }
             VerdictFinding::Token => "has no problem; --by shows the problems that it caused".to_owned(),
-            VerdictFinding::Absent => format!("does not exist at entry {}", now.index),
+            VerdictFinding::Absent => format!("does not exist at entry {}", clock.now.index),
             VerdictFinding::NotExamined => {
                 "was not examined, because no check looks at such objects; `raftscope history` shows what happened to it"
                     .to_owned()
@@ -54,8 +55,17 @@ impl Verdict {
     }
 }
 
-fn moment(mark: Mark) -> String {
-    mark.words(None)
+fn moment(mark: Mark, clock: ViewClock) -> String {
+    clock.moment(mark).unwrap_or_else(|| "an unknown time".to_owned())
+}
+
+/// `has been healthy since 11:09:21`, or `is healthy` if the evidence does not show since when.
+fn lasting(state: &str, since: Mark, clock: ViewClock) -> String {
+    if clock.is_unknown(since) {
+        format!("is {state}")
+    } else {
+        format!("has been {state} since {}", moment(since, clock))
+    }
 }
 
 fn with_supply(words: &str, supply: Option<&Supply>) -> String {
@@ -63,10 +73,10 @@ fn with_supply(words: &str, supply: Option<&Supply>) -> String {
 }
 
 /// Returns the clauses that say if a batch job ran more or less often than it was asked to, each with its separator.
-fn remarks_on(end: &RunEnd) -> String {
+fn remarks_on(end: &RunEnd, clock: ViewClock) -> String {
     let mut text = String::new();
     if let Some(duplicate) = &end.duplicate {
-        let (alloc, at) = (short(&duplicate.alloc), moment(duplicate.at));
+        let (alloc, at) = (short(&duplicate.alloc), moment(duplicate.at, clock));
         text += &format!(
             "; work was done twice: allocation {alloc} reported success at {at}, and its replacement succeeded too"
         );
@@ -78,10 +88,10 @@ fn remarks_on(end: &RunEnd) -> String {
 }
 
 impl HealthStanding {
-    fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>, now: Mark) -> String {
-        let healthy = healthy_since.map(|since| format!("has been healthy since {}", moment(since)));
+    fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>, clock: ViewClock) -> String {
+        let healthy = healthy_since.map(|since| lasting("healthy", since, clock));
         match self {
-            HealthStanding::Working(working) => working.words(healthy_since, true),
+            HealthStanding::Working(working) => working.words(healthy_since, true, clock),
             HealthStanding::Deploying { supply, setting, .. } => {
                 let setting = setting.as_ref().map(|setting| format!("; {}", setting.words())).unwrap_or_default();
                 with_supply("is being deployed", supply.as_ref()) + &setting
@@ -91,28 +101,28 @@ impl HealthStanding {
                 with_supply("waits for the restart of a task that exited with 0", supply.as_ref())
             }
             HealthStanding::Degraded { since, supply: None } => {
-                format!("has not completed: it was interrupted at {}, and has not run again", moment(*since))
+                format!("has not completed: it was interrupted at {}, and has not run again", moment(*since, clock))
             }
             HealthStanding::Degraded { since, supply } => {
-                with_supply(&format!("has lacked working allocations since {}", moment(*since)), supply.as_ref())
+                with_supply(&format!("has lacked working allocations since {}", moment(*since, clock)), supply.as_ref())
             }
             HealthStanding::Running { since } => {
-                format!("has been running since {}, and has not finished", moment(*since))
+                format!("has been running since {}, and has not finished", moment(*since, clock))
             }
             HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => {
-                format!("has finished: it succeeded at {}{}", moment(end.at), remarks_on(end))
+                format!("has finished: it succeeded at {}{}", moment(end.at, clock), remarks_on(end, clock))
             }
             HealthStanding::Ended(Some(end)) => {
                 format!(
                     "did not complete, and will not run again: at {}, it {}{}",
-                    moment(end.at),
+                    moment(end.at, clock),
                     end.outcome.words(),
-                    remarks_on(end)
+                    remarks_on(end, clock)
                 )
             }
             HealthStanding::Ended(None) => "has ended, but no allocation shows whether it did its work".to_owned(),
-            HealthStanding::Parent(parent) => parent.words(healthy, now),
-            HealthStanding::Idle(idle) => idle.words(),
+            HealthStanding::Parent(parent) => parent.words(healthy, clock),
+            HealthStanding::Idle(idle) => idle.words(clock),
             HealthStanding::ReadyNode { .. } => {
                 let allocs = allocs.map(|count| format!(": it has {}", counted(count, "allocation")));
                 healthy.unwrap_or_default() + &allocs.unwrap_or_default()
@@ -120,7 +130,7 @@ impl HealthStanding {
             HealthStanding::UnreadyNode { status, is_retired: true } => format!("was drained, and is {status}"),
             HealthStanding::UnreadyNode { status, .. } => format!("is {status}"),
             HealthStanding::Unrecorded { since } => {
-                let since = moment(healthy_since.unwrap_or(*since));
+                let since = moment(healthy_since.unwrap_or(*since), clock);
                 format!("is of unknown health, which this ledger did not record; it has had no problem since {since}")
             }
         }
@@ -128,14 +138,14 @@ impl HealthStanding {
 }
 
 impl Working {
-    fn words(&self, steady_since: Option<Mark>, is_all_clear: bool) -> String {
+    fn words(&self, steady_since: Option<Mark>, is_all_clear: bool, clock: ViewClock) -> String {
         let state = match (steady_since, &self.checks) {
-            (Some(since), WorkingChecks::None) if is_all_clear => format!("has been healthy since {}", moment(since)),
-            (Some(since), _) => format!("has been running since {}", moment(since)),
+            (Some(since), WorkingChecks::None) if is_all_clear => lasting("healthy", since, clock),
+            (Some(since), _) => lasting("running", since, clock),
             (None, WorkingChecks::None) => {
-                format!("has worked again since {}, but not yet steadily", moment(self.since))
+                format!("has worked again since {}, but not yet steadily", moment(self.since, clock))
             }
-            (None, _) => format!("has run again since {}, but not yet steadily", moment(self.since)),
+            (None, _) => format!("has run again since {}, but not yet steadily", moment(self.since, clock)),
         };
         let mut text = with_supply(&state, self.supply.as_ref());
         if let Some(DisconnectedCopies { count, nodes, setting }) = &self.disconnected {
@@ -148,7 +158,7 @@ impl Working {
         }
         if let Some(LastRestart { task, alloc, restarts, trigger }) = &self.restart {
             let often = if *restarts > 1 { format!(" {restarts} times, the last time") } else { String::new() };
-            let (at, reason) = (moment(trigger.at), trigger.words());
+            let (at, reason) = (moment(trigger.at, clock), trigger.words());
             text += &format!("; task {task} of allocation {alloc} was restarted{often} at {at}, because {reason}");
         }
         text + &self.checks.remark()
@@ -173,7 +183,7 @@ impl WorkingChecks {
 }
 
 impl ParentStanding {
-    fn words(&self, healthy: Option<String>, now: Mark) -> String {
+    fn words(&self, healthy: Option<String>, clock: ViewClock) -> String {
         let untried = || "has no problem, but the evidence has no run of it that succeeded".to_owned();
         let mut text = match self.schedules.len() {
             0 if self.live_runs == 0 && self.schedule.is_some() => healthy.unwrap_or_else(untried),
@@ -182,10 +192,11 @@ impl ParentStanding {
             _ => format!("has no problem; its children {} have schedules, and have not been stopped", self.schedules),
         };
         if let Some(success) = self.last_success {
-            text += &format!("; it last succeeded at {}", moment(success));
+            text += &format!("; it last succeeded at {}", moment(success, clock));
         }
         if let Some(failed) = &self.failed {
-            text += &format!("; at {}, its run {} {}", moment(failed.end.at), failed.id, failed.end.outcome.words());
+            text +=
+                &format!("; at {}, its run {} {}", moment(failed.end.at, clock), failed.id, failed.end.outcome.words());
         }
         if let Some(seconds) = self.late_by {
             text +=
@@ -195,7 +206,7 @@ impl ParentStanding {
             text += &format!("; its schedule is {schedule}");
         }
         if let Some(due) = self.next_launch {
-            let tense = if now.time.is_some_and(|now| now > due) { Tense::Past } else { Tense::Present };
+            let tense = if clock.now.time.is_some_and(|now| now > due) { Tense::Past } else { Tense::Present };
             text += &format!(", and the next run {} due at {}", tense.is(), times::beside(due, None));
         }
         text
@@ -203,7 +214,7 @@ impl ParentStanding {
 }
 
 impl Idle {
-    fn words(&self) -> String {
+    fn words(&self, clock: ViewClock) -> String {
         let mut text = match self.reason {
             IdleReason::Stopped => "was stopped",
             IdleReason::RegisteredWithZero => "was registered with a count of 0",
@@ -219,12 +230,13 @@ impl Idle {
         }
         .to_owned();
         text += &match &self.act {
-            Some(IdleAct { at, by: Some(sender) }) => format!(" by {sender} at {}", moment(*at)),
-            Some(IdleAct { at, by: None }) => format!(" at {}", moment(*at)),
-            None => "; the entry that did it is not in the evidence".to_owned(),
+            Some(IdleAct { at, by: Some(sender) }) => format!(" by {sender} at {}", moment(*at, clock)),
+            Some(IdleAct { at, by: None }) => format!(" at {}", moment(*at, clock)),
+            None if clock.cites_entries => "; the entry that did it is not in the evidence".to_owned(),
+            None => String::new(),
         };
         if let Some(end) = &self.end {
-            text += &format!("; at {}, it {}", moment(end.at), end.outcome.words());
+            text += &format!("; at {}, it {}", moment(end.at, clock), end.outcome.words());
         }
         let verb = |count| if count == 1 { "has" } else { "have" };
         if self.stopping > 0 {

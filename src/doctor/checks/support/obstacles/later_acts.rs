@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::one_node::Unfitness;
+use crate::doctor::checks::support::wording::Wording;
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::placement::NextAlloc;
 use crate::doctor::cluster::view::CheckedNode;
@@ -11,7 +12,6 @@ use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::NodeTurnKind;
 use crate::model::needs::GroupNeeds;
 use crate::types::Index;
-use crate::words::Tense;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -76,10 +76,11 @@ pub(super) fn since<'e>(
 }
 
 impl LaterAct {
-    pub fn words(&self, tense: Tense) -> String {
+    pub fn words(&self, Wording { tense, audience }: Wording) -> String {
+        let cited = |entry| if audience.cites_entries() { format!(" (entry {entry})") } else { String::new() };
         match self {
-            LaterAct::Version { number, entry } => format!("the job got version {number} (entry {entry})"),
-            LaterAct::VolumeRegistered { name, entry } => format!("volume {name} was registered (entry {entry})"),
+            LaterAct::Version { number, entry } => format!("the job got version {number}{}", cited(entry)),
+            LaterAct::VolumeRegistered { name, entry } => format!("volume {name} was registered{}", cited(entry)),
             LaterAct::Node { name, change, entry, objection } => {
                 let verb = match change {
                     ArrivalKind::Joined => "joined",
@@ -88,7 +89,7 @@ impl LaterAct {
                     ArrivalKind::Changed => "changed",
                 };
                 let but = objection.as_ref().map(|why| format!(", but that node {}", why.words(tense)));
-                format!("node {name} {verb} (entry {entry}){}", but.unwrap_or_default())
+                format!("node {name} {verb}{}{}", cited(entry), but.unwrap_or_default())
             }
         }
     }

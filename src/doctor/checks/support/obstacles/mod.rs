@@ -145,13 +145,12 @@ impl Obstacles {
         let reasons_tense = if self.later_acts.is_empty() { tense } else { Tense::Past };
         let mut words = Vec::from_iter(self.groups.iter().map(|group| group.words(reasons_tense, tense))).join("; ");
         if !self.later_acts.is_empty() {
-            let when = self.evaluated.time.map(|time| format!("{}, ", wording.time(time))).unwrap_or_default();
-            let acts = self.later_acts.words(|act| act.words(tense));
-            words += &format!(
-                "; that reason {} old: the scheduler gave it at {when}entry {}, before {acts}",
-                tense.is(),
-                self.evaluated.index
-            );
+            let time = self.evaluated.time.map(|time| wording.time(time));
+            let cites_entry = time.is_none() || wording.audience.cites_entries();
+            let entry = cites_entry.then(|| format!("entry {}", self.evaluated.index));
+            let when = Vec::from_iter(time.into_iter().chain(entry)).join(", ");
+            let acts = self.later_acts.words(|act| act.words(wording));
+            words += &format!("; that reason {} old: the scheduler gave it at {when}, before {acts}", tense.is());
         }
         if self.lacking_names.is_empty() { words } else { format!("{words}; missing on {}", self.lacking_names) }
     }
