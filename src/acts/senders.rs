@@ -133,9 +133,16 @@ impl Namesakes {
         let is_shared = self.accessors.get(name).is_some_and(|accessors| accessors.len() > 1);
         match !accessor.is_empty() && (is_shared || RESERVED.contains(&name) || name.starts_with("job ")) {
             true => format!("{name} ({})", short(&accessor)),
-            false => name.to_owned(),
+            false => sender_words(name),
         }
     }
+}
+
+/// Returns a sender's name for people. A token whose name is unknown goes by its accessor, which is shortened.
+pub(crate) fn sender_words(name: &str) -> String {
+    let is_accessor = name.split('-').map(str::len).eq([8, 4, 4, 4, 12])
+        && name.chars().all(|letter| letter == '-' || letter.is_ascii_hexdigit());
+    if is_accessor { format!("token {}", short(&name)) } else { name.to_owned() }
 }
 
 /// The minimum number of deleted tokens to remember. Not all can be kept, because logins keep creating tokens.

@@ -89,3 +89,13 @@ pub(crate) fn time_bound(nanos: i64) -> String {
     };
     time_span(nanos.saturating_add(unit * 1_000_000_000 - 1))
 }
+
+/// Names a health check. Nomad names a check after its service if the job gives it no name.
+pub(crate) fn health_check(name: &str, service: Option<&str>) -> String {
+    let owner = name.strip_prefix("service: \"").and_then(|rest| rest.strip_suffix("\" check"));
+    match (owner, service) {
+        (Some(owner), _) => format!("the check of service {}", service.unwrap_or(owner)),
+        (None, Some(service)) => format!("check \"{name}\" of service {service}"),
+        (None, None) => format!("check \"{name}\""),
+    }
+}

@@ -7,6 +7,7 @@ use super::revert::Revert;
 use super::situation::NewVersion;
 use super::stopped::{JobStart, StoppedJob};
 use crate::acts::job_name;
+use crate::acts::senders::sender_words;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
 use crate::doctor::problems::hint::ProblemHint;
@@ -228,7 +229,7 @@ impl StoppedJob {
             JobStart::Count { group, count } => ("scaled", " to 0", scope.for_job("job scale").with(group).with(count)),
         };
         let act = match &self.by {
-            Some(by) => format!("{by} {verb} {job}{rest}"),
+            Some(by) => format!("{} {verb} {job}{rest}", sender_words(by)),
             None => format!("{job} was {verb}{rest}"),
         };
         ProblemHint::new(format!("{act}. If that was a mistake, "), command.line(), " starts it again.")

@@ -6,6 +6,7 @@ use serde::Serialize;
 use super::problem::Problem;
 use crate::fsm::id::Id;
 use crate::quoting::shape_of;
+use crate::words::health_check;
 
 /// The allocation whose output says more about a problem.
 #[derive(Clone, Debug, PartialEq)]
@@ -107,7 +108,7 @@ impl QuotedOutput {
         match self.origin {
             OutputOrigin::Stderr => format!("stderr of task {}", self.name),
             OutputOrigin::Stdout => format!("stdout of task {}", self.name),
-            OutputOrigin::Check => format!("response of check \"{}\"", self.name),
+            OutputOrigin::Check => format!("response of {}", health_check(&self.name, None)),
         }
     }
 }

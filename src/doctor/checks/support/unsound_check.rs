@@ -9,7 +9,7 @@ use crate::acts::short;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::live_checks::{CheckKind, CheckStatus};
-use crate::words::{Tense, counted};
+use crate::words::{Tense, counted, health_check};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnsoundCheck {
@@ -62,7 +62,7 @@ impl UnsoundCheck {
         let is = tense.is();
         let mut text = match &self.kind {
             CheckKind::OfService | CheckKind::Ambiguous => {
-                format!("check \"{name}\" of service {service} {has} the status {status}{code} in {place}")
+                format!("{} {has} the status {status}{code} in {place}", health_check(name, Some(service)))
             }
             CheckKind::ServiceMaintenance => format!("service {service} {is} in maintenance in Consul for {place}"),
             CheckKind::OfNode { node } => {
@@ -78,7 +78,7 @@ impl UnsoundCheck {
             text += ", which deployments ignore";
         }
         if !others.is_empty() {
-            text += &format!("; also not passing: {}", others.words(|name| format!("\"{name}\"")));
+            text += &format!("; also not passing: {}", others.words(|name| health_check(name, None)));
         }
         text
     }

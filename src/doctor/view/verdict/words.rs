@@ -4,6 +4,7 @@ use super::{
     DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict,
     VerdictFinding, Working, WorkingChecks,
 };
+use crate::acts::senders::sender_words;
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
@@ -230,7 +231,7 @@ impl Idle {
         }
         .to_owned();
         text += &match &self.act {
-            Some(IdleAct { at, by: Some(sender) }) => format!(" by {sender} at {}", moment(*at, clock)),
+            Some(IdleAct { at, by: Some(sender) }) => format!(" by {} at {}", sender_words(sender), moment(*at, clock)),
             Some(IdleAct { at, by: None }) => format!(" at {}", moment(*at, clock)),
             None if clock.cites_entries => "; the entry that did it is not in the evidence".to_owned(),
             None => String::new(),
