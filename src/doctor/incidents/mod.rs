@@ -79,7 +79,10 @@ fn prominence(problem: &Problem) -> impl Ord + use<'_> {
         ProblemObject::Service => 2,
         _ => 0,
     };
-    let rank = CheckId::named(&problem.check).map_or(CheckRank::Fault, |check| check.info().rank);
+    let rank = match CheckId::named(&problem.check) {
+        Some(check) if !problem.is_early_check_failure() => check.info().rank,
+        _ => CheckRank::Fault,
+    };
     let distance = problem.cause.iter().flat_map(|cause| &cause.links).filter(|link| link.is_dependency()).count();
     (problem.never_worked, is_passed_on, kind, distance, problem.severity, rank, problem.since.index, &problem.id)
 }

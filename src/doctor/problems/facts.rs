@@ -221,6 +221,12 @@ impl Problem {
         self.links.facts.iter().flat_map(|facts| &facts.stages)
     }
 
+    /// Returns true if the problem is only that a new version, which still has time, does not pass a health check.
+    pub(crate) fn is_early_check_failure(&self) -> bool {
+        self.stage_facts()
+            .any(|stage| matches!(&stage.symptom, Symptom::CheckWarning(warning) if warning.is_about_new_version()))
+    }
+
     /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
     pub(crate) fn telling_stages(&self) -> impl Iterator<Item = &ProblemStage> {
         self.stages.iter().filter(|stage| {

@@ -31,7 +31,8 @@ impl HealthStanding {
     /// The condition of the job in a report that has its problems. `None` if a problem could hide in missing evidence.
     pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
         let own = report.problems.iter().filter(|problem| problem.open && problem.is_of_job());
-        let own = own.filter(|problem| {
+        // A pipeline that polls the condition must go on waiting while a new version has time.
+        let own = own.filter(|problem| !problem.is_early_check_failure()).filter(|problem| {
             problem.is_open_error() || !CheckId::named(&problem.check).is_some_and(CheckId::is_replacement)
         });
         let (older, current): (Vec<_>, Vec<_>) = own.partition(|problem| self.may_repair(problem));
