@@ -157,6 +157,18 @@ pub(crate) struct ParentStanding {
     schedule: Option<WrittenSchedule>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     next_launch: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    no_launch: Option<NoLaunch>,
+}
+
+/// Why a job with a `periodic` block has no next launch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum NoLaunch {
+    Disabled,
+    NeverDue,
+    /// The job is parameterized too, and no dispatched child has its schedule.
+    NotDispatched,
 }
 
 /// How far the current version of a parent is from its first finished run.

@@ -1,7 +1,9 @@
 //! Derives the standing of a job, a node or a volume from the record of health.
 
+use jiff::Timestamp;
+
 use super::{
-    DisconnectedCopies, FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding,
+    DisconnectedCopies, FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding,
     VersionTrial, Working, WorkingChecks,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
@@ -21,6 +23,7 @@ use crate::fsm::row::{Alloc, Job};
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::live_checks::CheckVerdict;
 use crate::health::timeline::Capacity;
+use crate::model::schedule::PeriodicModel;
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
@@ -96,7 +99,16 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let trial =
         if runs.last_launch > row.job_modify_index { VersionTrial::Launched } else { VersionTrial::NotLaunched };
     let job = CheckedJob::new(cluster, row);
-    let periodic = if job.is_scheduled() { job.model().map(|model| model.periodic()) } else { None };
+    // A dispatch of a periodic job only makes a child that has the schedule.
+    let child = runs.schedules.first().and_then(|key| Some(CheckedJob::new(cluster, cluster.state.job(key)?)));
+    let scheduled = child.as_ref().unwrap_or(&job);
+    let periodic =
+        if scheduled.row.periodic.is_some() { scheduled.model().map(|model| model.periodic()) } else { None };
+    let no_launch = periodic.and_then(|periodic| reason_not_to_launch(scheduled, periodic));
+    let next_launch = match (periodic, no_launch) {
+        (Some(periodic), None) => next_launch(scheduled, periodic),
+        _ => None,
+    };
     HealthStanding::Parent(Box::new(ParentStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
         live_runs: runs.live,
@@ -107,8 +119,28 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         trial: (last_ended < row.job_modify_index).then_some(trial),
         last_success: if job.is_scheduled() { runs.succeeded_at } else { None },
         schedule: periodic.map(WrittenSchedule::of),
-        next_launch: periodic.and_then(|periodic| cluster.state.known(|| due_launches(&job, periodic).next())?),
+        next_launch,
+        no_launch,
     }))
+}
+
+fn reason_not_to_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<NoLaunch> {
+    if job.row.periodic == Some(false) {
+        return Some(NoLaunch::Disabled);
+    }
+    if !job.is_scheduled() {
+        return Some(NoLaunch::NotDispatched);
+    }
+    let is_never_due = periodic.launches_after(job.cluster.now.time?).next().is_none() && periodic.is_readable();
+    is_never_due.then_some(NoLaunch::NeverDue)
+}
+
+/// Without the last launch, the schedule still shows the next one.
+fn next_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<Timestamp> {
+    match job.cluster.state.known(|| due_launches(job, periodic).next()) {
+        Some(due) => due,
+        None => periodic.launches_after(job.cluster.now.time?).next(),
+    }
 }
 
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {

@@ -1,7 +1,7 @@
 //! The sentence of a verdict.
 
 use super::{
-    DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict,
+    DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Verdict,
     VerdictFinding, Working, WorkingChecks,
 };
 use crate::acts::senders::sender_words;
@@ -183,14 +183,28 @@ impl WorkingChecks {
     }
 }
 
+impl NoLaunch {
+    fn words(self) -> &'static str {
+        match self {
+            NoLaunch::Disabled => "will not launch, because its schedule is disabled (periodic.enabled = false)",
+            NoLaunch::NeverDue => "will never launch, because no future time matches its schedule",
+            NoLaunch::NotDispatched => "will not launch until it is dispatched, because it is also parameterized",
+        }
+    }
+}
+
 impl ParentStanding {
     fn words(&self, healthy: Option<String>, clock: ViewClock) -> String {
         let untried = || "has no problem, but the evidence has no run of it that succeeded".to_owned();
+        let healthy = self.no_launch.map(|reason| reason.words().to_owned()).or(healthy);
         let mut text = match self.schedules.len() {
+            1.. if self.no_launch.is_some() => healthy.unwrap_or_default(),
             0 if self.live_runs == 0 && self.schedule.is_some() => healthy.unwrap_or_else(untried),
             0 => format!("{}: {} under way", healthy.unwrap_or_else(untried), counted(self.live_runs, "run")),
-            1 => format!("has no problem; its child {} has a schedule, and has not been stopped", self.schedules),
-            _ => format!("has no problem; its children {} have schedules, and have not been stopped", self.schedules),
+            1 => format!("has no problem; a dispatch starts no run, but its child {} has a schedule", self.schedules),
+            _ => {
+                format!("has no problem; a dispatch starts no run, but its children {} have schedules", self.schedules)
+            }
         };
         if let Some(success) = self.last_success {
             text += &format!("; it last succeeded at {}", moment(success, clock));
