@@ -35,7 +35,7 @@ impl TaskFailure {
     /// A failure only for a task that should keep running.
     pub const CLEAN_EXIT: TaskFailure = TaskFailure::Exit { code: 0, signal: 0 };
 
-    fn of_exit(event: &TaskEvent<'_>) -> Self {
+    pub(crate) fn of_exit(event: &TaskEvent<'_>) -> Self {
         match event.details.oom_killed == "true" {
             true => TaskFailure::OutOfMemory,
             false => TaskFailure::Exit { code: event.exit_code, signal: event.signal },
@@ -96,7 +96,7 @@ impl fmt::Debug for ClientMessage {
 }
 
 impl ClientMessage {
-    fn of(event: &TaskEvent<'_>) -> Self {
+    pub(crate) fn of(event: &TaskEvent<'_>) -> Self {
         const RPC_PREFIX: &str = "rpc error: code = Unknown desc = ";
         ClientMessage { text: event.message.replace(RPC_PREFIX, ""), redacted: None }
     }

@@ -33,6 +33,23 @@ impl<'j> TaskModel<'j> {
         resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
     }
 
+    pub fn is_sidecar(self) -> bool {
+        self.row["Lifecycle"]["Sidecar"] == Row::Bool(true)
+    }
+
+    /// Returns `prestart`, `poststart` or `poststop`, or `None` for a main task.
+    pub fn hook(self) -> Option<&'j str> {
+        self.row["Lifecycle"]["Hook"].as_text().filter(|hook| !hook.is_empty())
+    }
+
+    pub fn stage(self) -> TaskStage {
+        TaskStage::of(self.hook().unwrap_or_default(), self.is_sidecar())
+    }
+
+    pub fn is_leader(self) -> bool {
+        self.row["Leader"] == Row::Bool(true)
+    }
+
     pub fn logs_in_to_vault(self) -> bool {
         !self.row["Vault"].is_null()
     }

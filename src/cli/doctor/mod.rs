@@ -249,10 +249,10 @@ impl ProblemListing {
             Some(gate) => reporter.warn(gate.text.as_str()),
             None => {}
         }
-        match report.summary.as_ref().filter(|_| !reporter.is_quiet()) {
-            Some(summary) if is_table => output.text(&format!("{summary}.\n\n"))?,
-            Some(summary) => reporter.note(summary),
-            None => {}
+        if let Some(summary) = &report.summary
+            && !is_table
+        {
+            reporter.note(summary);
         }
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
@@ -261,7 +261,12 @@ impl ProblemListing {
             report.problems.iter_mut().for_each(Problem::add_reasoning);
         }
         match output.style.format {
-            Format::Table if !report.is_examined || (reporter.is_quiet() && verdict == AuditVerdict::Clean) => {}
+            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == AuditVerdict::Clean) => {}
+            Format::Table if !report.is_examined => {
+                let mut words = ProblemText::new(&report, &output.style);
+                words.verdict();
+                output.ready_text(&words.text)?;
+            }
             Format::Table if report.at.index == Index(0) && report.problems.is_empty() => {
                 if report.gate.is_none() {
                     output.text("There are no entries to examine, so there is no diagnosis.\n")?;
@@ -269,6 +274,12 @@ impl ProblemListing {
             }
             Format::Table => {
                 let mut words = ProblemText::new(&report, &output.style);
+                if reporter.is_verbose() {
+                    words.keep_everything();
+                }
+                if !reporter.is_quiet() {
+                    words.verdict();
+                }
                 words.rolled_back();
                 words.open(self.all);
                 if self.all {

@@ -26,6 +26,7 @@ pub struct ProblemText<'t> {
     report: &'t DoctorReport,
     style: &'t Style,
     clock: ViewClock,
+    is_verbose: bool,
     /// The rows that commands and quoted lines take beyond their first.
     continued_rows: usize,
     pub text: String,
@@ -33,7 +34,7 @@ pub struct ProblemText<'t> {
 
 impl<'t> ProblemText<'t> {
     pub fn new(report: &'t DoctorReport, style: &'t Style) -> Self {
-        ProblemText { report, style, clock: report.clock(), continued_rows: 0, text: String::new() }
+        ProblemText { report, style, clock: report.clock(), is_verbose: false, continued_rows: 0, text: String::new() }
     }
 
     /// For output that has no totals, which would give the date and the zone.
@@ -41,8 +42,33 @@ impl<'t> ProblemText<'t> {
         ProblemText { clock: ViewClock { today: None, ..self.clock }, ..self }
     }
 
+    /// Keeps the lines that seldom matter, and the entries of a running cluster.
+    pub fn keep_everything(&mut self) {
+        self.is_verbose = true;
+        self.clock.cites_entries = true;
+    }
+
+    /// Prints the verdict on the named object, and the facts that no problem will show.
+    pub fn verdict(&mut self) {
+        let report = self.report;
+        let start = self.text.len();
+        if let Some(summary) = &report.summary {
+            self.line(0, &format!("{summary}."));
+        }
+        if report.totals().open() == 0 {
+            report.facts.iter().for_each(|fact| self.line(0, fact));
+        }
+        if self.text.len() > start {
+            self.text.push('\n');
+        }
+    }
+
     fn views(&self, open: bool) -> Vec<IncidentView<'t>> {
-        self.report.incidents(open).iter().map(|incident| incident.view(self.clock)).collect()
+        let mut views = Vec::from_iter(self.report.incidents(open).iter().map(|incident| incident.view(self.clock)));
+        if !self.is_verbose {
+            views.iter_mut().for_each(|view| view.shorten(self.report));
+        }
+        views
     }
 
     pub fn open(&mut self, all: bool) {
@@ -133,6 +159,9 @@ impl<'t> ProblemText<'t> {
         }
         if detail >= IncidentDetail::Reason {
             self.reason(2, view.reason.as_deref());
+            for fact in view.facts_in(self.report) {
+                self.line(2, fact);
+            }
         }
         let is_few = view.names.is_empty()
             || view.has_quoted_members()
@@ -326,7 +355,7 @@ impl<'t> ProblemText<'t> {
         };
         for repair in view.repairs.iter().take(shown) {
             self.command("Repair", &repair.command, Tone::Plain);
-            self.reason(4, repair.note.as_deref());
+            self.reason(4, view.note_of(repair));
         }
         if let more @ 1.. = view.repairs.len().saturating_sub(shown) {
             self.line(2, &format!("and {}; see --all", counted(more, "more repair")));

@@ -132,7 +132,10 @@ impl Problem {
     fn take_advice(&mut self, advice: &Advice, needs: &RepairNeeds, scope: CommandScope<'_>) {
         self.repair = advice.repair.as_ref().map(|step| step.repair(scope));
         self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
-        self.edit_hints(|hints| hints.extend(advice.hints.iter().map(|hint| hint.words(scope))));
+        let cause = self.cause.as_ref();
+        self.links.note_beside_cause = advice.repair.as_ref().and_then(|step| step.note_beside(cause));
+        let worded = Vec::from_iter(advice.hints.iter().map(|hint| hint.words(scope, cause)));
+        self.edit_hints(|hints| *hints = worded);
         if let (Some(repair), Some(basis), false) =
             (self.repair.clone(), self.links.repair_basis, *needs == RepairNeeds::default())
         {
@@ -155,5 +158,6 @@ impl Problem {
         }
         self.repair = None;
         self.links.repair_basis = None;
+        self.links.note_beside_cause = None;
     }
 }

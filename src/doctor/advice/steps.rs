@@ -8,6 +8,7 @@ use super::situation::NewVersion;
 use super::stopped::{JobStart, StoppedJob};
 use crate::acts::job_name;
 use crate::acts::senders::sender_words;
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
 use crate::doctor::problems::hint::ProblemHint;
@@ -179,6 +180,13 @@ impl RepairStep {
         command.line()
     }
 
+    /// Returns the note of a revert without its changes, if the cause has listed them.
+    pub fn note_beside(&self, cause: Option<&ProblemCause>) -> Option<String> {
+        let RepairStep::Revert(revert) = self else { return None };
+        let counts = if revert.must_keep_counts { "It keeps the current counts." } else { "" };
+        cause?.lists(&revert.undone).then(|| format!("{counts}{}", revert.promotion()).trim_start().to_owned())
+    }
+
     fn note(&self) -> Option<String> {
         match self {
             RepairStep::Revert(revert) => Some(revert.note()),
@@ -250,13 +258,16 @@ impl Revert {
     fn note(&self) -> String {
         let counts = if self.must_keep_counts { "keeps the current counts, and " } else { "" };
         let changes = job_changes(&self.undone).join(", ");
-        let promotion = if self.may_need_promotion { " If Nomad starts canaries, promote them." } else { "" };
-        format!("It {counts}undoes what has changed since version {}: {changes}.{promotion}", self.version)
+        format!("It {counts}undoes what has changed since version {}: {changes}.{}", self.version, self.promotion())
+    }
+
+    fn promotion(&self) -> &'static str {
+        if self.may_need_promotion { " If Nomad starts canaries, promote them." } else { "" }
     }
 }
 
 impl Hint {
-    pub fn words(&self, scope: CommandScope<'_>) -> ProblemHint {
+    pub fn words(&self, scope: CommandScope<'_>, cause: Option<&ProblemCause>) -> ProblemHint {
         let job = job_name(scope.job);
         match self {
             Hint::GivenUp { reason, is_partial, step, replaced } => {
@@ -271,7 +282,8 @@ impl Hint {
             Hint::StartStoppedJob(stopped) => stopped.words(scope.region),
             Hint::Unverified { step, precautions } => {
                 let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
-                let note = step.note().map(|note| format!(" {note}")).unwrap_or_default();
+                let note = step.note_beside(cause).or(step.note()).filter(|note| !note.is_empty());
+                let note = note.map(|note| format!(" {note}")).unwrap_or_default();
                 ProblemHint::new("", step.command(scope), format!(" may repair {job}.{note} First check {checks}."))
             }
             Hint::AfterTrial(step) => ProblemHint::new(

@@ -1,13 +1,14 @@
 //! The clause that says what a cause is.
 
 use super::candidate::Candidate;
-use super::cause::CauseLink;
+use super::cause::{CauseLink, ProblemCause};
+use crate::acts::job_changes::JobChange;
 use crate::acts::node_changes::{NodeChange, NodeSignificance};
 use crate::acts::{job_name, short};
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::fsm::id::Id;
 use crate::health::acts::Intervention;
-use crate::words::{counted, first_few, first_job_changes, first_of, node_changes, time_bound, time_span};
+use crate::words::{counted, first_few, first_job_changes, first_of, job_changes, node_changes, time_bound, time_span};
 
 /// A cause names this many changes, and counts the rest.
 const NAMED_CHANGES: usize = 3;
@@ -120,6 +121,14 @@ impl CauseAct {
             (ActChange::MadeEligible, _) => done("marked", " as eligible"),
             (ActChange::DrainEnded, _) => done_to("disabled", &format!("the drain of {object}"), ""),
         }
+    }
+}
+
+impl ProblemCause {
+    /// Returns true if the text of the cause has every one of these changes.
+    pub(crate) fn lists(&self, changes: &[JobChange]) -> bool {
+        let listed = first_job_changes(self.job_changes(), NAMED_CHANGES);
+        job_changes(changes).iter().all(|change| listed.contains(change))
     }
 }
 

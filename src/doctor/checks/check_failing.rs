@@ -6,6 +6,12 @@ use super::*;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CheckFailing(UnsoundCheck);
 
+impl CheckFailing {
+    pub fn is_about_job(&self) -> bool {
+        self.0.is_about_job()
+    }
+}
+
 impl Check for CheckFailing {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,

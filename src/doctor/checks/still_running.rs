@@ -99,10 +99,13 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             message: job.kill_message(first),
             copies: job.running_copies(&first.row.task_group),
         };
-        Diagnosis::new(since, symptom)
+        let diagnosis = match cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index) {
+            Some(stop) => Diagnosis::new(since, symptom).set_by(|| Some(stop)),
+            None => Diagnosis::new(since, symptom).about(job, JobInquiry::Displacement(vec![first], since.index)),
+        };
+        diagnosis
             .extent(allocs.len())
             .decided_by(job.setting_for_slow_stop(first))
-            .set_by(move || cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
     })

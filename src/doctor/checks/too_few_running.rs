@@ -41,6 +41,14 @@ impl TooFewRunning {
         matches!(self, TooFewRunning::NotPlaced { nodes, .. } if !nodes.is_empty())
     }
 
+    pub fn is_kept_from_node(&self) -> bool {
+        matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Node(_), .. })
+    }
+
+    pub fn is_waiting_to_start(&self) -> bool {
+        matches!(self, TooFewRunning::NotStarted { .. })
+    }
+
     pub(in crate::doctor) fn state(&self, tense: Tense) -> String {
         let TooFewRunning::NotPlaced { nodes, .. } = self else { return format!("{} not started", tense.has()) };
         match nodes.len() {

@@ -43,6 +43,9 @@ pub(crate) struct ProblemLinks {
     pub(crate) live_detail: Option<Box<LiveDetail>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) hints: Vec<ProblemHint>,
+    /// The note of a revert without the changes that it undoes, if the cause lists exactly those. It can be empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) note_beside_cause: Option<String>,
     /// Only an open problem of placement has these, and only if it was described from a state.
     #[serde(skip)]
     pub(crate) node_tables: Vec<NodeTable>,

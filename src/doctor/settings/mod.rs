@@ -99,6 +99,17 @@ impl DecidingSetting {
         DecidingSetting { within: owner, ..self }
     }
 
+    /// Returns true for the defaults by which Nomad retries every failing task and gives up every failing deployment.
+    pub fn is_routine(&self) -> bool {
+        let values = Vec::from_iter(self.values.iter().map(|one| &*one.value));
+        matches!(
+            (self.rule, &values[..]),
+            (SettingRule::GrowingRescheduleDelay, ["30s", "\"exponential\"", "1h"])
+                | (SettingRule::AttemptsSpent, ["2" | "3", "\"fail\""])
+                | (SettingRule::DeadlineWithoutProgress, ["10m"])
+        )
+    }
+
     /// Of several settings of one problem, the one whose rule comes first in the table says most.
     pub fn rank(&self) -> impl Ord + use<> {
         self.rule

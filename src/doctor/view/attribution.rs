@@ -80,6 +80,11 @@ impl<'p> CauseAttribution<'p> {
         matches!(self.finding, CauseFinding::Setting(_) | CauseFinding::Errors(_))
     }
 
+    /// Returns true if the attribution names a default that explains nothing beyond the problem's reason.
+    pub(super) fn is_routine(&self) -> bool {
+        matches!(self.finding, CauseFinding::Setting(worded) if worded.setting.is_routine())
+    }
+
     pub fn is_unknown(&self) -> bool {
         self.finding == CauseFinding::Unknown
     }

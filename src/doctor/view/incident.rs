@@ -117,6 +117,7 @@ pub struct IncidentView<'p> {
     /// The listed problems apart from `lead`. There can be thousands, so [`IncidentView::members`] words them on demand.
     others: Vec<&'p Problem>,
     clock: ViewClock,
+    pub(super) is_short: bool,
 }
 
 /// The totals of a report's listed problems.
@@ -273,6 +274,7 @@ impl<'p> Incident<'p> {
             hints: self.hints(),
             others: self.problems.clone(),
             clock,
+            is_short: false,
         };
         let Some(first) = self.problems.first() else { return whole };
         let is_of_first = |other: &&Problem| (&other.namespace, &other.object) == (&first.namespace, &first.object);
@@ -363,6 +365,10 @@ impl<'p> IncidentView<'p> {
         self.others.retain(|other| !std::ptr::eq(*other, lead));
     }
 
+    pub(super) fn problems(&self) -> impl Iterator<Item = &'p Problem> {
+        self.lead.iter().chain(&self.others).copied()
+    }
+
     /// The listed problems apart from `lead`. The one that says most is first.
     pub fn members(&self) -> impl ExactSizeIterator<Item = ProblemView<'p>> {
         self.others.iter().map(|&problem| {
@@ -371,6 +377,7 @@ impl<'p> IncidentView<'p> {
             headline.lasted = None;
             let mut attributions = problem.attributions();
             attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
+            attributions.retain(|own| !(self.is_short && own.is_routine()));
             let period = ViewPeriod::of(problem, self.clock);
             let is_told = self.ending.is_some_and(|ending| ending.speaks_for(problem));
             let ending = if is_told { None } else { EndingView::of(problem) };
@@ -385,8 +392,8 @@ impl<'p> IncidentView<'p> {
 
     /// Returns the problem whose output stands for the incident if there is no room to list its problems.
     pub fn quoted_problem(&self) -> Option<&'p Problem> {
-        let quoted = self.lead.iter().chain(&self.others).filter(|problem| problem.has_quoted_lines());
-        quoted.min_by_key(|problem| !problem.quotes_error()).copied()
+        let quoted = self.problems().filter(|problem| problem.has_quoted_lines());
+        quoted.min_by_key(|problem| !problem.quotes_error())
     }
 
     pub fn claim(&self) -> IncidentClaim {

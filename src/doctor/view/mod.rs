@@ -1,6 +1,7 @@
 //! How the answer is said: the report, the view of an incident, and the verdict on one job.
 
 pub mod attribution;
+mod brevity;
 mod command_evidence;
 pub mod ending;
 pub mod gaps;
@@ -8,6 +9,7 @@ pub mod gate_verdict;
 pub mod incident;
 pub mod lookup;
 pub mod next;
+mod plain_facts;
 #[cfg(feature = "live")]
 mod quotes;
 pub mod report;

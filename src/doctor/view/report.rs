@@ -46,6 +46,9 @@ pub struct DoctorReport {
     /// What is true of the job or node that was asked about, if it has no open problem.
     #[doc(hidden)]
     pub summary: Option<String>,
+    /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
+    #[doc(hidden)]
+    pub facts: Vec<String>,
     /// The state of the job that was asked about.
     #[doc(hidden)]
     pub condition: Option<JobCondition>,
@@ -81,6 +84,8 @@ impl Serialize for DoctorReport {
             at: Mark,
             #[serde(skip_serializing_if = "Option::is_none")]
             summary: Option<&'r str>,
+            #[serde(skip_serializing_if = "<[_]>::is_empty")]
+            facts: &'r [String],
             #[serde(skip_serializing_if = "Option::is_none")]
             condition: Option<JobCondition>,
             #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,6 +107,7 @@ impl Serialize for DoctorReport {
             coverage,
             at,
             summary,
+            facts: &self.facts,
             condition,
             standing,
             healthy_since,
@@ -137,6 +143,7 @@ impl DoctorReport {
             condition,
             standing,
             healthy_since,
+            facts: Vec::new(),
             is_examined: true,
             gate: None,
             rolled_back: None,

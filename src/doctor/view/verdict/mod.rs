@@ -16,6 +16,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::incident::ViewClock;
+use super::plain_facts::PlainFact;
 use super::report::DoctorReport;
 use crate::acts::Subject;
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
@@ -250,6 +251,7 @@ pub(crate) struct StandingLog {
 pub(crate) struct Verdict {
     subject: Subject,
     finding: VerdictFinding,
+    facts: Vec<PlainFact>,
 }
 
 enum VerdictFinding {
@@ -426,10 +428,10 @@ impl Verdict {
             (Subject::Object(object), None) if !super::report::is_examined(object.kind) => VerdictFinding::NotExamined,
             _ => return None,
         };
-        Some(Verdict { subject, finding })
+        Some(Verdict { subject, finding, facts: Vec::new() })
     }
 
-    /// Adds what only a replay knows: the holders of a volume, and the allocations of a node.
+    /// Adds what only a replay knows: the holders of a volume, and the allocations of a node or a job.
     pub(crate) fn in_cluster(
         subject: Subject,
         standing: Option<HealthStanding>,
@@ -444,9 +446,13 @@ impl Verdict {
                 Some(holders) => VerdictFinding::Volume(holders),
                 None => return Verdict::new(subject, standing),
             },
+            (Subject::Job(key), standing) => {
+                let facts = cluster.state.as_far_as_known(|| PlainFact::of_job(key, cluster));
+                return Some(Verdict { facts, ..Verdict::new(subject, standing)? });
+            }
             (_, standing) => return Verdict::new(subject, standing),
         };
-        Some(Verdict { subject, finding })
+        Some(Verdict { subject, finding, facts: Vec::new() })
     }
 
     fn standing(&self) -> Option<&HealthStanding> {
@@ -462,6 +468,9 @@ impl Verdict {
             return;
         }
         let clock = ViewClock { today: None, ..report.clock() };
+        if !report.problems.iter().any(|problem| problem.open && problem.is_of_job() && problem.is_explained()) {
+            report.facts = self.facts.iter().map(|fact| fact.words(report.clock())).collect();
+        }
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
         let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));

@@ -1,0 +1,157 @@
+//! Which tasks of an allocation run, and which have ended or wait.
+
+use super::timed;
+use crate::acts::tasks::{ClientMessage, TaskFailure};
+use crate::acts::trouble::Trouble;
+use crate::doctor::checks::support::excerpt::excerpt;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::view::incident::ViewClock;
+use crate::entry::body::task_events::{AllocTasks, TaskState};
+use crate::health::Mark;
+use crate::model::statuses::{HasJobType, HasStatus, TaskStatus};
+use crate::model::{JobModel, TaskModel, TaskStage};
+use crate::rows::Row;
+use crate::types::Index;
+use crate::words::counted;
+
+const MOST_TASKS: usize = 4;
+
+pub struct TaskFacts {
+    /// The unusual ones are first.
+    tasks: Vec<TaskFact>,
+    /// A main task of a batch job has succeeded, and the run waits for another.
+    is_held_open: bool,
+}
+
+struct TaskFact {
+    /// `prestart task migrate`.
+    name: String,
+    course: TaskCourse,
+    /// The time of the task's last start or end, by its client's clock.
+    at: Mark,
+    is_main: bool,
+    is_usual: bool,
+}
+
+#[derive(PartialEq)]
+enum TaskCourse {
+    Running,
+    Pending {
+        last_event: Option<String>,
+    },
+    Succeeded,
+    Failed(Trouble),
+    Stopped {
+        reason: &'static str,
+    },
+    /// The task has ended, and no event has its exit.
+    Ended {
+        last_event: Option<String>,
+    },
+}
+
+impl TaskFacts {
+    /// Returns `None` if the allocation's status says all that there is to say of its tasks.
+    pub fn of(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<Self> {
+        let spec = job.spec_of(alloc)?;
+        let group = JobModel::of(&spec).group(&alloc.row.task_group)?;
+        let value = job.cluster.stored.value(alloc.row.task_states?);
+        let states = value.read::<AllocTasks<'_>>().tasks.0;
+        let is_batch = job.row.job_type().is_batch();
+        let should_run_on = !is_batch && !alloc.row.is_terminal();
+        let mut tasks = Vec::from_iter(group.tasks().filter_map(|task| {
+            let (_, state) = states.iter().find(|(name, _)| **name == *task.name())?;
+            Some(TaskFact::of(task, state, &spec, should_run_on))
+        }));
+        let has_main = |course| tasks.iter().any(|task| task.is_main && task.course == course);
+        let is_held_open = is_batch
+            && !group.tasks().any(TaskModel::is_leader)
+            && has_main(TaskCourse::Succeeded)
+            && has_main(TaskCourse::Running);
+        tasks.sort_by_key(|task| task.is_usual);
+        (!tasks.first()?.is_usual).then_some(TaskFacts { tasks, is_held_open })
+    }
+
+    pub fn words(&self, clock: ViewClock) -> String {
+        let mut clauses = Vec::from_iter(self.tasks.iter().take(MOST_TASKS).map(|task| task.words(clock)));
+        if let more @ 1.. = self.tasks.len().saturating_sub(MOST_TASKS) {
+            clauses.push(format!("it has {}", counted(more, "more task")));
+        }
+        let mut text = clauses.join("; ") + ".";
+        if self.is_held_open {
+            text += " A run waits for every task that is not a sidecar, unless one has leader = true.";
+        }
+        text
+    }
+}
+
+impl TaskFact {
+    /// `should_run_on` is true in a live allocation of a service or a system job.
+    fn of(task: TaskModel<'_>, state: &TaskState<'_>, spec: &Row, should_run_on: bool) -> Self {
+        let course = TaskCourse::of(state, spec);
+        let is_usual = match course {
+            TaskCourse::Running => task.is_sidecar() || (should_run_on && task.stage() == TaskStage::Main),
+            TaskCourse::Pending { .. } => task.stage() == TaskStage::Poststop,
+            TaskCourse::Succeeded => !should_run_on || task.stage() != TaskStage::Main,
+            TaskCourse::Stopped { .. } => task.is_sidecar(),
+            TaskCourse::Failed(_) | TaskCourse::Ended { .. } => false,
+        };
+        let noun = match task.hook() {
+            _ if task.is_sidecar() => "sidecar".to_owned(),
+            Some(hook) => format!("{hook} task"),
+            None if task.is_leader() => "leader task".to_owned(),
+            None => "task".to_owned(),
+        };
+        let kind = if course == TaskCourse::Running { "Started" } else { "Terminated" };
+        let at =
+            Mark::at(Index(0), state.events.iter().rfind(|event| event.kind == kind).map_or(0, |event| event.time));
+        TaskFact { name: format!("{noun} {}", task.name()), course, at, is_main: task.hook().is_none(), is_usual }
+    }
+
+    fn words(&self, clock: ViewClock) -> String {
+        let (name, at) = (&self.name, timed("at", self.at, clock));
+        let quoted = |event: &Option<String>| event.as_ref().map(|text| format!(" (\"{text}\")")).unwrap_or_default();
+        match &self.course {
+            TaskCourse::Running if self.is_usual || self.at.time.is_none() => format!("{name} runs"),
+            TaskCourse::Running => format!("{name} has been running{}", timed("since", self.at, clock)),
+            TaskCourse::Pending { last_event } => format!("{name} waits to start{}", quoted(last_event)),
+            TaskCourse::Succeeded => format!("{name} ended with exit code 0{at}"),
+            TaskCourse::Failed(trouble) => format!("{name} {}{at}", trouble.words()),
+            TaskCourse::Stopped { reason } => format!("{name} was stopped{at}{reason}"),
+            TaskCourse::Ended { last_event } => format!("{name} has ended{}", quoted(last_event)),
+        }
+    }
+}
+
+impl TaskCourse {
+    fn of(state: &TaskState<'_>, spec: &Row) -> Self {
+        let last_event = || {
+            let event = state.events.last().filter(|event| event.kind != "Received" && !event.message.is_empty())?;
+            Some(excerpt(&ClientMessage::of(event).without_secrets_of(spec)).into_owned())
+        };
+        match state.status() {
+            TaskStatus::Running => return TaskCourse::Running,
+            TaskStatus::Dead => {}
+            _ => return TaskCourse::Pending { last_event: last_event() },
+        }
+        // The first of these events in the last attempt shows who ended it.
+        let start = state.events.iter().rposition(|event| ["Started", "Restarting"].contains(&&*event.kind));
+        for event in state.events.iter().skip(start.unwrap_or(0)) {
+            if event.kind != "Template"
+                && let Some(error) = ClientMessage::of_trouble(event)
+            {
+                return TaskCourse::Ended { last_event: Some(excerpt(&error.without_secrets_of(spec)).into_owned()) };
+            }
+            return match &*event.kind {
+                "Leader Task Dead" => TaskCourse::Stopped { reason: " because the leader task had ended" },
+                "Sibling Task Failed" => TaskCourse::Stopped { reason: " because another task had failed" },
+                "Main Tasks Dead" => TaskCourse::Stopped { reason: " because the main tasks had ended" },
+                "Killing" => TaskCourse::Stopped { reason: "" },
+                "Terminated" if TaskFailure::of_exit(event) == TaskFailure::CLEAN_EXIT => TaskCourse::Succeeded,
+                "Terminated" => TaskCourse::Failed(Trouble::of_failure(&TaskFailure::of_exit(event), || Some(spec))),
+                _ => continue,
+            };
+        }
+        TaskCourse::Ended { last_event: last_event() }
+    }
+}
