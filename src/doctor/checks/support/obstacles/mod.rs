@@ -251,7 +251,7 @@ impl GroupObstacles {
         let is_on_some = reason.scope == ReasonScope::Some;
         let nodes = if is_on_some { &reason.nodes.names[..] } else { &[] };
         Some(SharedError {
-            pattern: format!("{} {:?} {nodes:?}{pool}", reason.need.noun(), reason.lack),
+            pattern: format!("{} {}{pool}", reason.need.noun(), serde_json::to_string(&(&reason.lack, nodes)).ok()?),
             is_distinctive: !is_on_some || reason.hurdle() != Hurdle::Excluded,
             ..SharedError::exact(&reason.shared_words())
         })
