@@ -65,6 +65,9 @@ pub struct CoverageLimits {
     pub(crate) stale: Option<StaleRead>,
     /// The line for people. It is empty if there is nothing to say.
     pub text: String,
+    /// The part of `text` that could change this answer.
+    #[serde(skip)]
+    pub short_text: String,
     /// Nothing that the question is about was left out.
     #[serde(skip)]
     pub(crate) is_complete: bool,
@@ -148,10 +151,26 @@ impl CoverageLimits {
             missing_rights,
             unread_checks: None,
             stale: coverage.stale,
+            short_text: text.clone(),
             text,
             lacks_namespace,
             lacks_jobs: !unread.is_empty(),
         })
+    }
+
+    /// Keeps the short text to what every job needs, and to one sentence about those of the `topics` that are unchecked.
+    pub(crate) fn shorten(&mut self, state: &State, topics: &[&CheckTopic], scope: QuestionScope<'_>) {
+        let Some(basic) = CoverageLimits::new(state, topics::OF_EVERY_JOB, scope) else { return };
+        let topics = topics.iter().filter(|topic| self.is_unchecked(topic) && !basic.is_unchecked(topic));
+        let names = Vec::from_iter(topics.clone().map(|topic| topic.words));
+        let tables = topics.flat_map(|topic| topic.needs);
+        let rights = tables.filter_map(|table| state.coverage()?.of(*table).missing_right.clone()).collect();
+        let advice = rights_in_words(&rights).map(|advice| format!("; {advice}")).unwrap_or_default();
+        self.short_text = if names.is_empty() {
+            basic.text
+        } else {
+            with_sentence(basic.text, &format!("{} were not checked{advice}.", capitalized(&joined(&names))))
+        };
     }
 
     pub(crate) fn add_unread_checks(&mut self, allocs: usize, sentence: &str) {
@@ -160,6 +179,12 @@ impl CoverageLimits {
     }
 
     pub(crate) fn add_sentence(&mut self, sentence: &str) {
+        self.short_text = with_sentence(std::mem::take(&mut self.short_text), sentence);
+        self.add_detail(sentence);
+    }
+
+    /// Adds a sentence that cannot change the answer.
+    pub(crate) fn add_detail(&mut self, sentence: &str) {
         self.text = with_sentence(std::mem::take(&mut self.text), sentence);
     }
 

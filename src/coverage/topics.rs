@@ -59,7 +59,7 @@ pub(crate) const GROUP_COUNTS: CheckTopic =
 
 pub(crate) const JOBS: CheckTopic = CheckTopic::new("jobs", "jobs", &[Jobs, Allocs]);
 
-const SYSTEM_JOBS: CheckTopic = CheckTopic::new("system_jobs", "system jobs", &[Nodes]);
+pub(crate) const SYSTEM_JOBS: CheckTopic = CheckTopic::new("system_jobs", "system jobs", &[Nodes]);
 
 const PLACEMENTS: CheckTopic = CheckTopic::new("placements", "placements", &[Evals]);
 

@@ -3,19 +3,24 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use super::checks::CheckId;
+use super::checks::support::terms::ProblemObject;
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
 use super::{Doctor, DoctorReport};
 use crate::acts::{Subject, job_name};
 use crate::audit::report::AuditReport;
+use crate::coverage::topics::CheckTopic;
 use crate::coverage::{CoverageLimits, KnownState, QuestionScope, topics};
 use crate::evidence::coverage::PartialSource;
+use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::health::live_checks::CheckVerdict;
+use crate::model::statuses::HasJobType;
 use crate::replay::Replay;
 use crate::types::JobKey;
-use crate::words::first_few;
+use crate::words::{capitalized, first_few, health_check};
 
 /// What somebody has asked the doctor about.
 #[derive(Clone, Copy)]
@@ -44,6 +49,9 @@ impl Doctor<'_> {
             _ => question.scope,
         };
         if let Some(mut limits) = CoverageLimits::new(state, topics::OF_DOCTOR, scope) {
+            if scope.job().is_some() || (limits.source == PartialSource::Live && question.subject.is_none()) {
+                limits.shorten(state, &self.relevant_topics(&report, state, scope), scope);
+            }
             let gap = match question.subject {
                 Some(subject) => self.gap_of(subject, state),
                 None => self.gap_of_jobs(&limits, scope),
@@ -55,17 +63,20 @@ impl Doctor<'_> {
             for (reason, allocs) in self.tracker.health.live_checks.iter().flat_map(|checks| checks.unread_counts()) {
                 limits.add_unread_checks(allocs, &reason.sentence(allocs));
             }
-            if let Some(sentence) = self.checks_in_grace(state, scope) {
+            if let Some(sentence) = self.checks_in_grace(&report, state, scope) {
                 limits.add_sentence(&sentence);
             }
             let names_token =
                 report.problems.iter().any(|one| one.cause.as_ref().is_some_and(|cause| cause.accessor.is_some()));
             let lacks_names = state.coverage().is_some_and(|coverage| coverage.of(TableName::AclTokens).is_missing());
             if limits.source == PartialSource::Live && names_token && lacks_names {
-                limits.add_sentence("Only a management token can see the names of tokens.");
+                limits.add_detail("Only a management token can see the names of tokens.");
             }
             if limits.source == PartialSource::Live && !report.complete && limits.text.is_empty() {
-                limits.add_sentence("Not every check could be made, because it needs rows that were not read.");
+                limits.add_detail("Not every check could be made, because it needs rows that were not read.");
+            }
+            if !limits.answered && limits.short_text.is_empty() {
+                limits.short_text.clone_from(&limits.text);
             }
             report.coverage = Some(limits);
         }
@@ -76,21 +87,70 @@ impl Doctor<'_> {
         report
     }
 
-    /// A check that fails in a new allocation is no problem yet, but it may be the very thing that somebody looks for.
-    fn checks_in_grace(&self, state: &State, scope: QuestionScope<'_>) -> Option<String> {
+    /// Returns the topics that could add a problem to this answer, or a reason or a cause to one of its problems.
+    fn relevant_topics(
+        &self,
+        report: &DoctorReport,
+        state: &State,
+        scope: QuestionScope<'_>,
+    ) -> Vec<&'static CheckTopic> {
+        let mut tables = BTreeSet::from([TableName::JobVersions]);
+        if scope.job().is_none() {
+            tables.extend([TableName::Nodes, TableName::ServiceRegistrations, TableName::JobSummaries]);
+        }
+        let is_asked =
+            |job: &Job| scope.job() == Some(&job.key) || (scope.includes(&job.key) && job.parent_id.is_empty());
+        let jobs = Vec::from_iter(state.jobs().filter(|job| !job.stop && is_asked(job)));
+        if jobs.iter().any(|job| job.periodic == Some(true)) {
+            tables.insert(TableName::PeriodicLaunches);
+        }
+        let mounts_csi_volume = |job: &Job| {
+            let needs = self.stored.needs(job.origin);
+            job.groups.iter().filter_map(|group| needs.group(&group.name)).any(|group| !group.csi_volumes.is_empty())
+        };
+        if jobs.iter().any(|job| mounts_csi_volume(job)) {
+            tables.extend([TableName::CsiVolumes, TableName::CsiPlugins]);
+        }
+        for problem in report.problems.iter().filter(|one| one.open && scope.includes(&one.object_key())) {
+            if problem.links.needs.as_ref().is_some_and(|needed| needed.kind == ProblemObject::Scheduler) {
+                tables.insert(TableName::SchedulerConfig);
+            }
+            for stage in problem.stage_facts() {
+                if matches!(stage.symptom.check(), CheckId::Unplaceable | CheckId::AllocsLost | CheckId::TooFewRunning)
+                {
+                    tables.insert(TableName::Nodes);
+                }
+                if problem.cause.is_none() && !problem.never_worked {
+                    tables.extend(stage.explanation.gaps.iter());
+                }
+            }
+        }
+        let is_relevant = |topic: &&CheckTopic| {
+            if topic.name == topics::SYSTEM_JOBS.name {
+                return jobs.iter().any(|job| job.job_type().is_on_every_node());
+            }
+            topic.needs.first().is_some_and(|table| tables.contains(table))
+        };
+        topics::OF_DOCTOR.iter().copied().filter(is_relevant).collect()
+    }
+
+    /// A check that fails in some new allocations is not a problem yet, but somebody may be looking for it.
+    fn checks_in_grace(&self, report: &DoctorReport, state: &State, scope: QuestionScope<'_>) -> Option<String> {
         let health = &self.tracker.health;
         let names = health.live_checks.as_ref()?.all().filter_map(|(id, checks)| {
             let job = &state.alloc(id)?.job_key;
             let check = checks.unsound().find(|check| check.is_fatal())?;
-            (health.alloc(id).check_verdict == CheckVerdict::Starting && scope.includes(job))
-                .then(|| format!("\"{}\" of {}", check.name, job_name(job)))
+            let is_listed =
+                || report.problems.iter().any(|one| one.open && one.is_of_job() && one.object_key() == *job);
+            (health.alloc(id).check_verdict == CheckVerdict::Starting && scope.includes(job) && !is_listed())
+                .then(|| format!("{} of {}", health_check(&check.name, None), job_name(job)))
         });
         let names = Vec::from_iter(BTreeSet::from_iter(names));
-        let (noun, verb) = if names.len() == 1 { ("check", "fails") } else { ("checks", "fail") };
+        let verb = if names.len() == 1 { "fails" } else { "fail" };
         (!names.is_empty()).then(|| {
             format!(
-                "The {noun} {} {verb} in new allocations, which still have time to become healthy.",
-                first_few(&names)
+                "{} {verb} in new allocations, which still have time to become healthy.",
+                capitalized(&first_few(&names))
             )
         })
     }

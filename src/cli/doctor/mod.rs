@@ -192,8 +192,10 @@ impl DoctorCommand {
             return Err(Error::Usage(id.complaint.clone()));
         }
         let has_line = matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
-        if let Some(limits) = diagnosis.report.coverage.as_ref().filter(|limits| !has_line && !limits.text.is_empty()) {
-            reporter.warn(limits.text.as_str());
+        if let Some(limits) =
+            diagnosis.report.coverage.as_ref().filter(|limits| !has_line && !limits.short_text.is_empty())
+        {
+            reporter.warn(limits.short_text.as_str());
         }
         if let Some(observation) = &diagnosis.metrics {
             return self.print_metrics(observation);

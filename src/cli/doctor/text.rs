@@ -414,7 +414,11 @@ impl<'t> ProblemText<'t> {
         if let Some(ended) = self.report.totals().ended_words().filter(|_| !all) {
             words += &format!(" {ended}; see --all.");
         }
-        if let Some(doubt) = self.report.doubt_words() {
+        let doubt = match &self.report.coverage {
+            Some(limits) if !self.is_verbose && !limits.text.is_empty() => Some(&*limits.short_text),
+            _ => self.report.doubt_words(),
+        };
+        if let Some(doubt) = doubt.filter(|doubt| !doubt.is_empty()) {
             words += &format!(" {doubt}");
         }
         self.line(0, &words);

@@ -33,8 +33,8 @@ impl ReportCommand {
             ));
         }
         source.doubts.extend(audit.findings.iter().filter(|finding| finding.is_about_evidence()).map(words::finding));
-        if let Some(limits) = mortem.diagnosis().coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
-            source.doubts.push(limits.text.clone());
+        if let Some(limits) = mortem.diagnosis().coverage.as_ref().filter(|limits| !limits.short_text.is_empty()) {
+            source.doubts.push(limits.short_text.clone());
         } else if !complete {
             source
                 .doubts

@@ -38,8 +38,8 @@ pub fn of_problems(page: &ReportPage, mortem: &PostMortem, title: &str) -> Marku
     let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
     html! {
         @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem, title)) }
-        @if let Some(limits) = doctor.coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
-            p.warn { (visible(&limits.text)) }
+        @if let Some(limits) = doctor.coverage.as_ref().filter(|limits| !limits.short_text.is_empty()) {
+            p.warn { (visible(&limits.short_text)) }
         } @else if report.complete && !doctor.complete {
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }

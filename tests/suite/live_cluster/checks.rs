@@ -52,10 +52,14 @@ fn the_grace_of_a_new_allocation_ends_with_its_deadline_or_once_it_was_healthy()
         place_just_now(alloc);
         alloc["DeploymentStatus"] = Value::Null;
     });
-    assert!(text(&new["coverage"]["text"]).contains("The check \"alive\" of web fails in new allocations"), "{new}");
-    for report in [new, web_with("pending", |_| {})] {
-        assert_eq!([&report["problems"], &report["standing"]], [&json!([]), &json!("starting")]);
-    }
+    let warning = problem(&new, "web");
+    assert!(
+        text(&warning["text"]).contains("does not pass a health check in any allocation of version 0 yet"),
+        "{new}"
+    );
+    assert_eq!([&warning["severity"], &new["standing"], &new["condition"]], ["warning", "starting", "starting"]);
+    let pending = web_with("pending", |_| {});
+    assert_eq!([&pending["problems"], &pending["standing"]], [&json!([]), &json!("starting")]);
 }
 
 #[test]
