@@ -260,7 +260,8 @@ impl TrackedTask {
         if self.good.is_some_and(|good| good.placed == placed.index) {
             return;
         }
-        run.first = run.first.earliest(Mark { time: placed.after(STEADY_RUN.unsigned_abs()).time, ..run.first });
+        let attempt = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        run.first = run.first.earliest(Mark { time: placed.after(attempt.unsigned_abs()).time, ..run.first });
         self.down_since = Some(self.down_since.map_or(run.first, |since| since.earliest(run.first)));
     }
 

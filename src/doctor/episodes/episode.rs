@@ -107,7 +107,12 @@ impl Episode {
         outage: Option<&Outage>,
     ) -> Option<Self> {
         let first = found.iter().min_by_key(|one| (one.since.index, one.symptom.check()))?;
-        let since = outage.map_or(first.since, |outage| start_of(outage, first.since));
+        // A snapshot shows only the last entry that changed an allocation, so its failures are compared by their times.
+        let bounds = found.iter().map(|one| one.since).filter(|since| since.or_earlier && since.time.is_some());
+        let start =
+            bounds.fold(first.since, |start, bound| if start.time.is_some() { start.earliest(bound) } else { bound });
+        let start = Mark { index: first.since.index, ..start };
+        let since = outage.map_or(start, |outage| start_of(outage, start));
         let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
         episode.update(found, since);
         episode.id = episode.open_problem()?.own_id();

@@ -1,5 +1,6 @@
 //! Tests `doctor` on recordings of real servers.
 
+mod answers;
 mod attribution;
 mod basis;
 mod causes;

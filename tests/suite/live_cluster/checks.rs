@@ -160,3 +160,13 @@ fn quoted_output_is_bounded_escaped_and_searched_before_it_is_shortened() {
         "{of_api:?}"
     );
 }
+
+#[test]
+fn only_a_verbose_answer_has_entries_and_limits_that_do_not_matter() {
+    let cluster = PlayedCluster::new(Token::Shop);
+    let [short, verbose] = ["doctor", "doctor -v"].map(|line| cluster.run_with(&[], line).stdout);
+    for words in [", entry ", "root keys", "management token"] {
+        assert!(!short.contains(words) && verbose.contains(words), "{words}: {short}\n{verbose}");
+    }
+    assert!(short.contains("\"node read\""), "{short}");
+}

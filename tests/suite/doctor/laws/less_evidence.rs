@@ -52,7 +52,7 @@ pub(super) fn with_later_snapshots(recording: &Recording) -> Playback {
     log
 }
 
-fn is_no_later(moment: Moment, bound: Moment) -> bool {
+pub(super) fn is_no_later(moment: Moment, bound: Moment) -> bool {
     match (moment.time, bound.time) {
         (Some(time), Some(latest)) => time <= latest + REPORT_DELAY,
         _ => moment.index <= bound.index,

@@ -8,6 +8,7 @@ mod hindsight;
 mod innocent_acts;
 mod less_evidence;
 mod names;
+mod outage_starts;
 mod outputs;
 mod partial_evidence;
 mod predictions;

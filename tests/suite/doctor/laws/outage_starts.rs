@@ -1,0 +1,75 @@
+//! While an outage goes on and its allocations are still in the state, a later snapshot does not date it later.
+//!
+//! The snapshots are states that are printed from the log, at moments that the whole log places within one outage.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use serde_json::Value;
+
+use super::less_evidence::is_no_later;
+use super::support::answer::{Answer, Moment, Problem, ask};
+use super::support::recording::{Effort, Recording, recordings};
+use super::support::score::{Rule, Score};
+
+const NOT_LATER: Rule = Rule { text: "a later snapshot does not date an outage later", minimum: 30 };
+
+/// A recording is cut into this many parts, with a snapshot after each.
+const PARTS: u64 = 5;
+
+struct Snapshot {
+    index: u64,
+    allocs: Vec<Value>,
+    answer: Answer,
+}
+
+impl Snapshot {
+    fn take(recording: &Recording, index: u64) -> Option<Self> {
+        let state =
+            ask(&["state", "--json", "--unsafe-show-secrets", "--last-index", &index.to_string()], recording.path);
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("state.json");
+        fs::write(&path, &state).unwrap();
+        let allocs = serde_json::from_str::<Value>(&state).ok()?["Allocs"].as_array()?.clone();
+        Some(Snapshot { index, allocs, answer: Answer::try_ask(&path, None)? })
+    }
+
+    fn start_of(&self, outage: &Problem) -> Option<Moment> {
+        let start = self.answer.problems_of(&outage.subject).find(|problem| problem.outage)?.lead.since;
+        (outage.lead.since.index..outage.lead.end()).contains(&self.index).then_some(start)
+    }
+
+    fn allocs_of(&self, outage: &Problem) -> BTreeSet<&str> {
+        let own = self.allocs.iter().filter(|alloc| alloc["JobID"] == *outage.subject.object);
+        own.filter_map(|alloc| alloc["ID"].as_str()).collect()
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_outage_does_not_get_younger() {
+    let mut score = Score::new(&[NOT_LATER]);
+    for recording in recordings(Effort::of_run(), |one| one.answer.problems.iter().any(|problem| problem.outage)) {
+        let outages = Vec::from_iter(recording.answer.problems.iter().filter(|problem| problem.outage));
+        let first = outages.iter().map(|outage| outage.lead.since.index).min().unwrap();
+        let indexes = (1..=PARTS).map(|part| first + (recording.answer.at.index - first) * part / PARTS);
+        let snapshots = Vec::from_iter(indexes.filter_map(|index| Snapshot::take(&recording, index)));
+        for (earlier, later) in snapshots.iter().zip(snapshots.iter().skip(1)) {
+            for outage in &outages {
+                let (Some(then), Some(now)) = (earlier.start_of(outage), later.start_of(outage)) else { continue };
+                let allocs = earlier.allocs_of(outage);
+                if allocs.is_empty() || !allocs.is_subset(&later.allocs_of(outage)) {
+                    continue;
+                }
+                score.check(NOT_LATER, is_no_later(now, then), || {
+                    let (path, job) = (recording.path.display(), &outage.subject);
+                    format!(
+                        "{path}: {job} began at {then} by entry {}, and at {now} by entry {}",
+                        earlier.index, later.index
+                    )
+                });
+            }
+        }
+    }
+    score.finish();
+}
