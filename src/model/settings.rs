@@ -20,6 +20,8 @@ enum SettingOwner {
     Job,
     Group,
     Task,
+    /// The `check_restart` block of the group's health checks.
+    CheckRestart,
 }
 
 #[derive(Clone, Copy)]
@@ -95,6 +97,8 @@ settings! {
     StopAfterDisconnect: "stop_after_client_disconnect", Group ["StopAfterClientDisconnect"], Timer;
     GroupShutdownDelay: "the group's shutdown_delay", Group ["ShutdownDelay"], Timer;
     ShutdownDelay: "shutdown_delay", Task ["ShutdownDelay"], Timer;
+    CheckLimit: "check_restart.limit", CheckRestart ["Limit"], Number;
+    CheckGrace: "check_restart.grace", CheckRestart ["Grace"], Duration;
     KillTimeout: "kill_timeout", Task ["KillTimeout"], Timer;
 }
 
@@ -140,10 +144,12 @@ pub struct GroupSettings {
 impl GroupSettings {
     /// Returns `None` unless the group has a task.
     pub fn of(group: GroupModel<'_>) -> Option<Self> {
+        let check_restart = check_restart(group);
         let tasks = Vec::from_iter(group.tasks().map(|task| {
             let values = FIELDS.iter().map(|field| match field.owner {
                 SettingOwner::Job => field.read(group.job().row()),
                 SettingOwner::Group => field.read(group.row()),
+                SettingOwner::CheckRestart => field.read(check_restart.as_ref()?),
                 // A task without a restart policy of its own has that of its group.
                 SettingOwner::Task if field.path.len() > 1 => {
                     field.read(task.row()).or_else(|| field.read(group.row()))
@@ -190,6 +196,17 @@ impl GroupSettings {
         let interval = self.tasks.first()?.duration(JobSetting::RescheduleInterval);
         Some(RescheduleLimit { attempts: self.number(JobSetting::RescheduleAttempts), interval })
     }
+}
+
+/// Returns `None` if the checks of a group have different `check_restart` blocks. Without any, the limit is 0.
+fn check_restart(group: GroupModel<'_>) -> Option<Row> {
+    let owners = group.tasks().map(|task| task.row()).chain([group.row()]);
+    let checks = owners.flat_map(|owner| owner.list("Services")).flat_map(|service| service.list("Checks"));
+    let mut blocks = checks.map(|check| &check["CheckRestart"]).peekable();
+    blocks.peek()?;
+    let mut active = blocks.filter(|block| block.int("Limit") > 0);
+    let Some(first) = active.next() else { return Some(Row::from(serde_json::json!({"Limit": 0}))) };
+    active.all(|other| other == first).then(|| first.clone())
 }
 
 /// The scheduler replaces a failed allocation at most `attempts` times within `interval`.

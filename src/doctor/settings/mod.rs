@@ -44,6 +44,8 @@ pub(crate) enum NomadReaction {
     CallsUnhealthy,
     /// An allocation that Nomad calls healthy fails a health check.
     OverlooksCheck,
+    /// The client has stopped a task because a health check failed.
+    RestartsForCheck,
     /// An update has stopped the last working allocation of the group.
     UpdatesAll,
     /// An update without a deployment has reached only some nodes, and the evaluation for the next ones is delayed.

@@ -82,6 +82,8 @@ rules! {
         "so the client waits that long before it calls the allocation unhealthy";
     ChecksIgnored: OverlooksCheck if job.is(HealthCheck, "task_states") => [HealthCheck],
         "so a deployment succeeds even if a health check fails";
+    NoCheckRestart: OverlooksCheck if job.has(CheckLimit) && job.number(CheckLimit) == 0 => [CheckLimit],
+        "so Nomad does nothing about a check that fails after the deployment";
     UpdateWithoutDeployment: UpdatesAll
         if job.job_type() == JobType::Service && job.has(UpdateParallel) && job.number(UpdateParallel) == 0 => [UpdateParallel],
         "so an update makes no deployment, and stops every allocation at once";
@@ -92,6 +94,8 @@ rules! {
     StaggeredUpdate: DelaysNextNodes => [Stagger],
         "so Nomad waits that long before it updates more nodes, unless it has another reason to evaluate the job";
 
+    RestartAfterGrace: RestartsForCheck if job.number(CheckLimit) > 0 => [CheckLimit, CheckGrace],
+        "so the client restarts a task whose check fails that often after the grace, which can begin before the task starts";
     OldRestartPolicy: KeepsRestartPolicy => [RestartAttempts, RestartMode],
         "as when the allocation started; an update in place does not change the restart policy of a running task";
     RestartsAfterInterval: Restarts { failures, .. }

@@ -14,7 +14,7 @@ const SECOND: i64 = 1_000_000_000;
 /// Returns the setting that decides for a service with Nomad's defaults, after these fields were changed.
 fn decided(reaction: NomadReaction, changes: &[(&str, Value)]) -> Option<DecidingSetting> {
     let mut job = json!({"Type": "service", "Update": {"Stagger": 30 * SECOND}, "TaskGroups": [{
-        "Name": "web", "Count": 3, "ShutdownDelay": null, "MaxClientDisconnect": null,
+        "Name": "web", "Count": 3, "Services": null, "ShutdownDelay": null, "MaxClientDisconnect": null,
         "RestartPolicy": {"Attempts": 2, "Interval": 1800 * SECOND, "Delay": 15 * SECOND, "Mode": "fail"},
         "ReschedulePolicy": {
             "Attempts": 0, "Interval": 0, "Unlimited": true,
@@ -36,6 +36,12 @@ fn decided(reaction: NomadReaction, changes: &[(&str, Value)]) -> Option<Decidin
         reaction,
         &GroupSettings::of(JobModel::of(&Row::from(job)).group("web").unwrap()).unwrap().tasks()[0],
     )
+}
+
+/// Gives the group one check for each limit of `check_restart`.
+fn checks(limits: &[i64]) -> (&'static str, Value) {
+    let checks = Vec::from_iter(limits.iter().map(|limit| json!({"CheckRestart": {"Limit": limit, "Grace": SECOND}})));
+    ("Services", json!([{"Checks": checks}]))
 }
 
 fn restarts(failures: i64, longest_run: i64, is_delayed: bool) -> NomadReaction {
@@ -112,6 +118,10 @@ fn each_rule_applies_only_to_the_values_that_explain_the_reaction() {
         (AwaitsStop, vec![("Tasks/0/KillTimeout", json!(100 * SECOND))], Some(SlowStop)),
         (AwaitsStop, vec![("ShutdownDelay", json!(100 * SECOND))], Some(SlowStop)),
         (AwaitsStop, vec![], None),
+        (OverlooksCheck, vec![checks(&[0])], Some(NoCheckRestart)),
+        (OverlooksCheck, vec![checks(&[0, 3])], None),
+        (RestartsForCheck, vec![checks(&[0, 3])], Some(RestartAfterGrace)),
+        (RestartsForCheck, vec![checks(&[2, 3])], None),
     ];
     for (reaction, changes, rule) in &table {
         assert_eq!(decided(*reaction, changes).map(|setting| setting.rule), *rule, "{reaction:?} {changes:?}");

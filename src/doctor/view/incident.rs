@@ -18,6 +18,7 @@ use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words};
 use crate::doctor::problems::repair::ProblemRepair;
 use crate::health::Mark;
+use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::words::{counted, times};
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
@@ -245,6 +246,11 @@ impl ViewPeriod {
     }
 }
 
+/// The entry of a bound can be much later than its time.
+fn is_clearly_before(start: Mark, other: Mark) -> bool {
+    start.index < other.index && !(other.or_earlier && other.is_within(FIRST_ATTEMPT, start))
+}
+
 fn is_maintenance(problem: &Problem) -> bool {
     [CheckId::DrainUnfinished, CheckId::NodeIneligible].iter().any(|check| check.name() == problem.check)
 }
@@ -314,7 +320,7 @@ impl<'p> Incident<'p> {
         let is_part = !self.is_whole && self.objects > 1 && first.open;
         let mut view = IncidentView {
             period: ViewPeriod::of(first, whole.clock),
-            earlier_start: Some(self.since).filter(|since| is_all_of_it && since.index < first.since.index),
+            earlier_start: Some(self.since).filter(|since| is_all_of_it && is_clearly_before(*since, first.since)),
             attributions: first.attributions(),
             ending: EndingView::of(first),
             part_of: is_part.then(|| whole.headline.to_string()),

@@ -58,7 +58,7 @@ impl<'e> CheckedJob<'e> {
             return Some(setting);
         }
         let retry = self.cluster.state.known(|| self.retry(failing))?;
-        match retry {
+        let of_retry = match retry {
             Retry::Never(
                 NoRetry::SystemJob | NoRetry::SysbatchJob | NoRetry::ReschedulesForbidden | NoRetry::ReschedulesSpent,
             ) => explain(NomadReaction::DoesNotReplace),
@@ -70,7 +70,11 @@ impl<'e> CheckedJob<'e> {
             Retry::Soon | Retry::Restart(_) => {
                 self.setting_of_client(failing, current, matches!(retry, Retry::Restart(_)))
             }
+        };
+        if failing.run.failure.is_by_check() && of_retry.as_ref().is_none_or(DecidingSetting::is_routine) {
+            return explain(NomadReaction::RestartsForCheck).or(of_retry);
         }
+        of_retry
     }
 
     /// Explains why the client has restarted a task, or has given it up. `current` are the task's settings.

@@ -2,6 +2,7 @@
 //!
 //! The facts are read from the state when somebody asks, so a ledger does not have them.
 
+mod stops;
 mod tasks;
 
 use super::incident::ViewClock;
@@ -11,9 +12,10 @@ use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
 use crate::health::recount::belongs_to;
 use crate::health::thresholds::RECENT_CHANGE;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::types::JobKey;
 use crate::words::times;
+use stops::StopReason;
 use tasks::TaskFacts;
 
 /// A fact about one allocation of a job or of its runs.
@@ -25,11 +27,9 @@ pub(super) struct PlainFact {
 
 enum PlainFactKind {
     Tasks(TaskFacts),
-    /// The scheduler has stopped the allocation, and gave this reason.
     Stopped {
         at: Mark,
-        reason: String,
-        is_drained: bool,
+        reason: StopReason,
     },
     /// The evaluation that will replace the allocation is not due yet.
     Delayed {
@@ -60,10 +60,8 @@ impl PlainFact {
         let alloc = &self.alloc;
         match &self.kind {
             PlainFactKind::Tasks(tasks) => format!("In {alloc}, {}", tasks.words(clock)),
-            PlainFactKind::Stopped { at, reason, is_drained } => {
-                let drain = if *is_drained { ", for a drain of that node" } else { "" };
-                let when = timed(if at.or_earlier { "by" } else { "at" }, *at, clock);
-                format!("Nomad stopped {alloc}{when}{drain}: \"{reason}\".")
+            PlainFactKind::Stopped { at, reason } => {
+                reason.words(&format!("{alloc}{}", timed(if at.or_earlier { "by" } else { "at" }, *at, clock)))
             }
             PlainFactKind::Delayed { until, status, is_of_purged_job } => {
                 let purge = if *is_of_purged_job { ", and is left over from before the job was purged" } else { "" };
@@ -94,19 +92,17 @@ fn of_tasks<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
     newest_first.find_map(|alloc| Some(PlainFact::new(job, alloc, PlainFactKind::Tasks(TaskFacts::of(job, alloc)?))))
 }
 
-/// Describes the last stop that the job's own updates do not explain, if it is recent or still matters.
-fn last_stop(job: &CheckedJob<'_>) -> Option<PlainFact> {
-    let is_news = |alloc: &CheckedAlloc<'_>| {
-        let is_recent = alloc.tracked.stopped.is_some_and(|at| job.cluster.now.is_within(RECENT_CHANGE, at));
-        let is_unrequested = alloc.version() == job.row.version && !job.row.stop;
-        alloc.row.is_server_terminal()
-            && !alloc.row.desired_description.is_empty()
-            && (alloc.row.client_status() == ClientStatus::Running || (is_unrequested && (is_recent || job.is_short())))
-    };
-    let alloc = job.allocs().filter(is_news).max_by_key(|alloc| (alloc.row.alloc_modify_index, &alloc.row.id))?;
-    let reason = alloc.row.desired_description.to_string();
-    let kind = PlainFactKind::Stopped { at: alloc.tracked.stopped?, reason, is_drained: alloc.tracked.is_drained };
-    Some(PlainFact::new(job, alloc, kind))
+/// Describes the last allocation that Nomad has stopped or replaced, if that is recent or still matters.
+fn last_stop<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
+    let stops = job.allocs().filter_map(|alloc| {
+        let replaced = job.cluster.alloc(&alloc.row.next).map(|next| next.tracked.placed);
+        let at = alloc.tracked.stopped.into_iter().chain(replaced).reduce(Mark::earliest)?;
+        let is_recent = job.cluster.now.is_within(RECENT_CHANGE, at) || job.row.job_type().is_batch();
+        let is_running = alloc.row.client_status() == ClientStatus::Running;
+        (is_running || (!job.row.stop && (is_recent || job.is_short()))).then_some((alloc, at))
+    });
+    let (alloc, at) = stops.max_by_key(|(alloc, at)| (at.time, &alloc.row.id))?;
+    Some(PlainFact::new(job, alloc, PlainFactKind::Stopped { at, reason: StopReason::of(job, alloc)? }))
 }
 
 /// Some versions of Nomad make a job wait for the failed allocation of a purged job that had the same ID.

@@ -21,6 +21,8 @@ pub struct TaskFacts {
     tasks: Vec<TaskFact>,
     /// A main task of a batch job has succeeded, and the run waits for another.
     is_held_open: bool,
+    /// A task of a live allocation has ended, and has a template that would restart it while it ran.
+    has_unwatched_template: bool,
 }
 
 struct TaskFact {
@@ -68,8 +70,12 @@ impl TaskFacts {
             && !group.tasks().any(TaskModel::is_leader)
             && has_main(TaskCourse::Succeeded)
             && has_main(TaskCourse::Running);
+        let ended = states.iter().filter(|(_, state)| state.status() == TaskStatus::Dead);
+        let mut ended = ended.filter_map(|(name, _)| group.task(name));
+        let has_unwatched_template =
+            should_run_on && ended.any(|task| !task.variables_that_restart(&job.row.key).is_empty());
         tasks.sort_by_key(|task| task.is_usual);
-        (!tasks.first()?.is_usual).then_some(TaskFacts { tasks, is_held_open })
+        (!tasks.first()?.is_usual).then_some(TaskFacts { tasks, is_held_open, has_unwatched_template })
     }
 
     pub fn words(&self, clock: ViewClock) -> String {
@@ -80,6 +86,9 @@ impl TaskFacts {
         let mut text = clauses.join("; ") + ".";
         if self.is_held_open {
             text += " A run waits for every task that is not a sidecar, unless one has leader = true.";
+        }
+        if self.has_unwatched_template {
+            text += " A change of a variable does not restart a task that has ended.";
         }
         text
     }
@@ -92,7 +101,7 @@ impl TaskFact {
         let is_usual = match course {
             TaskCourse::Running => task.is_sidecar() || (should_run_on && task.stage() == TaskStage::Main),
             TaskCourse::Pending { .. } => task.stage() == TaskStage::Poststop,
-            TaskCourse::Succeeded => !should_run_on || task.stage() != TaskStage::Main,
+            TaskCourse::Succeeded => !should_run_on,
             TaskCourse::Stopped { .. } => task.is_sidecar(),
             TaskCourse::Failed(_) | TaskCourse::Ended { .. } => false,
         };
