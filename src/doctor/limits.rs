@@ -49,7 +49,7 @@ impl Doctor<'_> {
             _ => question.scope,
         };
         if let Some(mut limits) = CoverageLimits::new(state, topics::OF_DOCTOR, scope) {
-            if scope.job().is_some() || (limits.source == PartialSource::Live && question.subject.is_none()) {
+            if scope.job().is_some() || limits.source == PartialSource::Live {
                 limits.shorten(state, &self.relevant_topics(&report, state, scope), scope);
             }
             let gap = match question.subject {
@@ -75,7 +75,9 @@ impl Doctor<'_> {
             if limits.source == PartialSource::Live && !report.complete && limits.text.is_empty() {
                 limits.add_detail("Not every check could be made, because it needs rows that were not read.");
             }
-            if !limits.answered && limits.short_text.is_empty() {
+            let is_about_jobs = matches!(question.subject, None | Some(Subject::Job(_)));
+            let has_reason = limits.source == PartialSource::Live && is_about_jobs && !limits.short_text.is_empty();
+            if !limits.answered && !has_reason {
                 limits.short_text.clone_from(&limits.text);
             }
             report.coverage = Some(limits);
@@ -141,9 +143,9 @@ impl Doctor<'_> {
             let job = &state.alloc(id)?.job_key;
             let check = checks.unsound().find(|check| check.is_fatal())?;
             let is_listed =
-                || report.problems.iter().any(|one| one.open && one.is_of_job() && one.object_key() == *job);
+                || report.problems.iter().any(|one| one.is_early_check_failure() && one.object_key() == *job);
             (health.alloc(id).check_verdict == CheckVerdict::Starting && scope.includes(job) && !is_listed())
-                .then(|| format!("{} of {}", health_check(&check.name, None), job_name(job)))
+                .then(|| format!("{} in job {}", health_check(&check.name, None), job_name(job)))
         });
         let names = Vec::from_iter(BTreeSet::from_iter(names));
         let verb = if names.len() == 1 { "fails" } else { "fail" };

@@ -7,8 +7,9 @@ use jiff::SignedDuration;
 
 use crate::entry::body::task_events::{TaskEvent, TaskState};
 
-/// A client adds up to a quarter to each restart delay. No more than this is assumed, so that no long run can hide.
-const MOST_JITTER: SignedDuration = SignedDuration::from_secs(5);
+/// The lost attempts and the jitter of their delays are estimates. No more than this time is put down to them, so that
+/// no long run can hide among many restarts.
+const LONGEST_ESTIMATE: SignedDuration = SignedDuration::from_mins(5);
 
 /// What a task did between the placement of its allocation and its oldest event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,13 +34,13 @@ impl LostRuns {
         if lost_restarts == 0 && matches!(first_turn, Some("Started" | "Driver Failure")) {
             return LostRuns::None;
         }
-        let explained = time_per_restart(&restarts, steady).saturating_mul(lost_restarts.try_into().unwrap_or(0));
+        let explained = time_of_restarts(lost_restarts.try_into().unwrap_or(0), &restarts, steady);
         if silence.saturating_sub(explained) < steady { LostRuns::Brief } else { LostRuns::MaybeSteady }
     }
 }
 
-/// Returns the time of a delay and a failed attempt, or zero unless the events show that the attempts are brief.
-fn time_per_restart(restarts: &[&TaskEvent<'_>], steady: SignedDuration) -> SignedDuration {
+/// Returns the time of `count` restarts like the known ones, or zero unless their attempts are brief.
+fn time_of_restarts(count: i32, restarts: &[&TaskEvent<'_>], steady: SignedDuration) -> SignedDuration {
     let attempts = restarts.iter().zip(restarts.iter().skip(1)).map(|(restart, next)| {
         SignedDuration::from_nanos(next.time.saturating_sub(restart.time).saturating_sub(restart.start_delay))
     });
@@ -48,7 +49,9 @@ fn time_per_restart(restarts: &[&TaskEvent<'_>], steady: SignedDuration) -> Sign
     if attempt >= steady {
         return SignedDuration::ZERO;
     }
-    attempt.saturating_add(delay).saturating_add(MOST_JITTER.min(delay / 4))
+    // A client adds up to a quarter to each delay.
+    let estimate = attempt.saturating_add(delay / 4).saturating_mul(count);
+    delay.saturating_mul(count).saturating_add(estimate.min(LONGEST_ESTIMATE))
 }
 
 #[cfg(test)]
@@ -79,5 +82,6 @@ mod tests {
     fn only_time_that_the_restarts_leave_over_can_hide_a_steady_run() {
         assert_eq!(lost_runs(3, 13, 170), LostRuns::Brief);
         assert_eq!(lost_runs(3, 13, 230), LostRuns::MaybeSteady);
+        assert_eq!(lost_runs(3, 203, 3600), LostRuns::MaybeSteady);
     }
 }

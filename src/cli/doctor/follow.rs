@@ -58,17 +58,20 @@ impl DoctorCommand {
                     server.publish(Some(observation), following.failed_reads());
                 }
                 report.problems = feed.news(report.problems, report.at);
-                self.print_news(&report)?;
+                self.print_news(&report, reporter)?;
             }
         }
         Ok(following.exit())
     }
 
-    fn print_news(&self, news: &DoctorReport) -> Result<(), Error> {
+    fn print_news(&self, news: &DoctorReport, reporter: &Reporter) -> Result<(), Error> {
         match self.output.style.format {
             _ if news.problems.is_empty() => Ok(()),
             Format::Table => {
                 let mut words = ProblemText::new(news, &self.output.style).with_full_times();
+                if reporter.is_verbose() {
+                    words.keep_everything();
+                }
                 words.resolved();
                 words.news();
                 self.output.ready_text(&words.text)

@@ -55,7 +55,8 @@ fn choose(job: &JobSituation) -> Advice {
     {
         let working_tasks = job.stalled.working_tasks.iter().cloned().collect();
         hints.push(Hint::SkipRestartDelay { short_id: alloc.clone(), working_tasks });
-    } else if repair.is_none() && can_skip_reschedule_delay(job) {
+    }
+    if repair.is_none() && can_skip_reschedule_delay(job) {
         hints.push(Hint::SkipRescheduleDelay);
     }
     Advice { repair, hints }

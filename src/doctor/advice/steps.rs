@@ -305,9 +305,11 @@ impl Hint {
                     revert.version
                 ))
             }
-            Hint::SkipRescheduleDelay => {
-                ProblemHint::new("Once the fault is fixed, ", RepairStep::Reschedule.command(scope), " tries at once.")
-            }
+            Hint::SkipRescheduleDelay => ProblemHint::new(
+                "Once the fault is fixed, ",
+                RepairStep::Reschedule.command(scope),
+                " retries without waiting.",
+            ),
             Hint::SkipRestartDelay { short_id, working_tasks } => {
                 let command = RepairStep::ReplaceAllocation { short_id: short_id.clone() }.command(scope);
                 let cost = match working_tasks.len() {

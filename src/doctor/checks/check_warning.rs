@@ -12,6 +12,9 @@ pub struct CheckWarning {
     /// Set if the check fails in new allocations that still have time, and none of their version and group passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     new_version: Option<u64>,
+    /// The group of those new allocations, if the job has several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
 }
 
 impl CheckWarning {
@@ -46,7 +49,8 @@ impl Check for CheckWarning {
         allocs.sort_by_key(|alloc| (alloc.tracked.check_verdict != CheckVerdict::Failing, &alloc.row.id));
         let (first, check) = (*allocs.first()?, UnsoundCheck::of(job, &allocs)?);
         found(move || {
-            let mut diagnosis = job.diagnose_checks(first, &allocs, CheckWarning { check, new_version });
+            let group = (new_version.is_some() && job.row.groups.len() > 1).then(|| first.row.task_group.to_string());
+            let mut diagnosis = job.diagnose_checks(first, &allocs, CheckWarning { check, new_version, group });
             if new_version.is_some() {
                 diagnosis.since = first.tracked.running_since().unwrap_or(diagnosis.since);
             }
@@ -56,8 +60,9 @@ impl Check for CheckWarning {
 
     fn words(&self, tense: Tense) -> String {
         let state = format!("{} not pass a health check", tense.pick("does", "did"));
+        let group = self.group.as_ref().map(|name| format!(" of group {name}")).unwrap_or_default();
         match self.new_version {
-            Some(version) => format!("{state} in any allocation of version {version} yet"),
+            Some(version) => format!("{state} in any allocation of version {version}{group} yet"),
             None => state,
         }
     }
@@ -69,10 +74,9 @@ impl Check for CheckWarning {
 
 /// Returns the new allocations that fail a check, unless another of their version and group passes or may pass it.
 fn failing_in_new_version<'e>(job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
-    // The failures of its tasks say more about a job than the checks that fail with them.
-    if !job.failing_tasks().is_empty() {
-        return Vec::new();
-    }
+    // The failure of a task says more than the check that fails with it.
+    let has_failing_task =
+        |alloc: &CheckedAlloc<'e>| job.failing_tasks().iter().any(|failing| failing.alloc.row.id == alloc.row.id);
     let current =
         job.allocs().filter(|alloc| alloc.version() == job.row.version && job.check_results(*alloc).is_some());
     let (mut new, others): (Vec<_>, Vec<_>) =
@@ -80,7 +84,11 @@ fn failing_in_new_version<'e>(job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
     new.retain(|alloc| {
         let worst = job.check_results(*alloc).and_then(|checks| checks.unsound().next());
         // Consul calls a check critical before it has run.
-        worst.is_some_and(|check| check.is_fatal() && (check.http_code.is_some() || !check.response.is_empty()))
+        let has_had_time =
+            alloc.tracked.running_since().is_some_and(|at| job.cluster.has_passed(TIME_TO_PASS_CHECKS, at));
+        worst.is_some_and(|check| {
+            check.is_fatal() && (has_had_time || check.http_code.is_some() || !check.response.is_empty())
+        }) && !has_failing_task(alloc)
             && others.iter().all(|other| other.row.task_group != alloc.row.task_group)
     });
     new

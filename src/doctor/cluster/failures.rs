@@ -89,7 +89,12 @@ impl<'e> CheckedJob<'e> {
             };
             let allocs = self.unsettled.iter().filter(|_| !self.row.stop);
             let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
-            tasks.sort_by_key(|failing| failing.run.first.index);
+            // In a snapshot, the entry of a failure is only the last that changed its allocation.
+            if tasks.iter().all(|failing| failing.run.first.or_earlier) {
+                tasks.sort_by_key(|failing| failing.run.first.time);
+            } else {
+                tasks.sort_by_key(|failing| failing.run.first.index);
+            }
             if tasks.first().is_some_and(|first| self.is_reported_by_parent(*first)) {
                 tasks.clear();
             }

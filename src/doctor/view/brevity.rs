@@ -50,7 +50,8 @@ impl Problem {
 impl<'p> IncidentView<'p> {
     /// `report` is the one that has the incident.
     pub fn shorten(&mut self, report: &DoctorReport) {
-        let is_answered = self.lead.is_some_and(Problem::has_answer_in_reason) || !self.facts_in(report).is_empty();
+        let is_answered = self.lead.is_some_and(Problem::has_answer_in_reason)
+            || (report.do_facts_answer && !self.facts_in(report).is_empty());
         self.attributions.retain(|one| !(one.is_routine() || (is_answered && one.is_unknown())));
         if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.has_redundant_command()) {
             self.next = None;

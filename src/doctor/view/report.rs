@@ -49,6 +49,8 @@ pub struct DoctorReport {
     /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
     #[doc(hidden)]
     pub facts: Vec<String>,
+    /// The facts show what the job waits for.
+    pub(super) do_facts_answer: bool,
     /// The state of the job that was asked about.
     #[doc(hidden)]
     pub condition: Option<JobCondition>,
@@ -144,6 +146,7 @@ impl DoctorReport {
             standing,
             healthy_since,
             facts: Vec::new(),
+            do_facts_answer: false,
             is_examined: true,
             gate: None,
             rolled_back: None,

@@ -38,9 +38,9 @@ fn a_named_job_gets_the_facts_that_no_rule_gives() {
         (EARLY, "lead", "task upload was stopped at 09:35:06 because the leader task had ended"),
         (EARLY, "moved", "Nomad stopped allocation"),
         (EARLY, "never", "never will never launch"),
-        (EARLY, "off", "off will not launch, because its schedule is disabled"),
+        (EARLY, "off", "off will not launch, because it is disabled"),
         (EARLY, "nightly", "the next run is due at 2026-12-31 02:30:00"),
-        (LATE, "billing", "`nomad job eval -force-reschedule billing` tries at once"),
+        (LATE, "billing", "`nomad job eval -force-reschedule billing` retries without waiting"),
         ("reports/purged-allocation-delays-job/raft.tar.xz", "app", "left over from before the job was purged"),
         ("reports/two-copies-after-drain/raft.tar.xz", "ledger", "ops started a drain of node alder"),
     ] {
@@ -66,8 +66,10 @@ fn only_a_verbose_answer_has_defaults_and_repetitions() {
 #[test]
 fn the_command_of_a_hint_is_one_piece_of_code() {
     let command = "nomad job eval -force-reschedule billing";
-    for (format, code) in [("markdown", format!(", `{command}` tries")), ("html", format!("<code>{command}</code>"))] {
-        let text = answer(&["report", "--format", format, "billing"], LATE);
-        assert!(text.contains(&code), "{text}");
-    }
+    let markdown = answer(&["report", "--format", "markdown", "billing"], LATE);
+    assert!(markdown.contains(&format!(", `{command}` retries")), "{markdown}");
+    let folder = tempfile::tempdir().unwrap();
+    let page = folder.path().join("report.html");
+    answer(&["report", "--output", page.to_str().unwrap()], LATE);
+    assert!(std::fs::read_to_string(page).unwrap().contains(&format!("<code>{command}</code>")));
 }

@@ -55,13 +55,19 @@ impl PlainFact {
         PlainFact { alloc: format!("allocation {} on {}", short(&alloc.row.id), job.cluster.host_of(alloc.row)), kind }
     }
 
+    /// Returns true if the fact says what Nomad waits for.
+    pub fn shows_wait(&self) -> bool {
+        matches!(self.kind, PlainFactKind::Delayed { .. } | PlainFactKind::Tasks(TaskFacts { is_held_open: true, .. }))
+    }
+
     /// Returns one or two sentences.
     pub fn words(&self, clock: ViewClock) -> String {
         let alloc = &self.alloc;
         match &self.kind {
             PlainFactKind::Tasks(tasks) => format!("In {alloc}, {}", tasks.words(clock)),
             PlainFactKind::Stopped { at, reason } => {
-                reason.words(&format!("{alloc}{}", timed(if at.or_earlier { "by" } else { "at" }, *at, clock)))
+                let when = ViewClock { cites_entries: false, ..clock }.moment(*at).map(|time| format!(" at {time}"));
+                reason.words(&format!("{alloc}{}", when.unwrap_or_default()))
             }
             PlainFactKind::Delayed { until, status, is_of_purged_job } => {
                 let purge = if *is_of_purged_job { ", and is left over from before the job was purged" } else { "" };

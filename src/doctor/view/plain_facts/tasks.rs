@@ -20,7 +20,7 @@ pub struct TaskFacts {
     /// The unusual ones are first.
     tasks: Vec<TaskFact>,
     /// A main task of a batch job has succeeded, and the run waits for another.
-    is_held_open: bool,
+    pub is_held_open: bool,
     /// A task of a live allocation has ended, and has a template that would restart it while it ran.
     has_unwatched_template: bool,
 }
@@ -85,7 +85,7 @@ impl TaskFacts {
         }
         let mut text = clauses.join("; ") + ".";
         if self.is_held_open {
-            text += " A run waits for every task that is not a sidecar, unless one has leader = true.";
+            text += " The run waits for every task, because none has leader = true, which would stop the others.";
         }
         if self.has_unwatched_template {
             text += " A change of a variable does not restart a task that has ended.";

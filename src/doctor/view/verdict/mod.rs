@@ -27,6 +27,7 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::problems::problem::Problem;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::state::State;
 use crate::health::restart_history::RestartTrigger;
@@ -468,9 +469,7 @@ impl Verdict {
             return;
         }
         let clock = ViewClock { today: None, ..report.clock() };
-        if !report.problems.iter().any(|problem| problem.open && problem.is_of_job() && problem.is_explained()) {
-            report.facts = self.facts.iter().map(|fact| fact.words(report.clock())).collect();
-        }
+        self.add_facts(report);
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
         let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));
@@ -486,6 +485,20 @@ impl Verdict {
             report.summary = Some(self.sentence(since, clock));
             report.healthy_since =
                 since.filter(|_| !matches!(self.standing(), Some(HealthStanding::Unrecorded { .. })));
+        }
+    }
+
+    fn add_facts(&self, report: &mut DoctorReport) {
+        let first = report
+            .problems
+            .iter()
+            .find(|problem| problem.open && problem.is_of_job() && problem.check != Problem::WRONG_COUNT);
+        if !first.is_some_and(Problem::is_explained) {
+            report.facts = self.facts.iter().map(|fact| fact.words(report.clock())).collect();
+            report.do_facts_answer = self.facts.iter().any(PlainFact::shows_wait);
+        }
+        if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing()) {
+            report.facts.extend(parent.outlook(report.clock()));
         }
     }
 

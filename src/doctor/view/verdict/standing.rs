@@ -100,10 +100,12 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         if runs.last_launch > row.job_modify_index { VersionTrial::Launched } else { VersionTrial::NotLaunched };
     let job = CheckedJob::new(cluster, row);
     // A dispatch of a periodic job only makes a child that has the schedule.
-    let child = runs.schedules.first().and_then(|key| Some(CheckedJob::new(cluster, cluster.state.job(key)?)));
+    let children = runs.schedules.iter().filter_map(|key| Some(CheckedJob::new(cluster, cluster.state.job(key)?)));
+    let due = |child: &CheckedJob<'_>| next_launch(child, child.model()?.periodic());
+    let child = children.min_by_key(|child| due(child).unwrap_or(Timestamp::MAX));
     let scheduled = child.as_ref().unwrap_or(&job);
-    let periodic =
-        if scheduled.row.periodic.is_some() { scheduled.model().map(|model| model.periodic()) } else { None };
+    let has_schedule = scheduled.row.periodic.is_some_and(|is_enabled| is_enabled || !row.parameterized_block);
+    let periodic = if has_schedule { scheduled.model().map(|model| model.periodic()) } else { None };
     let no_launch = periodic.and_then(|periodic| reason_not_to_launch(scheduled, periodic));
     let next_launch = match (periodic, no_launch) {
         (Some(periodic), None) => next_launch(scheduled, periodic),

@@ -186,14 +186,23 @@ impl WorkingChecks {
 impl NoLaunch {
     fn words(self) -> &'static str {
         match self {
-            NoLaunch::Disabled => "will not launch, because its schedule is disabled (periodic.enabled = false)",
-            NoLaunch::NeverDue => "will never launch, because no future time matches its schedule",
+            NoLaunch::Disabled => "will not launch, because it is disabled (periodic.enabled = false)",
+            NoLaunch::NeverDue => "will never launch, because it is never due again",
             NoLaunch::NotDispatched => "will not launch until it is dispatched, because it is also parameterized",
         }
     }
 }
 
 impl ParentStanding {
+    /// Returns a sentence about the next launch, for an answer that has no verdict.
+    pub(super) fn outlook(&self, clock: ViewClock) -> Option<String> {
+        if let Some(reason) = self.no_launch {
+            return Some(format!("The job {}.", reason.words()));
+        }
+        let due = self.next_launch.filter(|due| clock.now.time.is_some_and(|now| now < *due))?;
+        Some(format!("The next launch is due at {}.", times::beside(due, clock.today)))
+    }
+
     fn words(&self, healthy: Option<String>, clock: ViewClock) -> String {
         let untried = || "has no problem, but the evidence has no run of it that succeeded".to_owned();
         let healthy = self.no_launch.map(|reason| reason.words().to_owned()).or(healthy);
@@ -201,9 +210,15 @@ impl ParentStanding {
             1.. if self.no_launch.is_some() => healthy.unwrap_or_default(),
             0 if self.live_runs == 0 && self.schedule.is_some() => healthy.unwrap_or_else(untried),
             0 => format!("{}: {} under way", healthy.unwrap_or_else(untried), counted(self.live_runs, "run")),
-            1 => format!("has no problem; a dispatch starts no run, but its child {} has a schedule", self.schedules),
+            1 => format!(
+                "has no problem; its dispatch made the periodic job {}, which has not been stopped",
+                self.schedules
+            ),
             _ => {
-                format!("has no problem; a dispatch starts no run, but its children {} have schedules", self.schedules)
+                format!(
+                    "has no problem; its dispatches made the periodic jobs {}, which have not been stopped",
+                    self.schedules
+                )
             }
         };
         if let Some(success) = self.last_success {

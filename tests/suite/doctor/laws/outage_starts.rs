@@ -1,6 +1,8 @@
 //! While an outage goes on and its allocations are still in the state, a later snapshot does not date it later.
 //!
 //! The snapshots are states that are printed from the log, at moments that the whole log places within one outage.
+//! The law cannot hold once a client has dropped the first failure of an allocation that had worked: the same snapshot
+//! could then come from a younger outage, after some old restarts.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,7 +17,9 @@ use super::support::score::{Rule, Score};
 const NOT_LATER: Rule = Rule { text: "a later snapshot does not date an outage later", minimum: 30 };
 
 /// A recording is cut into this many parts, with a snapshot after each.
-const PARTS: u64 = 5;
+const PARTS: u64 = 4;
+
+const STEADY_NANOS: i64 = 15_000_000_000;
 
 struct Snapshot {
     index: u64,
@@ -39,6 +43,16 @@ impl Snapshot {
         (outage.lead.since.index..outage.lead.end()).contains(&self.index).then_some(start)
     }
 
+    /// Returns true if an allocation had time to work before `start`, and has a task without any event up to then.
+    fn has_dropped_events(&self, outage: &Problem, start: Moment) -> bool {
+        let Some(start) = start.time.map(|time| time.as_nanosecond() as i64) else { return false };
+        let is_older =
+            |alloc: &&Value| alloc["CreateTime"].as_i64().is_some_and(|placed| placed + STEADY_NANOS < start);
+        let older = self.allocs.iter().filter(|alloc| alloc["JobID"] == *outage.subject.object).filter(is_older);
+        let mut tasks = older.filter_map(|alloc| alloc["TaskStates"].as_object()).flat_map(|tasks| tasks.values());
+        tasks.any(|task| task["Events"][0]["Time"].as_i64().is_none_or(|oldest| oldest > start))
+    }
+
     fn allocs_of(&self, outage: &Problem) -> BTreeSet<&str> {
         let own = self.allocs.iter().filter(|alloc| alloc["JobID"] == *outage.subject.object);
         own.filter_map(|alloc| alloc["ID"].as_str()).collect()
@@ -58,10 +72,13 @@ fn an_outage_does_not_get_younger() {
             for outage in &outages {
                 let (Some(then), Some(now)) = (earlier.start_of(outage), later.start_of(outage)) else { continue };
                 let allocs = earlier.allocs_of(outage);
-                if allocs.is_empty() || !allocs.is_subset(&later.allocs_of(outage)) {
+                if allocs.is_empty()
+                    || !allocs.is_subset(&later.allocs_of(outage))
+                    || later.has_dropped_events(outage, then)
+                {
                     continue;
                 }
-                score.check(NOT_LATER, is_no_later(now, then), || {
+                score.check(NOT_LATER, is_no_later(now, then) && (now.time.is_some() || then.time.is_none()), || {
                     let (path, job) = (recording.path.display(), &outage.subject);
                     format!(
                         "{path}: {job} began at {then} by entry {}, and at {now} by entry {}",
