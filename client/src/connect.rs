@@ -16,7 +16,7 @@ pub const LOCAL: &str = "http://127.0.0.1:4646";
 
 /// A program sends at most this many requests at once, and keeps as many connections open. Nomad allows 100 from one
 /// address.
-pub const MOST_CONNECTIONS: usize = 4;
+pub const MOST_CONNECTIONS: usize = 16;
 
 #[derive(clap::Args, Clone)]
 pub struct Tls {
@@ -75,7 +75,7 @@ pub fn boolean(text: &str) -> Option<bool> {
 pub fn connect(address: &str, options: &Tls) -> Result<Connection, String> {
     // Redirects are not followed: they would take the token elsewhere.
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
-    let config = config.max_idle_connections_per_host(MOST_CONNECTIONS);
+    let config = config.max_idle_connections(MOST_CONNECTIONS).max_idle_connections_per_host(MOST_CONNECTIONS);
     if let Some(path) = address.strip_prefix("unix://") {
         let agent = socket::agent(config.proxy(None).build(), path)?;
         return Ok(Connection { agent, base: "http://localhost".into(), shown: address.into() });
@@ -173,7 +173,10 @@ fn client_certificate(cert: &str, key: &str) -> Result<ClientCert, String> {
             let config = config.with_root_certificates(rustls::RootCertStore::empty());
             config.with_client_auth_cert(ders, private).map_err(|e| e.to_string())
         });
-    checked.map_err(|e| format!("{cert} and {key} do not work together: {e}"))?;
+    checked.map_err(|error| match crate::certificates::advice_on(&error, "NOMAD") {
+        Some(advice) => format!("cannot use {cert} and {key}: {advice}"),
+        None => format!("{cert} and {key} do not work together: {error}"),
+    })?;
     Ok(ClientCert::new_with_certs(&chain, private))
 }
 

@@ -8,6 +8,7 @@
 // No input may cause a panic. `clippy.toml` exempts the tests.
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 
+pub mod certificates;
 pub mod connect;
 pub mod consul;
 mod environment;

@@ -51,6 +51,12 @@ pub fn is_timeout(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::TimedOut || matches!(cause, Some(ureq::Error::Timeout(_)))
 }
 
+/// Returns true if the time has run out before there was a connection.
+pub fn is_connect_timeout(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<ureq::Error>());
+    matches!(cause, Some(ureq::Error::Timeout(ureq::Timeout::Connect | ureq::Timeout::Resolve)))
+}
+
 impl ReadOnlyClient {
     /// Reads `NOMAD_ADDR` and the other variables of the `nomad` command.
     pub fn of_nomad() -> Result<Self, Error> {
