@@ -1,6 +1,6 @@
 //! What `audit` and `doctor` check, and the tables that each part needs.
 
-use crate::evidence::coverage::{StateCoverage, TableCoverage};
+use crate::evidence::coverage::{PartialSource, StateCoverage, TableCoverage};
 use crate::fsm::row::{Job, is_on_every_node};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName::{self, *};
@@ -96,6 +96,14 @@ pub(crate) const OF_DOCTOR: &[&CheckTopic] = &[
 pub(crate) fn can_judge_health(job: &Job, coverage: Option<&StateCoverage>) -> bool {
     let needs_nodes = is_on_every_node(job.kind.as_str());
     JOBS.can_judge(&job.key, coverage) && (!needs_nodes || SYSTEM_JOBS.can_judge(&job.key, coverage))
+}
+
+/// Returns true if a running cluster has given the allocations of a system or sysbatch job, but not the nodes. The job
+/// is then taken to belong where Nomad has placed it, and it may be missing elsewhere.
+pub(crate) fn lacks_only_nodes(job: &Job, coverage: Option<&StateCoverage>) -> bool {
+    coverage.is_some_and(|own| own.source == PartialSource::Live)
+        && JOBS.can_judge(&job.key, coverage)
+        && !can_judge_health(job, coverage)
 }
 
 /// Returns the plural noun for the rows of a table.

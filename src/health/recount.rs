@@ -13,6 +13,7 @@ use super::rollouts::Rollout;
 use super::stored::StoredValues;
 use super::timeline::AllocStanding;
 use super::{HealthRecord, Mark};
+use crate::coverage::topics::lacks_only_nodes;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
@@ -99,6 +100,9 @@ impl HealthRecord {
         if job.job_type() == JobType::System && !job.stop {
             self.system_jobs.insert(job.key.clone());
             self.cover_all(job);
+            if lacks_only_nodes(job, state.coverage()) {
+                state.allocs_of(&job.key).for_each(|alloc| self.cover_unknown_node(job, alloc));
+            }
         } else if self.system_jobs.remove(&job.key) {
             let groups = self.job_mut(&job.key).allocs.groups.iter_mut();
             groups.for_each(|group| (group.nodes, group.lacking) = Default::default());

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::failures::FailingTask;
 use super::view::ClusterView;
 use crate::acts::tasks::TaskWait;
+use crate::coverage::topics;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
@@ -129,6 +130,10 @@ impl<'e> CheckedJob<'e> {
 
     pub fn is_on_every_node(&self) -> bool {
         self.row.job_type().is_on_every_node()
+    }
+
+    pub fn lacks_only_nodes(&self) -> bool {
+        topics::lacks_only_nodes(self.row, self.cluster.state.untraced().coverage())
     }
 
     /// Returns the row of the job, or `None` if it cannot be read.
@@ -290,6 +295,9 @@ impl<'e> CheckedJob<'e> {
             && (next.is_empty() || self.cluster.state.alloc(next).is_some())
             && self.slot(alloc).is_none_or(|slot| slot.started <= alloc.row.indexes.create)
             && match self.is_on_every_node() {
+                true if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) => {
+                    !alloc.row.is_server_terminal()
+                }
                 true => self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work()),
                 false => self.counts(&group.name).running < group.count || alloc.is_canary(),
             }

@@ -94,6 +94,9 @@ pub(crate) fn run_checks(
     }
     let (mut is_explained, mut gap) =
         (open.is_explained, job.as_ref().map(CheckGap::of_health_checks).unwrap_or_default());
+    if job.as_ref().is_some_and(CheckedJob::lacks_only_nodes) {
+        gap = CheckGap::OwnSymptoms;
+    }
     for &check in IN_ORDER.iter() {
         if let Some(job) = &job {
             job.is_explained.set(is_explained);
@@ -135,6 +138,7 @@ fn gathered(diagnosis: LazyDiagnosis<'_>) -> LazyDiagnosis<'_> {
 /// The tracker reads the state without tracing it, so what it has recorded of an object needs whole tables.
 fn can_be_judged(object: CheckedObject<'_>, cluster: &ClusterView<'_>) -> bool {
     match object {
+        CheckedObject::Job(job) if job.lacks_only_nodes() => !job.failing_tasks().is_empty() || job.is_short(),
         CheckedObject::Job(job) => topics::can_judge_health(job.row, cluster.state.untraced().coverage()),
         CheckedObject::Row(key, row) if row.service().is_some() && cluster.state.is_partial() => {
             let job = job_key(&key.namespace, &cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().job_id);

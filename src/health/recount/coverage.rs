@@ -5,12 +5,13 @@ use std::cmp::Reverse;
 use foldhash::{HashMap, HashSet};
 
 use crate::fsm::id::Id;
-use crate::fsm::row::Job;
+use crate::fsm::row::{Alloc, Job};
 use crate::health::HealthRecord;
 use crate::health::counts::{AllocPhase, Slot};
 use crate::health::fit::NodeNeed;
 use crate::health::nodes::TrackedNode;
 use crate::model::needs::GroupNeeds;
+use crate::model::statuses::HasAllocStatus;
 
 /// A node, and a group by its position in the job.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -74,6 +75,28 @@ impl HealthRecord {
             }
         }
         has_changed
+    }
+
+    /// Lets an allocation stand in for its node, if the evidence lacks that.
+    pub(super) fn cover_unknown_node(&mut self, job: &Job, alloc: &Alloc) {
+        let (node, now) = (&alloc.node_id, self.now);
+        let Some(needs) = self.job(&job.key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group)) else {
+            return;
+        };
+        if self.nodes.contains_key(node)
+            || alloc.client_status().is_out_of_contact()
+            || alloc.is_server_terminal()
+            || !self.has_chosen(job, needs, node)
+        {
+            return;
+        }
+        let works = self.slot_of(job, needs, node).is_some_and(|slot| slot.count.working > 0);
+        for group in self.job_mut(&job.key).allocs.groups.iter_mut().filter(|group| group.name == alloc.task_group) {
+            group.nodes.insert(node.clone());
+            if !works {
+                group.lacking.entry(node.clone()).or_insert(now);
+            }
+        }
     }
 
     fn slot_of(&self, job: &Job, needs: &GroupNeeds, node: &Id) -> Option<&Slot> {
