@@ -127,6 +127,12 @@ impl<'s> KnownState<'s> {
         self.note_unless(self.has_all_of(table, key), table);
     }
 
+    /// Says that the caller's result depends on each job that matters to it, and whose details were not read.
+    pub fn depend_on_unread(&self, matters: impl Fn(&Job) -> bool) {
+        let unread = self.state.coverage().into_iter().flat_map(|coverage| &coverage.of(TableName::Allocs).unread_jobs);
+        self.note_unless(!unread.filter_map(|key| self.state.job(key)).any(|job| matters(job)), TableName::Jobs);
+    }
+
     fn by_key<T>(&self, table: TableName, key: &JobKey, row: Option<T>) -> Option<T> {
         self.note_unless(row.is_some() || self.has_all_of(table, key), table);
         row

@@ -18,6 +18,7 @@ use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
 use crate::model::JobModel;
 use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
+use crate::model::statuses::HasJobType;
 use crate::rows::Row;
 
 /// Proposes an act for each service that bears on the symptom. `spec` is the version of the job that has it.
@@ -28,6 +29,12 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
     let mut candidates = Vec::new();
     // Before a task runs, only its templates use a service.
     for need in services_needed(tasks).iter().filter(|need| need.is_watched || symptom.kind != TroubleKind::Start) {
+        if job.cluster.health.graph.providers(need).is_empty() {
+            let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
+            job.cluster.state.depend_on_unread(|other| {
+                other.job_type().is_long_running() && (is_in_consul || other.key.namespace == job.row.key.namespace)
+            });
+        }
         match of_outage(job, need, symptom, search) {
             Some(candidate) => candidates.push(candidate),
             None => candidates.extend(of_updates(job, need, symptom)),
