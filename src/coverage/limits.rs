@@ -6,9 +6,12 @@ use serde::Serialize;
 
 use super::topics::{self, CheckTopic};
 use crate::error::Error;
-use crate::evidence::coverage::{CoverageRow, CoveredRows, PartialSource, StaleRead, StateCoverage, TableCoverage};
+use crate::evidence::coverage::{
+    CoverageRow, CoveredRows, FederatedRegions, PartialSource, StaleRead, StateCoverage, TableCoverage,
+};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, JobType};
 use crate::types::JobKey;
 use crate::words::{capitalized, counted, first_few, joined, time_span};
 
@@ -103,8 +106,8 @@ impl CoverageLimits {
             let jobs = counted(changed, "job");
             format!("was taken while {jobs} changed, so the counts of those allocations were not checked")
         });
-        let unread = needed.iter().flat_map(|table| &coverage.of(*table).unread_jobs);
-        let unread = Vec::from_iter(unread.filter(|job| scope.includes(job)).map(ToString::to_string));
+        let unread = BTreeSet::from_iter(needed.iter().flat_map(|table| &coverage.of(*table).unread_jobs));
+        let unread = Vec::from_iter(unread.into_iter().filter(|job| scope.includes(job)).map(ToString::to_string));
         let of_unread = (!unread.is_empty()).then(|| format!("lacks the details of {}", first_few(&unread)));
         let of_namespaces = namespaces.as_ref().map(|gap| gap.clause(coverage.source));
         let clauses = [gaps.clause(coverage), of_namespaces, of_unread, torn];
@@ -126,6 +129,21 @@ impl CoverageLimits {
         if let Some(advice) = rights_in_words(&missing_rights) {
             text = with_sentence(text, &format!("To see more, {advice}."));
         }
+        if let Some(job) = scope.job().and_then(|key| state.job(key))
+            && job.job_type() == JobType::System
+            && !job.stop
+            && topics::lacks_only_nodes(job, Some(coverage))
+        {
+            let running = state.allocs_of(&job.key).filter(|alloc| alloc.client_status() == ClientStatus::Running);
+            let running = counted(running.count(), "running allocation");
+            text = with_sentence(format!("The job has {running}, and how many nodes should run it is unknown."), &text);
+        }
+        if let (Some(regions), None) = (&coverage.regions, scope.job()) {
+            text = with_sentence(text, &format!("{}.", capitalized(&regions_in_words(regions))));
+        }
+        if let Some(servers) = &coverage.servers {
+            text = with_sentence(format!("{}.", capitalized(servers)), &text);
+        }
         if let Some(stale) = coverage.stale {
             text = with_sentence(format!("{}.", capitalized(&stale_read_in_words(stale))), &text);
         }
@@ -139,11 +157,7 @@ impl CoverageLimits {
         Some(CoverageLimits {
             source: coverage.source,
             answered,
-            tables: needed
-                .into_iter()
-                .filter(|table| !coverage.of(*table).is_whole())
-                .map(|t| coverage.row(t))
-                .collect(),
+            tables: needed.into_iter().filter_map(|table| row_unless_whole(coverage, table, scope)).collect(),
             unchecked: gaps.topics.iter().map(|topic| topic.name).collect(),
             is_complete: answered && changed == 0 && namespaces.as_ref().is_none_or(|gap| gap.list.has_all_rows()),
             other_namespaces: namespaces.map(|gap| gap.others).unwrap_or_default(),
@@ -190,6 +204,21 @@ impl CoverageLimits {
 
     pub(crate) fn is_unchecked(&self, topic: &CheckTopic) -> bool {
         self.unchecked.contains(&topic.name)
+    }
+}
+
+/// The row leaves out the unread jobs that the question is not about.
+fn row_unless_whole(coverage: &StateCoverage, table: TableName, scope: QuestionScope<'_>) -> Option<CoverageRow> {
+    let mut row = coverage.row(table);
+    row.coverage.unread_jobs.retain(|job| scope.includes(job));
+    (!row.coverage.is_whole()).then_some(row)
+}
+
+pub(crate) fn regions_in_words(regions: &FederatedRegions) -> String {
+    let others = Vec::from_iter(regions.all.iter().filter(|name| regions.read.as_ref() != Some(name)).cloned());
+    match &regions.read {
+        Some(read) => format!("only the region {read} was read; set NOMAD_REGION to read {}", others.join(" or ")),
+        None => format!("only one of the regions {} was read; set NOMAD_REGION to choose it", joined(&others)),
     }
 }
 
@@ -344,7 +373,9 @@ pub(crate) fn of_unknown_name(complaint: String, tables: &[TableName], coverage:
     match lack_in_words(coverage, &lacking, topics::noun) {
         Some(lack) => {
             let separator = if complaint.ends_with('?') { " Also," } else { ";" };
-            Error::OutOfEvidence(format!("{complaint}{separator} this {} {lack}", coverage.source))
+            let rights = lacking.iter().filter_map(|table| coverage.of(*table).missing_right.clone());
+            let advice = rights_in_words(&rights.collect()).map(|advice| format!("; {advice}")).unwrap_or_default();
+            Error::OutOfEvidence(format!("{complaint}{separator} this {} {lack}{advice}", coverage.source))
         }
         None => Error::Usage(complaint),
     }

@@ -12,4 +12,4 @@ pub(crate) use known::{KnownState, TableSet, Traced};
 pub(crate) use limits::of_unknown_name;
 pub use limits::{CoverageLimits, QuestionScope, has_rows, main_lack_in_words, tables_in_words};
 #[cfg(feature = "live")]
-pub(crate) use limits::{namespaces_in_words, stale_read_in_words};
+pub(crate) use limits::{namespaces_in_words, regions_in_words, stale_read_in_words};

@@ -60,8 +60,10 @@ impl Doctor<'_> {
             limits.answered =
                 is_readable && limits.stale.is_none() && audit.nothing_checked.is_none() && gap < CheckGap::OwnSymptoms;
             report.complete = limits.answered && gap == CheckGap::None;
-            for (reason, allocs) in self.tracker.health.live_checks.iter().flat_map(|checks| checks.unread_counts()) {
-                limits.add_unread_checks(allocs, &reason.sentence(allocs));
+            if let Some(checks) = &self.tracker.health.live_checks {
+                for (reason, allocs) in checks.unread_counts() {
+                    limits.add_unread_checks(allocs, &reason.sentence(allocs, &checks.silent_nodes));
+                }
             }
             if let Some(sentence) = self.checks_in_grace(&report, state, scope) {
                 limits.add_sentence(&sentence);

@@ -2,7 +2,7 @@
 
 #![cfg_attr(not(feature = "live"), allow(dead_code, reason = "only the reader of a cluster makes results"))]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use foldhash::HashMap;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fsm::id::Id;
 use crate::types::JobKey;
-use crate::words::counted;
+use crate::words::{counted, first_few};
 
 /// The clients are asked for the checks of at most this many allocations, because each takes a request.
 pub const MOST_CHECKED_ALLOCS: usize = 500;
@@ -121,7 +121,7 @@ impl UnreadChecks {
         self >= UnreadChecks::SilentConsul
     }
 
-    pub fn sentence(self, allocs: usize) -> String {
+    pub fn sentence(self, allocs: usize, silent_nodes: &BTreeSet<String>) -> String {
         const OUT_OF_SIGHT: &str = "its token may lack the right to read a service or a node, or a service may be in \
                                     another datacenter or Consul namespace";
         let reason = match self {
@@ -141,9 +141,17 @@ impl UnreadChecks {
             }
             UnreadChecks::Refused => "Nomad answers the request for them with an error".to_owned(),
             UnreadChecks::SilentConsul => "Consul does not answer".to_owned(),
-            UnreadChecks::SilentClient => "a client does not answer".to_owned(),
+            UnreadChecks::SilentClient => silence_in_words(silent_nodes),
         };
         format!("The health checks of {} are unknown, because {reason}.", counted(allocs, "allocation"))
+    }
+}
+
+pub(crate) fn silence_in_words(nodes: &BTreeSet<String>) -> String {
+    match Vec::from_iter(nodes.iter().cloned()).as_slice() {
+        [] => "a client does not answer".to_owned(),
+        [node] => format!("the client on node {node} does not answer"),
+        several => format!("the clients on the nodes {} do not answer", first_few(several)),
     }
 }
 
@@ -203,6 +211,8 @@ pub struct LiveChecks {
     allocs: HashMap<Id, AllocChecks>,
     /// How many allocations of each job lack results, by reason.
     unread: HashMap<JobKey, BTreeMap<UnreadChecks, usize>>,
+    /// The names of the nodes whose clients were asked, and did not answer.
+    pub(crate) silent_nodes: BTreeSet<String>,
 }
 
 impl LiveChecks {

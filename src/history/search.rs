@@ -256,6 +256,11 @@ impl<'t> Search<'t> {
         }
     }
 
+    #[cfg(feature = "live")]
+    pub fn has_match(&self) -> bool {
+        !self.found.is_empty()
+    }
+
     pub fn has_whole_match(&self) -> bool {
         self.found.contains_key(&Fit::Whole)
     }
@@ -279,7 +284,7 @@ impl<'t> Search<'t> {
     }
 
     /// Returns the tables in which somebody who has typed the text would expect it.
-    fn likely_tables(&self) -> Vec<TableName> {
+    pub fn likely_tables(&self) -> Vec<TableName> {
         let prefix = self.text.split_once(':').map_or("", |(prefix, _)| prefix);
         let is_id = self.text.len() >= 4 && self.text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
         match ObjectKind::ALL.iter().find(|kind| kind.prefix() == prefix) {

@@ -19,6 +19,7 @@ use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
 use crate::fsm::table::TableName;
+use crate::model::outline::GroupOutline;
 use crate::model::statuses::DesiredStatus;
 use crate::types::JobKey;
 
@@ -50,6 +51,8 @@ struct AllocContext<'l> {
     jobs_created: HashMap<JobKey, u64>,
     deployments: HashMap<JobKey, Vec<&'l ListedDeployment>>,
     predecessors: HashMap<&'l str, &'l str>,
+    /// Some jobs were not read, so only their allocations show how much room they take.
+    has_outlines: bool,
 }
 
 impl<'l> AllocContext<'l> {
@@ -61,6 +64,7 @@ impl<'l> AllocContext<'l> {
             .for_each(|deployment| deployments.entry(deployment.job()).or_default().push(deployment));
         AllocContext {
             specs,
+            has_outlines: !lists.unread.is_empty(),
             jobs_created: lists.jobs.iter().map(|job| (job.key(), job.create_index)).collect(),
             deployments,
             predecessors: lists.allocs.iter().map(|alloc| (&*alloc.next_allocation, &*alloc.id)).collect(),
@@ -92,9 +96,9 @@ impl<'l> AllocContext<'l> {
     }
 
     /// Returns the allocations that are to be read one by one.
-    fn choose(&self, allocs: &'l [ListedRow<ListedAlloc>], purpose: &LivePurpose) -> Vec<&'l ListedAlloc> {
+    fn choose(&self, lists: &'l JobLists, purpose: &LivePurpose) -> Vec<&'l ListedAlloc> {
         let (mut chosen, mut lost_versions, mut of_job) = (Vec::new(), HashSet::new(), HashMap::new());
-        for alloc in allocs {
+        for alloc in lists.allocs.iter().filter(|alloc| !lists.unread.contains(&alloc.job())) {
             let is_older = self.job_created(alloc).is_none();
             let lacks_spec = self.spec(alloc).is_none()
                 && if is_older { purpose.needs_specifications() } else { self.specs.in_use.contains_key(&alloc.job()) };
@@ -120,7 +124,7 @@ impl<'l> AllocContext<'l> {
     }
 
     /// Returns the fields that a stub lacks, as far as other rows show them.
-    fn inferred_fields(&self, alloc: &ListedAlloc, spec: Option<&VersionSpec>) -> serde_json::Value {
+    fn inferred_fields(&self, alloc: &ListedRow<ListedAlloc>, spec: Option<&VersionSpec>) -> serde_json::Value {
         let last_decision = match spec {
             _ if alloc.desired_status != DesiredStatus::Run => alloc.modify_index,
             Some(spec) => alloc.create_index.max(spec.job_modify_index),
@@ -134,6 +138,11 @@ impl<'l> AllocContext<'l> {
         if spec.is_none() {
             let created = self.job_created(alloc).unwrap_or(0);
             fields["Job"] = json!({"Type": alloc.job_type, "Version": alloc.job_version, "CreateIndex": created});
+            if self.has_outlines
+                && let Some((job, outline)) = fields["Job"].as_object_mut().zip(alloc.outline())
+            {
+                job.extend(GroupOutline::job_fields([&outline]));
+            }
         }
         fields
     }
@@ -142,16 +151,17 @@ impl<'l> AllocContext<'l> {
 /// Returns the running allocations whose checks the question needs.
 pub(super) fn add(
     plan: &ReadPlan<'_>,
-    lists: &mut JobLists,
+    lists: &JobLists,
     specs: &JobSpecs,
     now: Timestamp,
     state: &mut AnsweredState,
 ) -> Result<Vec<RunningAlloc>, LiveError> {
     let context = AllocContext::new(lists, specs);
-    let chosen = context.choose(&lists.allocs, plan.purpose);
+    let chosen = context.choose(lists, plan.purpose);
     let answers = plan.api.each("allocations", &chosen, |alloc| {
         let path = ApiPath::of("allocation", &alloc.id, "").in_namespace(&*alloc.namespace);
-        Ok(plan.tolerate(unless(plan.api.get::<ListedRow<WholeAlloc>>(&path), LiveError::is_missing))?.flatten())
+        let whole = plan.get_once::<ListedRow<WholeAlloc>>(&path, alloc.modify_index);
+        Ok(plan.tolerate(unless(whole, LiveError::is_missing))?.flatten())
     })?;
     let whole: HashMap<_, _> =
         chosen.iter().zip(answers).filter_map(|(alloc, whole)| Some((&*alloc.id, whole?))).collect();
@@ -161,7 +171,7 @@ pub(super) fn add(
             lost_specs.insert(context.spec_key(alloc), VersionSpec::of(&whole.job)?);
         }
     }
-    let (mut running, mut changed) = (Vec::new(), Vec::new());
+    let (mut running, mut changed) = (Vec::new(), lists.changed.clone());
     for alloc in &lists.allocs {
         let spec = context.spec(alloc).or_else(|| lost_specs.get(&context.spec_key(alloc)));
         if let Some(whole) = whole.get(&*alloc.id) {
@@ -178,12 +188,11 @@ pub(super) fn add(
         }
     }
     let stubs = whole.len() < lists.allocs.len() && *plan.purpose != LivePurpose::Diagnosis;
-    lists.changed.extend(changed);
-    if plan.purpose.needs(TableName::Allocs) {
+    if plan.purpose.needs(TableName::Allocs) && !lists.failed.contains(&TableName::Allocs) {
         let readable = plan.coverage_of(&plan.access.details, lists);
         state.coverage.set(TableName::Allocs, TableCoverage { stubs, unread_jobs: lists.unread.clone(), ..readable });
     }
-    let summaries = TableCoverage { changed_jobs: lists.changed.clone(), ..plan.coverage_of(&plan.access.jobs, lists) };
+    let summaries = TableCoverage { changed_jobs: changed, ..plan.coverage_of(&plan.access.jobs, lists) };
     state.coverage.set(TableName::JobSummaries, summaries);
     Ok(running)
 }

@@ -1,21 +1,20 @@
-//! Sends requests to Nomad and Consul: a few at once, each within limits, and stale ones if there is no leader.
+//! Sends requests to Nomad and Consul: each within limits, again if it fails, and stale ones if there is no leader.
 
 use std::cell::Cell;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufReader, Read};
 use std::ops::{Deref, Range};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use raftscope_client::connect::{MOST_CONNECTIONS, variable};
+use raftscope_client::connect::variable;
 use raftscope_client::consul::ConsulTransport;
 use raftscope_client::http::{escape, with_query};
 use raftscope_client::read_only::{ReadOnlyClient, Reply, ReplyLimits};
-use rayon::prelude::*;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, Deserializer, Error as _, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -23,6 +22,8 @@ use serde_json::value::RawValue;
 use super::ReadMode;
 use super::clients::SilentClients;
 use super::failure::{ApiOwner, FailedRequest, LiveError, RequestFailure};
+use super::retries::{RetryBudget, RetryPolicy};
+use super::traffic::{Throttle, each_together, locked};
 use crate::evidence::coverage::StaleRead;
 use crate::types::text::cut;
 
@@ -39,9 +40,6 @@ const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// The pauses before a request that got the status 429 is sent again.
-const PAUSES: [Duration; 3] = [seconds(1), seconds(2), seconds(4)];
-
 #[derive(Clone, Copy, Debug)]
 pub enum LiveProgress {
     /// `what` is a plural noun. `total` is 0 while it is unknown.
@@ -56,7 +54,7 @@ pub enum LiveProgress {
 pub type ProgressListener = Box<dyn Fn(LiveProgress) + Send + Sync>;
 
 /// The path and the query of a request, without `/v1/`.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct ApiPath(String);
 
 impl ApiPath {
@@ -115,6 +113,8 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for ListedRow<T> {
 pub(super) struct ApiEndpoint {
     client: ReadOnlyClient,
     owner: ApiOwner,
+    throttle: Throttle,
+    budget: Arc<Mutex<RetryBudget>>,
 }
 
 impl ApiEndpoint {
@@ -123,7 +123,12 @@ impl ApiEndpoint {
             ApiOwner::Nomad => ReadOnlyClient::of_nomad(),
             ApiOwner::Consul => ReadOnlyClient::of_consul(),
         };
-        Ok(ApiEndpoint { client: client.map_err(|error| LiveError::Settings(error.to_string()))?, owner })
+        let client = client.map_err(|error| LiveError::Settings(error.to_string()))?;
+        Ok(ApiEndpoint { client, owner, throttle: Throttle::default(), budget: Arc::default() })
+    }
+
+    pub fn sharing_budget_of(self, other: &ApiEndpoint) -> Self {
+        ApiEndpoint { budget: other.budget.clone(), ..self }
     }
 
     pub fn without_own_secrets(&self, text: &str) -> String {
@@ -137,21 +142,66 @@ impl ApiEndpoint {
             address: self.client.address().into(),
             path,
             failure,
+            was_reached: self.owner == ApiOwner::Nomad && locked(&self.budget).has_had_answer(),
         }))
     }
 
-    /// Returns a successful answer.
-    fn open(&self, path: &ApiPath, limits: ReplyLimits) -> Result<Reply, LiveError> {
-        let mut pauses = PAUSES.into_iter();
+    /// Sends a request until `read` has taken in a successful answer, or until no retry is left.
+    fn fetch<T>(
+        &self,
+        path: &ApiPath,
+        limits: ReplyLimits,
+        policy: RetryPolicy,
+        read: impl Fn(Reply) -> Result<T, RequestFailure>,
+    ) -> Result<T, LiveError> {
+        let mut spent = Duration::ZERO;
+        let mut retries = 0;
         loop {
-            let reply = self.client.get(&path.0, limits);
-            let reply = reply.map_err(|error| self.error(path, RequestFailure::of_connection(&error)))?;
-            match (reply.status, pauses.next()) {
-                (200..300, _) => return Ok(reply),
-                (300..400, _) => return Err(self.error(path, RequestFailure::Redirected)),
-                (429, Some(pause)) => std::thread::sleep(pause),
-                _ => return Err(self.error(path, self.refusal(reply))),
+            let permit = self.throttle.acquire();
+            if locked(&self.budget).is_given_up() {
+                return Err(LiveError::GivenUp);
             }
+            std::thread::sleep(permit.spacing);
+            let start = Instant::now();
+            let error = match self.open(path, limits).and_then(&read) {
+                Ok(answer) => {
+                    permit.note_success();
+                    locked(&self.budget).note_success();
+                    return Ok(answer);
+                }
+                Err(failure) => self.error(path, failure),
+            };
+            spent += start.elapsed();
+            // A silent client says nothing about the load on the servers.
+            let is_of_server = policy != RetryPolicy::Forwarded;
+            if error.is_overload() || (is_of_server && error.is_timeout()) {
+                permit.note_overload();
+            }
+            drop(permit);
+            let mut budget = locked(&self.budget);
+            if is_of_server && error.may_pass() {
+                budget.note_failure(error.is_timeout(), Instant::now());
+            }
+            let is_address_wrong =
+                !budget.has_had_answer() && matches!(error.failure(), Some(RequestFailure::Unreachable(_)));
+            let Some(pause) = policy.pause_after(&error, retries) else { return Err(error) };
+            // The time allows for a second attempt after a timeout, but not for a third.
+            if is_address_wrong || spent > limits.head * 3 / 2 || !budget.take_retry() {
+                return Err(error);
+            }
+            drop(budget);
+            std::thread::sleep(pause);
+            retries += 1;
+        }
+    }
+
+    /// Returns a successful answer.
+    fn open(&self, path: &ApiPath, limits: ReplyLimits) -> Result<Reply, RequestFailure> {
+        let reply = self.client.get(&path.0, limits).map_err(|error| RequestFailure::of_connection(&error))?;
+        match reply.status {
+            200..300 => Ok(reply),
+            300..400 => Err(RequestFailure::Redirected),
+            _ => Err(self.refusal(reply)),
         }
     }
 
@@ -163,6 +213,7 @@ impl ApiEndpoint {
         let line = Vec::from_iter(text.split_whitespace()).join(" ");
         let text = match line.chars().next() {
             None => "it gives no reason".to_owned(),
+            Some('<') if reply.status >= 500 => "it sends an error page".to_owned(),
             Some('<') => "it sends a web page, perhaps a login page".to_owned(),
             Some(_) => cut(&line, 200).into_owned(),
         };
@@ -179,15 +230,24 @@ impl ConsulTransport for &ApiEndpoint {
 
     fn object<T: DeserializeOwned>(&self, path: &str) -> Result<T, LiveError> {
         let path = ApiPath(path.to_owned());
-        let body = BufReader::new(self.open(&path, ReplyLimits { head: OF_CONSUL.head, ..SMALL })?.body);
-        serde_json::from_reader(body).map_err(|error| self.error(&path, RequestFailure::of_json(error)))
+        self.fetch(&path, ReplyLimits { head: OF_CONSUL.head, ..SMALL }, RetryPolicy::Forwarded, object_of)
     }
 
     fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, LiveError> {
         let path = ApiPath(path.to_owned());
-        let rows = rows_of(self.open(&path, OF_CONSUL)?.body).map_err(|failure| self.error(&path, failure))?;
+        let rows = self.fetch(&path, OF_CONSUL, RetryPolicy::Forwarded, |reply| rows_of(reply.body))?;
         Ok(rows.into_iter().map(|row| row.fields).collect())
     }
+}
+
+fn bytes_of(mut reply: Reply) -> Result<Vec<u8>, RequestFailure> {
+    let mut body = Vec::new();
+    reply.body.read_to_end(&mut body).map_err(|error| RequestFailure::of_body(&error))?;
+    Ok(body)
+}
+
+fn object_of<T: DeserializeOwned>(reply: Reply) -> Result<T, RequestFailure> {
+    serde_json::from_slice(&bytes_of(reply)?).map_err(RequestFailure::of_json)
 }
 
 /// Reads a list as a stream, and stops at the first sign that it will not end.
@@ -262,6 +322,11 @@ pub(super) struct FirstAnswer {
     pub namespaces: Vec<ListedRow<NamedRow>>,
 }
 
+struct KeptAnswer {
+    revision: u64,
+    json: Arc<RawValue>,
+}
+
 pub(super) struct NomadApi {
     pub endpoint: ApiEndpoint,
     region: Option<String>,
@@ -269,14 +334,13 @@ pub(super) struct NomadApi {
     /// Once this is set, every request allows a stale answer.
     stale: OnceLock<StaleRead>,
     pub silent_clients: SilentClients,
-    workers: rayon::ThreadPool,
+    policy: RetryPolicy,
+    kept: Mutex<HashMap<ApiPath, KeptAnswer>>,
     progress: ProgressListener,
 }
 
 impl NomadApi {
     pub fn from_environment(mode: ReadMode, progress: ProgressListener) -> Result<Self, LiveError> {
-        let workers =
-            rayon::ThreadPoolBuilder::new().num_threads(MOST_CONNECTIONS).build().map_err(io::Error::other)?;
         let endpoint = ApiEndpoint::from_environment(ApiOwner::Nomad)?;
         Ok(NomadApi {
             endpoint,
@@ -284,13 +348,18 @@ impl NomadApi {
             may_be_stale: mode == ReadMode::Once,
             stale: OnceLock::new(),
             silent_clients: SilentClients::default(),
-            workers,
+            policy: if mode == ReadMode::Once { RetryPolicy::Patient } else { RetryPolicy::Polling },
+            kept: Mutex::default(),
             progress,
         })
     }
 
     pub fn address(&self) -> &str {
         self.endpoint.client.address()
+    }
+
+    pub fn region(&self) -> Option<&str> {
+        self.region.as_deref()
     }
 
     pub fn stale_read(&self) -> Option<StaleRead> {
@@ -304,17 +373,24 @@ impl NomadApi {
     /// Sends the first request. It allows a stale answer if it may, because a server without a leader would keep it waiting.
     pub fn greet(&self) -> Result<FirstAnswer, LiveError> {
         self.report(LiveProgress::Reading { what: "namespaces", done: 0, total: 0 });
-        let path = ApiPath::new("namespaces");
-        let reply = self.endpoint.open(&self.complete(&path, self.may_be_stale), SMALL)?;
-        if reply.header("X-Nomad-KnownLeader") == Some("false") {
-            if !self.may_be_stale {
-                return Err(LiveError::NoLeader);
+        let path = self.complete(&ApiPath::new("namespaces"), self.may_be_stale);
+        let first = self.endpoint.fetch(&path, SMALL, self.policy, |reply| {
+            if reply.header("X-Nomad-KnownLeader") == Some("false") {
+                self.note_stale(&reply);
             }
-            self.note_stale(&reply);
-        }
-        let time = reply.time().unwrap_or_else(Timestamp::now);
-        let namespaces = rows_of(reply.body).map_err(|failure| self.endpoint.error(&path, failure))?;
-        Ok(FirstAnswer { time, namespaces })
+            Ok(FirstAnswer { time: reply.time().unwrap_or_else(Timestamp::now), namespaces: rows_of(reply.body)? })
+        })?;
+        if self.stale.get().is_some() && !self.may_be_stale { Err(LiveError::NoLeader) } else { Ok(first) }
+    }
+
+    /// Reads an object before the first answer has shown whether there is a leader.
+    pub fn get_early<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
+        self.endpoint.fetch(&self.complete(path, self.may_be_stale), SMALL, self.policy, object_of)
+    }
+
+    /// Reads what only adds to a message, and so is not worth a long wait.
+    pub fn get_aside<T: DeserializeOwned>(&self, path: &ApiPath) -> Option<T> {
+        self.endpoint.fetch(&self.complete(path, self.may_be_stale), OF_CLIENT, RetryPolicy::Forwarded, object_of).ok()
     }
 
     fn complete(&self, path: &ApiPath, is_stale: bool) -> ApiPath {
@@ -329,27 +405,45 @@ impl NomadApi {
         self.stale.get_or_init(|| StaleRead { age_seconds });
     }
 
-    fn open(&self, path: &ApiPath, limits: ReplyLimits) -> Result<Reply, LiveError> {
-        match self.endpoint.open(&self.complete(path, self.stale.get().is_some()), limits) {
-            Err(error) if self.may_be_stale && error.says("No cluster leader") => {
-                self.endpoint.open(&self.complete(path, true), limits).inspect(|reply| self.note_stale(reply))
+    fn fetch<T>(
+        &self,
+        path: &ApiPath,
+        limits: ReplyLimits,
+        policy: RetryPolicy,
+        read: impl Fn(Reply) -> Result<T, RequestFailure>,
+    ) -> Result<T, LiveError> {
+        match self.endpoint.fetch(&self.complete(path, self.stale.get().is_some()), limits, policy, &read) {
+            Err(error) if self.may_be_stale && error.is_lack_of_leader() => {
+                self.endpoint.fetch(&self.complete(path, true), limits, policy, |reply| {
+                    // The election may have ended by now.
+                    if reply.header("X-Nomad-KnownLeader") != Some("true") {
+                        self.note_stale(&reply);
+                    }
+                    read(reply)
+                })
             }
             other => other,
         }
     }
 
-    fn bytes(&self, path: &ApiPath, limits: ReplyLimits) -> Result<Vec<u8>, LiveError> {
-        let mut body = Vec::new();
-        let read = self.open(path, limits)?.body.read_to_end(&mut body);
-        read.map(|_| body).map_err(|error| self.endpoint.error(path, RequestFailure::of_body(&error)))
-    }
-
-    fn parse<T: DeserializeOwned>(&self, path: &ApiPath, body: &[u8]) -> Result<T, LiveError> {
-        serde_json::from_slice(body).map_err(|error| self.endpoint.error(path, RequestFailure::of_json(error)))
-    }
-
     pub fn get<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
-        self.parse(path, &self.bytes(path, SMALL)?)
+        self.fetch(path, SMALL, self.policy, object_of)
+    }
+
+    /// Calls `get` unless the path has been read for this `revision`, which is the index that a list gives the object.
+    pub fn keeping<T: DeserializeOwned>(
+        &self,
+        path: &ApiPath,
+        revision: u64,
+        get: impl FnOnce() -> Result<Box<RawValue>, LiveError>,
+    ) -> Result<T, LiveError> {
+        let kept = locked(&self.kept).get(path).filter(|kept| kept.revision == revision).map(|kept| kept.json.clone());
+        let json = match kept {
+            Some(json) => json,
+            None => get()?.into(),
+        };
+        locked(&self.kept).insert(path.clone(), KeptAnswer { revision, json: json.clone() });
+        serde_json::from_str(json.get()).map_err(|error| self.endpoint.error(path, RequestFailure::of_json(error)))
     }
 
     /// Reads a whole list. Lists are never paged, because the pages of Nomad before 1.10.2 can repeat for ever.
@@ -359,19 +453,19 @@ impl NomadApi {
         path: &ApiPath,
     ) -> Result<Vec<ListedRow<T>>, LiveError> {
         self.report(LiveProgress::Reading { what, done: 0, total: 0 });
-        rows_of(self.open(path, LIST)?.body).map_err(|failure| self.endpoint.error(path, failure))
+        self.fetch(path, LIST, self.policy, |reply| rows_of(reply.body))
     }
 
     /// Reads something that the server has to fetch from a client.
     pub fn bytes_of_client(&self, path: &ApiPath) -> Result<Vec<u8>, LiveError> {
-        self.bytes(path, OF_CLIENT)
+        self.fetch(path, OF_CLIENT, RetryPolicy::Forwarded, bytes_of)
     }
 
     pub fn get_of_client<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
-        self.parse(path, &self.bytes_of_client(path)?)
+        self.keeping(path, 0, || self.fetch(path, OF_CLIENT, RetryPolicy::Forwarded, object_of))
     }
 
-    /// Runs `read` for each item, for a few at once, and stops at the first error.
+    /// Runs `read` for each item, for several at once, and stops at the first error.
     pub fn each<I: Sync, T: Send>(
         &self,
         what: &'static str,
@@ -394,7 +488,7 @@ impl NomadApi {
             self.report(LiveProgress::Reading { what, done: begun.fetch_add(1, Ordering::Relaxed), total: left.end });
             read(item)
         };
-        self.workers.install(|| items.par_iter().with_max_len(1).map(read).collect())
+        each_together(items, read)
     }
 }
 

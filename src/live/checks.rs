@@ -11,6 +11,7 @@ use super::api::{ApiPath, NomadApi};
 use super::clients::{ClientAnswer, ClientFailure};
 use super::failure::{LiveError, unless};
 use super::lists::{ListedAlloc, OfJob};
+use super::traffic::together;
 use super::{ReadPlan, consul};
 use crate::fsm::id::Id;
 use crate::health::live_checks::{
@@ -33,6 +34,7 @@ pub(super) struct RunningAlloc {
     job: JobKey,
     group: String,
     node: String,
+    node_name: String,
     declared: Arc<DeclaredChecks>,
 }
 
@@ -46,6 +48,7 @@ impl RunningAlloc {
             job: alloc.job(),
             group: alloc.task_group.clone(),
             node: alloc.node_id.clone(),
+            node_name: alloc.node_name.clone(),
             declared: declared.clone(),
         };
         let can_have_results = running.has_checks_in(ServiceRegistry::Nomad)
@@ -92,7 +95,8 @@ pub(super) fn read(
 ) -> Result<LiveChecks, LiveError> {
     let api = plan.api;
     let mut results: HashMap<&str, AllocChecks> = HashMap::new();
-    for (alloc, result) in of_clients(api, &allocs)?.into_iter().chain(consul::read(plan, &allocs, warnings)) {
+    let (own, in_consul) = together(|| of_clients(api, &allocs), || consul::read(plan, &allocs, warnings));
+    for (alloc, result) in own?.into_iter().chain(in_consul) {
         let known = results.entry(&alloc.id).or_default();
         known.reports.extend(result.reports);
         known.unread = known.unread.max(result.unread);
@@ -118,6 +122,8 @@ pub(super) fn read(
     let checked = allocs.iter().filter(|alloc| results.get(&*alloc.id).is_some_and(has_checks));
     let checked: HashSet<&JobKey> = checked.map(|alloc| &alloc.job).collect();
     let mut checks = LiveChecks::default();
+    let silent = allocs.iter().filter(|alloc| api.silent_clients.nodes().contains(&alloc.node));
+    checks.silent_nodes = silent.map(|alloc| shortened(&alloc.node_name)).collect();
     for alloc in allocs.iter().filter(|alloc| checked.contains(&alloc.job)) {
         if let Some(own) = results.remove(&*alloc.id) {
             checks.insert(Id::new(&alloc.id), &alloc.job, own);
@@ -149,7 +155,7 @@ fn of_clients<'a>(
     let asked = queue.into_iter().map(|(_, alloc)| alloc);
     let answers = api.ask_clients("checks of clients", asked, |alloc| alloc.node.clone(), ask)?;
     let reason = |failure| match failure {
-        ClientFailure::Silent => UnreadChecks::SilentClient,
+        ClientFailure::Silent | ClientFailure::Skipped => UnreadChecks::SilentClient,
         ClientFailure::OutOfTime => UnreadChecks::OverBudget,
         ClientFailure::Denied | ClientFailure::Gone | ClientFailure::Refused => UnreadChecks::Refused,
     };

@@ -1,6 +1,6 @@
 //! Asks clients through a server, without letting those that are frozen or slow hold up the answer.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -12,12 +12,12 @@ use crate::health::live_checks::TIME_FOR_CLIENTS;
 /// After this many clients have not answered, no further one is asked. That bounds the wait for a frozen rack.
 const MOST_SILENT_CLIENTS: usize = 4;
 
-/// The IDs of the nodes whose clients have not answered in time.
+/// The IDs of the nodes whose clients are silent.
 #[derive(Default)]
 pub(super) struct SilentClients(Mutex<HashSet<String>>);
 
 impl SilentClients {
-    fn nodes(&self) -> MutexGuard<'_, HashSet<String>> {
+    pub fn nodes(&self) -> MutexGuard<'_, HashSet<String>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -26,7 +26,10 @@ impl SilentClients {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ClientFailure {
     Denied,
+    /// It has not answered in time, or the servers have no connection to it.
     Silent,
+    /// It was not asked, because too many others were silent.
+    Skipped,
     /// The client no longer has the allocation or its file.
     Gone,
     Refused,
@@ -38,8 +41,8 @@ impl ClientFailure {
     fn of(error: &LiveError) -> Self {
         match error {
             _ if error.is_denied() => ClientFailure::Denied,
+            _ if error.is_timeout() || error.is_lack_of_path() => ClientFailure::Silent,
             _ if error.is_missing() => ClientFailure::Gone,
-            _ if error.is_timeout() || error.says("No path to node") => ClientFailure::Silent,
             _ => ClientFailure::Refused,
         }
     }
@@ -56,31 +59,38 @@ impl NomadApi {
         &self,
         what: &'static str,
         items: impl IntoIterator<Item = &'i I>,
-        node_of: impl Fn(&I) -> String,
+        node_of: impl Fn(&I) -> String + Sync,
         ask: impl Fn(&I) -> Result<T, LiveError> + Sync,
     ) -> Result<Vec<ClientAnswer<'i, I, T>>, LiveError> {
-        let mut by_node: BTreeMap<String, Vec<&I>> = BTreeMap::new();
-        items.into_iter().for_each(|item| by_node.entry(node_of(item)).or_default().push(item));
+        // One request shows whether a client answers, before it gets the others together.
+        let mut seen = HashSet::new();
+        let (first, rest): (Vec<&I>, Vec<&I>) = items.into_iter().partition(|item| seen.insert(node_of(item)));
         let timeouts = AtomicUsize::new(self.silent_clients.nodes().len().min(MOST_SILENT_CLIENTS - 1));
         let start = Instant::now();
         let answer = |node: &String, item: &I| {
-            if timeouts.load(Ordering::Relaxed) >= MOST_SILENT_CLIENTS || self.silent_clients.nodes().contains(node) {
+            if self.silent_clients.nodes().contains(node) {
                 return Err(ClientFailure::Silent);
+            }
+            if timeouts.load(Ordering::Relaxed) >= MOST_SILENT_CLIENTS {
+                return Err(ClientFailure::Skipped);
             }
             if start.elapsed() > TIME_FOR_CLIENTS {
                 return Err(ClientFailure::OutOfTime);
             }
             ask(item).map_err(|error| {
-                if error.is_timeout() {
-                    self.silent_clients.nodes().insert(node.clone());
+                let failure = ClientFailure::of(&error);
+                if failure == ClientFailure::Silent
+                    && self.silent_clients.nodes().insert(node.clone())
+                    && error.is_timeout()
+                {
                     timeouts.fetch_add(1, Ordering::Relaxed);
                 }
-                ClientFailure::of(&error)
+                failure
             })
         };
-        let answers = self.each(what, &Vec::from_iter(by_node), |(node, items)| {
-            Ok(Vec::from_iter(items.iter().map(|item| ClientAnswer { item: *item, result: answer(node, item) })))
-        })?;
-        Ok(answers.into_iter().flatten().collect())
+        let read = |item: &&'i I| Ok(ClientAnswer { item: *item, result: answer(&node_of(item), item) });
+        let mut answers = self.each(what, &first, read)?;
+        answers.extend(self.each(what, &rest, read)?);
+        Ok(answers)
     }
 }

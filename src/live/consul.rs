@@ -59,7 +59,7 @@ fn ask<'a>(
     allocs: &[&'a RunningAlloc],
     warnings: &mut Vec<String>,
 ) -> Result<Vec<(&'a RunningAlloc, AllocChecks)>, LiveError> {
-    let consul = ApiEndpoint::from_environment(ApiOwner::Consul)?;
+    let consul = ApiEndpoint::from_environment(ApiOwner::Consul)?.sharing_budget_of(&plan.api.endpoint);
     let options = ReadOptions { allows_stale: plan.mode == ReadMode::Once, searches_datacenters: true };
     let mut reader = ConsulReader::read(&consul, &Vec::from_iter(allocs.iter().map(|alloc| &*alloc.id)), options)?;
     let mut results = Vec::new();

@@ -30,9 +30,9 @@ struct CsiAnswers {
 }
 
 impl ReadPlan<'_> {
-    /// Returns true if the question is about one job, which neither asks for a CSI volume nor runs a plugin.
+    /// Returns true if the question is about one job, and no job that was read asks for a CSI volume or runs a plugin.
     pub(super) fn can_skip_csi(&self, specs: &JobSpecs) -> bool {
-        *self.purpose == LivePurpose::Diagnosis && self.extent.family.is_some() && specs.csi.is_empty()
+        *self.purpose == LivePurpose::Diagnosis && self.extent.job.is_some() && specs.csi.is_empty()
     }
 
     pub(super) fn csi_plugins(&self) -> Result<ReadTable, LiveError> {
@@ -47,7 +47,7 @@ impl ReadPlan<'_> {
 
     pub(super) fn csi_volumes(&self, lists: &JobLists, specs: &JobSpecs) -> Result<ReadTable, LiveError> {
         if self.can_skip_csi(specs) {
-            return Ok(ReadTable { rows: Vec::new(), coverage: self.coverage_of(&self.access.details, lists) });
+            return Ok(ReadTable { rows: Vec::new(), coverage: self.coverage_of_asked(&self.access.details, lists) });
         }
         // How much an unhealthy plugin matters depends on its volumes in all namespaces.
         let (namespace, covered) = if *self.purpose == LivePurpose::Diagnosis && self.rights.sees_all_namespaces() {
@@ -75,7 +75,7 @@ impl ReadPlan<'_> {
         if !self.access.details.covers(&volume.namespace) {
             return false;
         }
-        if self.extent.family.is_none() || *self.purpose != LivePurpose::Diagnosis {
+        if self.extent.family().is_none() || *self.purpose != LivePurpose::Diagnosis {
             return true;
         }
         specs.csi.iter().any(|(job, csi)| *job.namespace == *volume.namespace && csi.may_ask_for(&volume.id))

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use crate::health::Mark;
-use crate::health::graph::DependencyGraph;
+use crate::health::graph::{DependencyGraph, Provider};
 use crate::model::JobModel;
 use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
 use crate::types::JobKey;
@@ -16,17 +16,45 @@ pub(super) enum ProviderReach {
     AllNamespaces,
 }
 
+/// How many jobs are read to find the providers.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ProviderSearch {
+    #[default]
+    Off,
+    /// The search for a service ends with a provider that seems to work.
+    UntilFound,
+    /// A provider fails its checks, so another one could matter.
+    Exhaustive,
+}
+
 /// What the jobs that have been read offer and need.
 #[derive(Default)]
 pub(super) struct ReadDependencies {
     graph: DependencyGraph,
     needs: HashMap<JobKey, Vec<FacilityNeed>>,
+    pub static_ports: BTreeSet<i64>,
+    pub mounts_volumes: bool,
 }
 
 impl ReadDependencies {
     pub fn add(&mut self, key: JobKey, job: JobModel<'_>) {
         self.graph.declare(&key, &job.offers(), Mark::default());
         self.needs.insert(key, services_needed(job.tasks()));
+        self.static_ports.extend(job.groups().flat_map(|group| group.static_ports()));
+        self.mounts_volumes |= job.groups().any(|group| !group.volume_sources().is_empty());
+    }
+
+    pub fn providers_of(&self, need: &FacilityNeed) -> Vec<&Provider> {
+        self.graph.providers(need)
+    }
+
+    pub fn offered_by(&self, job: &JobKey) -> impl Iterator<Item = &Facility> + use<'_> {
+        self.graph.offered_by(job)
+    }
+
+    /// Returns what the job needs, and what its providers need in turn.
+    pub fn needs_behind(&self, job: &JobKey) -> Vec<&FacilityNeed> {
+        self.upstream_of(job).iter().chain([job]).filter_map(|job| self.needs.get(job)).flatten().collect()
     }
 
     pub fn upstream_of(&self, job: &JobKey) -> BTreeSet<JobKey> {
@@ -37,12 +65,12 @@ impl ReadDependencies {
             .collect()
     }
 
-    /// Returns `None` if none of these jobs names a service.
-    pub fn reach_of<'j>(&self, jobs: impl Iterator<Item = &'j JobKey>) -> Option<ProviderReach> {
+    /// Returns `None` if the job names no service.
+    pub fn reach_of(&self, job: &JobKey) -> Option<ProviderReach> {
         let reach = |need: &FacilityNeed| match need.facility {
             Facility::NomadService { .. } => ProviderReach::OwnNamespace,
             _ => ProviderReach::AllNamespaces,
         };
-        jobs.filter_map(|job| self.needs.get(job)).flatten().map(reach).max()
+        self.needs_behind(job).into_iter().map(reach).max()
     }
 }

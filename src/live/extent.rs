@@ -6,27 +6,34 @@ use raftscope_client::connect::variable;
 use serde::de::IgnoredAny;
 
 use super::api::{ApiPath, NomadApi};
-use super::dependencies::ProviderReach;
+use super::dependencies::{ProviderReach, ProviderSearch, ReadDependencies};
 use super::failure::{LiveError, unless};
 use super::jobs::JobSpecs;
-use super::lists::{JobLists, ListedJob};
+use super::lists::JobLists;
+use super::names::NamedJobs;
 use super::rights::{NamespaceRight, TokenRights};
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
+use crate::model::dependencies::FacilityNeed;
 use crate::types::{JobKey, suggest};
 use crate::words::first_few;
 
 /// In a cluster with at most this many jobs, any trouble of a job is reason enough to read the others.
 const SMALL_CLUSTER: usize = 300;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ReadExtent {
     /// `None` stands for all namespaces.
     pub namespace: Option<String>,
     /// The job that the question names.
     pub job: Option<JobKey>,
-    /// If this is set, only this job and its descendants are read.
-    pub family: Option<JobKey>,
+    /// The named job or its parent, which is read with all its descendants.
+    pub root: Option<JobKey>,
+    /// The lists of the other jobs are read too.
+    is_widened: bool,
+    /// The token may read the named job, but may not list the jobs beside it.
+    pub is_unlisted: bool,
+    pub search: ProviderSearch,
     /// The jobs that the named job depends on.
     providers: BTreeSet<JobKey>,
     /// How far the reading has been extended to find them.
@@ -38,15 +45,15 @@ impl ReadExtent {
         api: &NomadApi,
         rights: &TokenRights,
         name: Option<&str>,
+        named: &NamedJobs,
         mut namespace: Option<String>,
     ) -> Result<Self, Error> {
         if rights.namespaces.is_empty() && variable("NOMAD_TOKEN").is_none() {
             return Err(Error::Usage(format!("{} shows nothing without a token; set NOMAD_TOKEN", api.address())));
         }
-        let named = name.map(|name| jobs_named(api, rights, name, namespace.as_deref())).transpose()?;
-        let job = match (name, named.as_deref()) {
-            (_, Some([job])) => job.clone(),
-            (Some(name), Some(several @ [_, ..])) => {
+        let job = match (name, named.jobs.as_slice()) {
+            (_, [job]) => job,
+            (Some(name), several @ [_, ..]) => {
                 let names = first_few(&Vec::from_iter(several.iter().map(|job| job.key().to_string())));
                 return Err(Error::Usage(format!("`{name}` can mean several jobs: {names}; name one of them")));
             }
@@ -63,9 +70,25 @@ impl ReadExtent {
         // A name such as `shop/web` overrides the namespace of the environment.
         namespace = namespace.map(|_| job.namespace.clone());
         // A run is judged together with its parent and the other runs.
-        let root = if job.parent_id.is_empty() { &*job.id } else { root_of(&job.parent_id) };
-        let family = Some(JobKey::new(&*job.namespace, root));
-        Ok(ReadExtent { namespace, family, job: Some(job.key()), ..ReadExtent::default() })
+        let root = if job.parent_id.is_empty() || named.are_unlisted { &*job.id } else { root_of(&job.parent_id) };
+        let root = Some(JobKey::new(&*job.namespace, root));
+        Ok(ReadExtent {
+            namespace,
+            root,
+            is_unlisted: named.are_unlisted,
+            job: Some(job.key()),
+            ..ReadExtent::default()
+        })
+    }
+
+    /// Returns the root, if nothing but it and its descendants is read.
+    pub fn family(&self) -> Option<&JobKey> {
+        if self.is_widened { None } else { self.root.as_ref() }
+    }
+
+    /// Returns the root, if other jobs are read for its sake.
+    pub fn widened_root(&self) -> Option<&JobKey> {
+        if self.is_widened { self.root.as_ref() } else { None }
     }
 
     /// The namespace whose lists are read; `None` stands for all.
@@ -73,7 +96,7 @@ impl ReadExtent {
         match self.reach {
             Some(ProviderReach::AllNamespaces) => None,
             Some(ProviderReach::OwnNamespace) => self.job.as_ref().map(|job| &*job.namespace),
-            None => self.family.as_ref().map(|root| &*root.namespace).or(self.namespace.as_deref()),
+            None => self.family().map(|root| &*root.namespace).or(self.namespace.as_deref()),
         }
     }
 
@@ -82,38 +105,50 @@ impl ReadExtent {
         self.job.as_ref().is_none_or(|named| is_in_family(job, named)) || self.providers.contains(job)
     }
 
-    /// Extends the reading from one job to all, if the others can explain its trouble. It returns true if it did.
-    pub fn widen_for(&mut self, lists: &JobLists, api: &NomadApi) -> Result<bool, LiveError> {
-        let is_small = || {
-            let path = ApiPath::new("jobs").in_namespace(self.namespace.as_deref());
-            let page = api.list::<IgnoredAny>("jobs", &path.with("per_page", &(SMALL_CLUSTER + 1).to_string()))?;
-            Ok::<_, LiveError>(page.len() <= SMALL_CLUSTER)
-        };
-        let is_widened = self.family.is_some() && (lists.show_lack_of_room() || (lists.show_trouble() && is_small()?));
-        self.family.take_if(|_| is_widened);
-        Ok(is_widened)
+    pub fn is_cluster_small(&self, api: &NomadApi) -> bool {
+        let path = ApiPath::new("jobs").in_namespace(self.namespace.as_deref());
+        let path = path.with("per_page", &(SMALL_CLUSTER + 1).to_string());
+        api.keeping::<Vec<IgnoredAny>>(&path, 0, || api.get(&path)).is_ok_and(|page| page.len() <= SMALL_CLUSTER)
+    }
+
+    /// Returns an extent with the other jobs, if they can explain the trouble in the lists of the named one.
+    pub fn widened_for(&self, lists: &JobLists, api: &NomadApi) -> Option<Self> {
+        let is_wider = !lists.jobs_without_room().is_empty() || (lists.show_trouble() && self.is_cluster_small(api));
+        let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_trouble());
+        let search = if has_failures { ProviderSearch::UntilFound } else { ProviderSearch::Off };
+        is_wider.then(|| ReadExtent { is_widened: true, search, ..self.clone() })
+    }
+
+    /// Returns the needs whose providers are to be found.
+    pub fn sought_needs<'k>(&self, known: &'k ReadDependencies) -> Vec<&'k FacilityNeed> {
+        match &self.job {
+            Some(job) if self.search != ProviderSearch::Off => known.needs_behind(job),
+            _ => Vec::new(),
+        }
     }
 
     pub fn note_providers(&mut self, specs: &JobSpecs) {
-        if let Some((job, dependencies)) = self.job.as_ref().zip(specs.dependencies.as_ref()) {
-            self.providers = dependencies.upstream_of(job);
+        if let Some(known) = &specs.dependencies {
+            let providers = self.sought_needs(known).into_iter().flat_map(|need| known.providers_of(need));
+            self.providers = providers.map(|provider| provider.job.clone()).collect();
         }
     }
 
-    /// Extends the reading to the jobs that can provide the services behind the named one. Only the specifications show
-    /// which job provides a service that is down. It returns true if there is more to read.
-    pub fn widen_for_dependencies(&mut self, specs: &JobSpecs) -> bool {
-        let Some((job, dependencies)) = self.job.as_ref().zip(specs.dependencies.as_ref()) else { return false };
-        let reach = dependencies.reach_of(self.providers.iter().chain([job]));
-        let is_wider = match reach {
-            Some(ProviderReach::AllNamespaces) => self.listed_namespace().is_some(),
-            Some(ProviderReach::OwnNamespace) => self.family.is_some(),
-            None => false,
-        };
-        if is_wider {
-            (self.family, self.reach) = (None, reach);
-        }
-        is_wider
+    /// Returns an extent with more of the jobs that can provide the services behind the named one, if there are more.
+    /// `unsound` has the jobs that fail a health check.
+    pub fn widened_for_dependencies(&self, specs: &JobSpecs, unsound: &BTreeSet<JobKey>) -> Option<Self> {
+        let reach = specs.dependencies.as_ref()?.reach_of(self.job.as_ref()?)?;
+        let is_in_consul = reach == ProviderReach::AllNamespaces;
+        let is_in_doubt = is_in_consul && !self.providers.is_disjoint(unsound);
+        let search = if is_in_doubt { ProviderSearch::Exhaustive } else { ProviderSearch::UntilFound };
+        let needs_other_lists = !self.is_widened || (is_in_consul && self.listed_namespace().is_some());
+        let reach = if needs_other_lists { Some(reach) } else { self.reach };
+        (needs_other_lists || search > self.search).then(|| ReadExtent {
+            is_widened: true,
+            reach,
+            search: search.max(self.search),
+            ..self.clone()
+        })
     }
 }
 
@@ -127,28 +162,8 @@ pub(super) fn is_in_family(job: &JobKey, root: &JobKey) -> bool {
         && job.id.strip_prefix(&*root.id).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// Returns the jobs whose whole name this is, in any of its spellings: `web`, `shop/web`, `web@shop` or `job:web`.
-fn jobs_named(
-    api: &NomadApi,
-    rights: &TokenRights,
-    name: &str,
-    namespace: Option<&str>,
-) -> Result<Vec<ListedJob>, LiveError> {
-    let name = name.strip_prefix("job:").unwrap_or(name);
-    let qualified = [name.split_once('/'), name.rsplit_once('@').map(|(id, namespace)| (namespace, id))];
-    let qualified = qualified.into_iter().flatten().filter(|(namespace, _)| rights.namespaces.contains(*namespace));
-    for (namespace, id) in qualified.map(|(namespace, id)| (Some(namespace), id)).chain([(namespace, name)]) {
-        let path = ApiPath::new("jobs").in_namespace(namespace).with("prefix", id);
-        let listed = unless(api.list::<ListedJob>("jobs", &path), LiveError::is_denied)?.unwrap_or_default();
-        let named = Vec::from_iter(listed.iter().filter(|job| job.id == id).map(|job| ListedJob::clone(job)));
-        if !named.is_empty() {
-            return Ok(named);
-        }
-    }
-    Ok(Vec::new())
-}
-
 /// Where the token may read jobs, within the namespaces that were asked for.
+#[derive(Clone)]
 pub(super) struct JobAccess {
     /// The coverage of the list of jobs, which has their summaries.
     pub jobs: TableCoverage,
@@ -157,9 +172,13 @@ pub(super) struct JobAccess {
 }
 
 impl JobAccess {
-    pub fn learn(api: &NomadApi, rights: &TokenRights, asked: Option<&str>) -> Result<Self, LiveError> {
-        let jobs = coverage_with(NamespaceRight::ListJobs, "jobs", api, rights, asked)?;
+    pub fn learn(api: &NomadApi, rights: &TokenRights, extent: &ReadExtent) -> Result<Self, LiveError> {
+        let asked = extent.listed_namespace();
         let mut details = coverage_with(NamespaceRight::ReadJob, "evaluations", api, rights, asked)?;
+        if extent.is_unlisted {
+            return Ok(JobAccess { jobs: details.clone(), details });
+        }
+        let jobs = coverage_with(NamespaceRight::ListJobs, "jobs", api, rights, asked)?;
         // The rows of a job are of no use without the job.
         if !jobs.has_all_rows() {
             let both = rights.namespaces.iter().filter(|namespace| jobs.covers(namespace) && details.covers(namespace));

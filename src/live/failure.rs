@@ -3,15 +3,19 @@
 use std::fmt;
 use std::io::{self, ErrorKind};
 
-use raftscope_client::read_only::is_timeout;
+use raftscope_client::certificates::advice_on;
+use raftscope_client::read_only::{is_connect_timeout, is_timeout};
 
 use crate::error::RoomError;
+use crate::types::text::cut;
 
 /// What went wrong with one request.
 #[derive(Debug)]
 pub(super) enum RequestFailure {
-    /// No connection was made, or the server sent nothing. The text is the system's reason.
+    /// No connection was made. The text is the system's reason.
     Unreachable(String),
+    /// The connection was closed before the answer began.
+    Dropped(String),
     TimedOut,
     /// The text is the first line of the server's answer, without our own secrets.
     Refused {
@@ -23,17 +27,27 @@ pub(super) enum RequestFailure {
     Foreign,
     Empty,
     Truncated,
+    /// The answer began, and then came too slowly.
+    Stalled,
     Endless,
 }
 
 impl RequestFailure {
     pub fn of_connection(error: &io::Error) -> Self {
-        if is_timeout(error) { RequestFailure::TimedOut } else { RequestFailure::Unreachable(error.to_string()) }
+        use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+        match error.kind() {
+            _ if is_timeout(error) && !is_connect_timeout(error) => RequestFailure::TimedOut,
+            BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof => {
+                RequestFailure::Dropped(error.to_string())
+            }
+            _ => RequestFailure::Unreachable(error.to_string()),
+        }
     }
 
     pub fn of_body(error: &io::Error) -> Self {
         match (error.kind(), RequestFailure::of_connection(error)) {
-            (ErrorKind::FileTooLarge, _) | (_, RequestFailure::TimedOut) => RequestFailure::Endless,
+            (ErrorKind::FileTooLarge, _) => RequestFailure::Endless,
+            (_, RequestFailure::TimedOut) => RequestFailure::Stalled,
             _ => RequestFailure::Truncated,
         }
     }
@@ -62,6 +76,8 @@ pub(super) struct FailedRequest {
     /// The path without its query.
     pub path: String,
     pub failure: RequestFailure,
+    /// Another request has had an answer, so the address is right.
+    pub was_reached: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -73,6 +89,10 @@ pub(super) enum LiveError {
     Settings(String),
     #[error("the cluster has no leader")]
     NoLeader,
+    #[error("the cluster has no leader, and without one it may refuse even a valid token, as it does now{servers}")]
+    UnverifiedToken { servers: String },
+    #[error("the rest was not read, because too many requests had failed")]
+    GivenUp,
     #[error("the job changed while it was read")]
     JobChanged,
     #[error("the answers of the cluster cannot be used: {0}")]
@@ -105,9 +125,9 @@ impl LiveError {
     /// Returns true if the same request may work a little later, as after an election or the restart of a server.
     pub fn may_pass(&self) -> bool {
         match self.failure() {
-            None => matches!(self, LiveError::NoLeader | LiveError::JobChanged),
+            None => matches!(self, LiveError::NoLeader | LiveError::JobChanged | LiveError::GivenUp),
             Some(RequestFailure::Refused { status, .. }) => {
-                [429, 500, 502, 503, 504].contains(status) && !self.is_denied() && !self.says("ACL token")
+                [408, 429, 500, 502, 503, 504].contains(status) && !self.is_denied() && !self.says("ACL token")
             }
             Some(RequestFailure::Redirected | RequestFailure::Foreign) => false,
             Some(_) => true,
@@ -115,7 +135,20 @@ impl LiveError {
     }
 
     pub fn is_timeout(&self) -> bool {
-        matches!(self.failure(), Some(RequestFailure::TimedOut | RequestFailure::Endless))
+        matches!(self.failure(), Some(RequestFailure::TimedOut | RequestFailure::Stalled | RequestFailure::Endless))
+    }
+
+    pub fn is_overload(&self) -> bool {
+        matches!(self.failure(), Some(RequestFailure::Refused { status: 429 | 503, .. }))
+    }
+
+    pub fn is_lack_of_leader(&self) -> bool {
+        self.says("No cluster leader")
+    }
+
+    /// Returns true if the servers have no connection to the client or the region in question.
+    pub fn is_lack_of_path(&self) -> bool {
+        self.says("No path to")
     }
 
     pub fn is_missing(&self) -> bool {
@@ -136,23 +169,46 @@ pub(super) fn unless<T>(
 
 impl fmt::Display for FailedRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let FailedRequest { owner, address, path, failure } = self;
+        let FailedRequest { owner, address, path, failure, was_reached } = self;
         let (name, prefix, address_variable, token_variable) = match owner {
             ApiOwner::Nomad => ("Nomad", "NOMAD", "NOMAD_ADDR", "NOMAD_TOKEN"),
             ApiOwner::Consul => ("Consul", "CONSUL", "CONSUL_HTTP_ADDR", "CONSUL_HTTP_TOKEN"),
         };
         let wrong_address = format!("{address_variable} must lead straight to {name}'s API");
+        if let RequestFailure::Unreachable(reason) = failure
+            && let Some(advice) = advice_on(reason, prefix)
+        {
+            let reason = reason.split(" {").next().unwrap_or_default();
+            return write!(f, "cannot connect to {address}: {advice} ({})", cut(reason, 200));
+        }
         match failure {
-            RequestFailure::Unreachable(reason) if address.starts_with("https:") => write!(
-                f,
-                "cannot connect to {address}: {reason}; check {address_variable}, and the certificates in \
+            RequestFailure::Unreachable(reason) | RequestFailure::Dropped(reason) if *was_reached => {
+                write!(f, "the connection to {address} failed for /v1/{path}: {reason}; try again")
+            }
+            RequestFailure::TimedOut if *was_reached => {
+                write!(f, "{address} did not answer /v1/{path} in time; its servers may be busy or electing a leader")
+            }
+            RequestFailure::Unreachable(reason) | RequestFailure::Dropped(reason) if address.starts_with("https:") => {
+                write!(
+                    f,
+                    "cannot connect to {address}: {reason}; check {address_variable}, and the certificates in \
                  {prefix}_CACERT, {prefix}_CLIENT_CERT and {prefix}_CLIENT_KEY"
-            ),
-            RequestFailure::Unreachable(reason) => {
+                )
+            }
+            RequestFailure::Unreachable(reason) | RequestFailure::Dropped(reason) => {
                 write!(f, "cannot connect to {address}: {reason}; check {address_variable}")
             }
             RequestFailure::TimedOut => {
                 write!(f, "{address} did not answer /v1/{path} in time; check {address_variable}, or try again")
+            }
+            RequestFailure::Refused { status: status @ 502..=504, text } => write!(
+                f,
+                "{address} is overloaded or cannot reach {name} for /v1/{path}: {text} (HTTP {status}); try again"
+            ),
+            RequestFailure::Refused { status: 500, text }
+                if ["leader", "failed to get conn", "no servers"].iter().any(|words| text.contains(words)) =>
+            {
+                write!(f, "{address} cannot reach a leader: {text}; the servers are down or electing one")
             }
             RequestFailure::Refused { status, text }
                 if [401, 403].contains(status) || text.contains("token") || text.contains("Permission denied") =>
@@ -187,7 +243,7 @@ impl fmt::Display for FailedRequest {
             RequestFailure::Empty | RequestFailure::Truncated => {
                 write!(f, "the answer of {address} to /v1/{path} is truncated; try again")
             }
-            RequestFailure::Endless => {
+            RequestFailure::Stalled | RequestFailure::Endless => {
                 write!(f, "the answer of {address} to /v1/{path} does not end: it is too long or too slow")
             }
         }

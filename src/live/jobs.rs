@@ -3,21 +3,26 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::api::{ApiPath, ListedRow};
+use super::choice::JobChoice;
 use super::dependencies::ReadDependencies;
 use super::failure::{LiveError, unless};
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
-use super::{LivePurpose, ReadMode, ReadPlan};
+use super::rights::NamespaceRight;
+use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
+use crate::fsm::state::fold;
 use crate::fsm::table::TableName;
 use crate::model::JobModel;
 use crate::model::checks::declared::DeclaredChecks;
 use crate::model::csi_use::CsiUse;
+use crate::model::outline::GroupOutline;
 use crate::model::statuses::{HasStatus, JobStatus};
 use crate::rows::Row;
 use crate::types::JobKey;
@@ -40,6 +45,8 @@ struct VersionFields {
     #[serde(rename = "ID")]
     id: String,
     version: u64,
+    #[serde(default)]
+    region: String,
     create_index: u64,
     job_modify_index: u64,
 }
@@ -75,11 +82,17 @@ pub(super) struct JobSpecs {
     pub csi: HashMap<JobKey, CsiUse>,
     /// `None` unless one job is diagnosed, for which others may be read.
     pub dependencies: Option<ReadDependencies>,
+    pub region: Option<String>,
 }
 
-type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedAlloc>>;
+type AllocsByJob<'l> = HashMap<JobKey, Vec<&'l ListedRow<ListedAlloc>>>;
 
-pub(super) fn add(plan: &ReadPlan<'_>, lists: &mut JobLists, state: &mut AnsweredState) -> Result<JobSpecs, LiveError> {
+pub(super) fn add(
+    plan: &ReadPlan<'_>,
+    lists: &mut JobLists,
+    now: Timestamp,
+    state: &mut AnsweredState,
+) -> Result<JobSpecs, LiveError> {
     let mut allocs = AllocsByJob::new();
     lists.allocs.iter().for_each(|alloc| allocs.entry(alloc.job()).or_default().push(alloc));
     let allocs_of = |job: &ListedJob| allocs.get(&job.key()).map_or(&[][..], Vec::as_slice);
@@ -92,48 +105,86 @@ pub(super) fn add(plan: &ReadPlan<'_>, lists: &mut JobLists, state: &mut Answere
     for job in lists.jobs.iter().filter(|job| job.job_summary.is_object()) {
         state.add(TableName::JobSummaries, &job.job_summary)?;
     }
+    let mut specs = JobSpecs { dependencies: plan.may_widen().then(ReadDependencies::default), ..JobSpecs::default() };
+    let mut changed = Vec::new();
+    let mut unread = BTreeSet::from_iter(detailed.iter().map(|job| job.key()));
+    let mut read_all = |jobs: &[&ListedRow<ListedJob>], specs: &mut JobSpecs| {
+        for (batch, done) in jobs.chunks(BATCH).zip((0..).step_by(BATCH)) {
+            let read = |job: &&ListedRow<ListedJob>| plan.tolerate(read_versions(plan, job));
+            for (job, versions) in batch.iter().zip(plan.api.each_of_more("jobs", batch, done..jobs.len(), read)?) {
+                let Some(versions) = versions else { continue };
+                unread.remove(&job.key());
+                if versions.is_empty() || versions.iter().any(|own| own.job_modify_index > job.job_modify_index) {
+                    changed.push(job.key());
+                }
+                if versions.is_empty() {
+                    specs.add_stub(job, Map::from_iter([("Stop".into(), true.into())]), state)?;
+                }
+                specs.add(job, &versions, allocs_of(job), state)?;
+            }
+        }
+        Ok::<_, LiveError>(())
+    };
+    if let Some(root) = plan.extent.widened_root() {
+        let mut choice = JobChoice { plan, lists, now, root, chosen: BTreeSet::new() };
+        loop {
+            let next = choice.next(&specs)?;
+            if next.is_empty() {
+                break;
+            }
+            read_all(&Vec::from_iter(detailed.iter().copied().filter(|job| next.contains(&job.key()))), &mut specs)?;
+        }
+    } else {
+        read_all(&detailed, &mut specs)?;
+    }
     for job in &stubs {
         let more = if skipped.contains(&job.key()) { fields_of_finished_run(job, allocs_of(job)) } else { Map::new() };
-        state.add_job_stub(serde_json::from_str(job.text())?, more)?;
+        specs.add_stub(job, more, state)?;
     }
-    let (mut specs, mut changed, mut unread) = (JobSpecs::default(), Vec::new(), BTreeSet::new());
-    if plan.extent.job.is_some() && *plan.purpose == LivePurpose::Diagnosis && plan.mode == ReadMode::Once {
-        specs.dependencies = Some(ReadDependencies::default());
-    }
-    for (batch, done) in detailed.chunks(BATCH).zip((0..).step_by(BATCH)) {
-        let read = |job: &&ListedRow<ListedJob>| plan.tolerate(read_versions(plan, job));
-        for (job, versions) in batch.iter().zip(plan.api.each_of_more("jobs", batch, done..detailed.len(), read)?) {
-            let Some(versions) = versions else {
-                unread.insert(job.key());
-                state.add_job_stub(serde_json::from_str(job.text())?, Map::new())?;
-                continue;
-            };
-            if versions.is_empty() || versions.iter().any(|version| version.job_modify_index > job.job_modify_index) {
-                changed.push(job.key());
-            }
-            if versions.is_empty() {
-                state
-                    .add_job_stub(serde_json::from_str(job.text())?, Map::from_iter([("Stop".into(), true.into())]))?;
-            }
-            specs.add(job, &versions, allocs_of(job), state)?;
-        }
+    for job in detailed.iter().filter(|job| unread.contains(&job.key())) {
+        let mut groups = HashSet::new();
+        let newest = allocs_of(job).iter().filter(|alloc| alloc.is_live() && groups.insert(&alloc.task_group));
+        specs.add_stub(
+            job,
+            GroupOutline::job_fields(&Vec::from_iter(newest.filter_map(|alloc| alloc.outline()))),
+            state,
+        )?;
     }
     // A diagnosis does not judge a job without its allocations, so the stubs need no mark there.
     let has_stubs = !stubs.is_empty() && *plan.purpose != LivePurpose::Diagnosis;
     lists.changed.extend(changed);
     lists.unread = unread;
-    let listed = plan.coverage_of(&plan.access.jobs, lists);
+    let mut listed = plan.coverage_of(&plan.access.jobs, lists);
+    // Only the list shows the runs of a parent.
+    if plan.extent.is_unlisted && lists.jobs.iter().any(|job| job.is_parent()) {
+        listed.whole_jobs.clear();
+        listed.missing_right = Some(NamespaceRight::ListJobs.name().to_owned());
+    }
     state.coverage.set(TableName::Jobs, TableCoverage { stubs: has_stubs, ..listed });
     if plan.purpose.needs_specifications() {
-        state.coverage.set(TableName::JobVersions, plan.coverage_of(&plan.access.details, lists));
+        let unread_jobs = lists.unread.iter().map(fold).collect();
+        state.coverage.set(
+            TableName::JobVersions,
+            TableCoverage { unread_jobs, ..plan.coverage_of(&plan.access.details, lists) },
+        );
     }
     Ok(specs)
+}
+
+/// Reads what will be needed after the lists of the named job, so that the answers are kept by then.
+pub(super) fn read_ahead(plan: &ReadPlan<'_>, job: &ListedJob) {
+    // A request that fails here is sent again, and reported, when its answer is needed.
+    let is_read = plan.access.details.covers(&job.namespace) && read_versions(plan, job).is_ok();
+    let mut groups = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::values);
+    if is_read && groups.any(|counts| counts["Failed"] != 0 || counts["Starting"] != 0) {
+        plan.extent.is_cluster_small(plan.api);
+    }
 }
 
 /// Returns no versions if the job has been purged since it was listed.
 fn read_versions(plan: &ReadPlan<'_>, job: &ListedJob) -> Result<Vec<ListedRow<VersionFields>>, LiveError> {
     let path = ApiPath::of("job", &job.id, "/versions").in_namespace(&*job.namespace);
-    let answer = unless(plan.api.get::<JobVersions>(&path), LiveError::is_missing)?;
+    let answer = unless(plan.get_once::<JobVersions>(&path, job.modify_index), LiveError::is_missing)?;
     let mut versions = answer.map(|answer| answer.versions).unwrap_or_default();
     // Jobs whose names differ only in case share their versions.
     versions.retain(|version| version.id == job.id && version.create_index == job.create_index);
@@ -141,11 +192,22 @@ fn read_versions(plan: &ReadPlan<'_>, job: &ListedJob) -> Result<Vec<ListedRow<V
 }
 
 impl JobSpecs {
+    fn add_stub(
+        &self,
+        job: &ListedRow<ListedJob>,
+        mut more: Map<String, Value>,
+        state: &mut AnsweredState,
+    ) -> Result<(), LiveError> {
+        // Suggested commands take their region from any job.
+        more.extend(self.region.as_deref().map(|region| ("Region".to_owned(), region.into())));
+        Ok(state.add_job_stub(serde_json::from_str(job.text())?, more)?)
+    }
+
     fn add(
         &mut self,
         job: &ListedJob,
         versions: &[ListedRow<VersionFields>],
-        allocs: &[&ListedAlloc],
+        allocs: &[&ListedRow<ListedAlloc>],
         state: &mut AnsweredState,
     ) -> Result<(), LiveError> {
         let in_use = self.in_use.entry(job.key()).or_default();
@@ -153,6 +215,7 @@ impl JobSpecs {
         let listed = versions.iter().filter(|version| version.job_modify_index <= job.job_modify_index);
         let newest = listed.max_by_key(|own| own.version).or(versions.iter().min_by_key(|own| own.version));
         let Some(newest) = newest else { return Ok(()) };
+        self.region.get_or_insert_with(|| newest.region.clone());
         for version in versions {
             if version.version <= newest.version {
                 state.add_text(TableName::JobVersions, version.text())?;
@@ -199,7 +262,7 @@ fn older_finished_runs(
 }
 
 /// Returns what the record of health needs to know of a run that has succeeded, beyond its stub.
-fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedAlloc]) -> Map<String, Value> {
+fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedRow<ListedAlloc>]) -> Map<String, Value> {
     let names = job.job_summary["Summary"].as_object().into_iter().flat_map(Map::keys);
     let groups = names.map(|name| {
         let slots =

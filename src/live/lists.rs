@@ -9,14 +9,17 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::api::{ApiPath, ListedRow};
 use super::extent::is_in_family;
-use super::failure::{LiveError, unless};
+use super::failure::LiveError;
+use super::names::unlisted_job;
+use super::services::ReadServices;
+use super::traffic::together;
 use super::{LivePurpose, ReadPlan};
 use crate::fsm::table::TableName;
 use crate::health::thresholds::RECENT_CHANGE;
+use crate::model::outline::GroupOutline;
 use crate::model::statuses::{
     ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasStatus, JobStatus, JobType, TaskStatus,
 };
@@ -55,12 +58,22 @@ pub(super) struct ListedJob {
     pub job_summary: Value,
     pub create_index: u64,
     pub job_modify_index: u64,
+    #[serde(default)]
+    pub submit_time: i64,
     pub modify_index: u64,
 }
 
 impl ListedJob {
     pub fn key(&self) -> JobKey {
         JobKey::new(&*self.namespace, &*self.id)
+    }
+
+    pub fn parent(&self) -> Option<JobKey> {
+        (!self.parent_id.is_empty()).then(|| JobKey::new(&*self.namespace, &*self.parent_id))
+    }
+
+    pub fn is_parent(&self) -> bool {
+        self.periodic || self.parameterized_job
     }
 }
 
@@ -103,6 +116,8 @@ pub(super) struct ListedAlloc {
     pub name: String,
     #[serde(rename = "NodeID")]
     pub node_id: String,
+    #[serde(default)]
+    pub node_name: String,
     pub task_group: String,
     #[serde(default)]
     pub job_type: String,
@@ -117,7 +132,7 @@ pub(super) struct ListedAlloc {
     task_states: Option<BTreeMap<String, ListedTask>>,
     pub modify_index: u64,
     #[serde(default)]
-    create_time: i64,
+    pub create_time: i64,
     pub modify_time: i64,
 }
 
@@ -133,6 +148,13 @@ struct ListedTask {
     state: Option<TaskStatus>,
     restarts: u64,
     failed: bool,
+}
+
+impl ListedRow<ListedAlloc> {
+    /// Returns `None` if the list lacks the resources.
+    pub fn outline(&self) -> Option<GroupOutline> {
+        serde_json::from_str(self.text()).ok()
+    }
 }
 
 impl ListedAlloc {
@@ -202,25 +224,19 @@ pub(super) struct ListedEval {
     #[serde(rename = "FailedTGAllocs")]
     failed_groups: Option<BTreeMap<String, IgnoredAny>>,
     create_index: u64,
+    #[serde(default)]
+    pub create_time: i64,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct NamespaceServices {
-    namespace: String,
-    services: Vec<ServiceName>,
-}
-
-#[derive(Deserialize)]
-struct ServiceName {
-    #[serde(rename = "ServiceName")]
-    name: String,
+impl ListedEval {
+    pub fn lacks_room(&self) -> bool {
+        self.status == EvalStatus::Blocked || self.failed_groups.as_ref().is_some_and(|groups| !groups.is_empty())
+    }
 }
 
 #[derive(Default)]
 pub(super) struct JobLists {
-    /// It is `None` if the cluster has refused to give some.
-    pub services: Option<Vec<Box<RawValue>>>,
+    pub services: ReadServices,
     pub jobs: Vec<ListedRow<ListedJob>>,
     pub evals: Vec<ListedRow<ListedEval>>,
     pub deployments: Vec<ListedRow<ListedDeployment>>,
@@ -228,14 +244,17 @@ pub(super) struct JobLists {
     pub allocs: Vec<ListedRow<ListedAlloc>>,
     /// The jobs whose summaries may be from another moment than their allocations.
     pub changed: BTreeSet<JobKey>,
-    /// The jobs whose versions the cluster has refused to give.
+    /// The jobs whose versions were not needed, or could not be read.
     pub unread: BTreeSet<JobKey>,
+    /// The tables whose lists could not be read.
+    pub failed: Vec<TableName>,
 }
 
 impl JobLists {
-    pub fn read(plan: &ReadPlan<'_>) -> Result<Self, LiveError> {
+    /// `jobs` is a list that has just been read, and has all jobs of the extent.
+    pub fn read(plan: &ReadPlan<'_>, mut jobs: Option<Vec<ListedRow<ListedJob>>>) -> Result<Self, LiveError> {
         for _ in 1..ATTEMPTS {
-            let lists = JobLists::read_once(plan)?;
+            let lists = JobLists::read_once(plan, jobs.take())?;
             // A parent with busy children may never stay the same.
             let is_childless =
                 |named: &JobKey| lists.jobs.iter().filter(|job| is_in_family(&job.key(), named)).count() == 1;
@@ -243,23 +262,71 @@ impl JobLists {
                 return Ok(lists);
             }
         }
-        JobLists::read_once(plan)
+        JobLists::read_once(plan, None)
     }
 
-    fn read_once(plan: &ReadPlan<'_>) -> Result<Self, LiveError> {
+    fn read_once(plan: &ReadPlan<'_>, jobs: Option<Vec<ListedRow<ListedJob>>>) -> Result<Self, LiveError> {
         if plan.access.jobs.is_missing() {
             return Ok(JobLists::default());
         }
-        let mut lists = JobLists { services: plan.services()?, jobs: plan.jobs()?, ..JobLists::default() };
-        lists.evals = plan.rows_of(&lists.jobs, TableName::Evals)?;
-        lists.deployments = plan.rows_of(&lists.jobs, TableName::Deployments)?;
-        lists.allocs = plan.rows_of(&lists.jobs, TableName::Allocs)?;
+        let mut lists = JobLists::default();
+        if plan.extent.root.is_some() {
+            let (services, read) = together(|| plan.services(), || lists.read_up_to_allocs(plan, jobs));
+            lists.services = read.and(services)?;
+        } else {
+            // All services take so long that many jobs would change between the lists.
+            lists.services = plan.services()?;
+            lists.read_up_to_allocs(plan, jobs)?;
+        }
+        lists.allocs = lists.rows(plan, TableName::Allocs)?;
         lists.allocs.sort_by(|a, b| (b.create_index, &a.id).cmp(&(a.create_index, &b.id)));
         if plan.purpose.needs(TableName::Allocs) && !plan.access.details.is_missing() {
-            lists.compare_with(&plan.jobs()?);
+            if let Some(later) = plan.tolerate(plan.jobs())? {
+                lists.compare_with(&later);
+            } else {
+                let known = BTreeSet::from_iter(lists.jobs.iter().map(|job| job.key()));
+                lists.retain_rows(|job| known.contains(&job));
+                lists.changed = known;
+            }
             lists.renew_outdated_evals(plan)?;
         }
         Ok(lists)
+    }
+
+    fn read_up_to_allocs(
+        &mut self,
+        plan: &ReadPlan<'_>,
+        jobs: Option<Vec<ListedRow<ListedJob>>>,
+    ) -> Result<(), LiveError> {
+        self.jobs = match jobs {
+            Some(jobs) => plan.within_extent(jobs),
+            None => plan.jobs()?,
+        };
+        self.evals = self.rows(plan, TableName::Evals)?;
+        self.deployments = self.rows(plan, TableName::Deployments)?;
+        Ok(())
+    }
+
+    fn rows<T: DeserializeOwned + OfJob + Send>(
+        &mut self,
+        plan: &ReadPlan<'_>,
+        table: TableName,
+    ) -> Result<Vec<ListedRow<T>>, LiveError> {
+        let answer = plan.rows_of(&self.jobs, table);
+        // The named job's own lists say more than a wider reading with a gap.
+        if plan.extent.widened_root().is_some() {
+            return answer;
+        }
+        let rows = plan.tolerate(answer)?;
+        self.failed.extend(rows.is_none().then_some(table));
+        Ok(rows.unwrap_or_default())
+    }
+
+    fn retain_rows(&mut self, keep: impl Fn(JobKey) -> bool) {
+        self.allocs.retain(|alloc| keep(alloc.job()));
+        self.evals.retain(|eval| keep(eval.job()));
+        self.deployments.retain(|deployment| keep(deployment.job()));
+        self.services.rows.retain(|service| keep(service.job()));
     }
 
     fn compare_with(&mut self, later: &[ListedRow<ListedJob>]) {
@@ -272,9 +339,7 @@ impl JobLists {
         };
         self.changed = self.jobs.iter().filter(has_changed).map(|job| job.key()).collect();
         // The remaining jobs are new, and their rows would look like those of a purged job.
-        self.allocs.retain(|alloc| !later.contains_key(&alloc.job()));
-        self.evals.retain(|eval| !later.contains_key(&eval.job()));
-        self.deployments.retain(|deployment| !later.contains_key(&deployment.job()));
+        self.retain_rows(|job| !later.contains_key(&job));
     }
 
     /// An evaluation that has placed an allocation since it was read would say that there is no room for that one.
@@ -295,21 +360,20 @@ impl JobLists {
         Ok(())
     }
 
-    /// Returns true if other jobs or the nodes must explain why allocations are missing.
-    pub fn show_lack_of_room(&self) -> bool {
-        let newest = self.evals.iter().max_by_key(|eval| eval.create_index);
-        newest.is_some_and(|eval| eval.failed_groups.as_ref().is_some_and(|groups| !groups.is_empty()))
-            || self.evals.iter().any(|eval| eval.status == EvalStatus::Blocked)
-            || self.allocs.iter().any(|alloc| !alloc.preempted_by_allocation.is_empty())
-            || self.have_system_job_without_node()
-    }
-
-    /// A system or sysbatch job that fits no node need not have a failed evaluation.
-    fn have_system_job_without_node(&self) -> bool {
+    /// Returns the jobs for which other jobs or the nodes must explain why allocations are missing.
+    pub fn jobs_without_room(&self) -> BTreeSet<JobKey> {
+        let mut evals = Vec::from_iter(&self.evals);
+        evals.sort_by_key(|eval| eval.create_index);
+        let newest: HashMap<_, _> = evals.into_iter().map(|eval| (eval.job(), eval)).collect();
+        let blocked = self.evals.iter().filter(|eval| eval.status == EvalStatus::Blocked);
+        let refused = newest.into_values().filter(|eval| eval.lacks_room()).chain(blocked).map(|eval| eval.job());
+        let preempted = self.allocs.iter().filter(|alloc| !alloc.preempted_by_allocation.is_empty());
+        // A system or sysbatch job that fits no node need not have a failed evaluation.
         let wanted = self.allocs.iter().filter(|alloc| alloc.desired_status == DesiredStatus::Run);
         let placed: HashSet<JobKey> = wanted.map(|alloc| alloc.job()).collect();
-        let mut runnable = self.jobs.iter().filter(|job| !job.stop && !job.periodic && !job.parameterized_job);
-        runnable.any(|job| job.kind.is_on_every_node() && !placed.contains(&job.key()))
+        let everywhere = self.jobs.iter().filter(|job| job.kind.is_on_every_node() && !job.stop && !job.is_parent());
+        let nowhere = everywhere.map(|job| job.key()).filter(|job| !placed.contains(job));
+        refused.chain(preempted.map(|alloc| alloc.job())).chain(nowhere).collect()
     }
 
     pub fn have_job_on_every_node(&self) -> bool {
@@ -345,17 +409,23 @@ fn path_of_rows(job: &JobKey, suffix: &'static str) -> ApiPath {
 
 impl ReadPlan<'_> {
     pub(super) fn is_listed(&self, job: &JobKey) -> bool {
-        self.extent.family.as_ref().is_none_or(|root| is_in_family(job, root))
+        self.extent.family().is_none_or(|root| is_in_family(job, root))
     }
 
     fn jobs(&self) -> Result<Vec<ListedRow<ListedJob>>, LiveError> {
         let mut path = ApiPath::new("jobs").in_namespace(self.extent.listed_namespace());
-        if let Some(root) = &self.extent.family {
+        if let Some(root) = self.extent.family() {
+            if self.extent.is_unlisted {
+                return Ok(Vec::from_iter(unlisted_job(self.api, root)?));
+            }
             path = path.with("prefix", &root.id);
         }
-        let mut jobs = self.api.list::<ListedJob>("jobs", &path)?;
+        Ok(self.within_extent(self.api.list("jobs", &path)?))
+    }
+
+    fn within_extent(&self, mut jobs: Vec<ListedRow<ListedJob>>) -> Vec<ListedRow<ListedJob>> {
         jobs.retain(|job| self.access.jobs.covers(&job.namespace) && self.is_listed(&job.key()));
-        Ok(jobs)
+        jobs
     }
 
     /// `table` is that of the evaluations, the deployments or the allocations.
@@ -372,7 +442,7 @@ impl ReadPlan<'_> {
             TableName::Deployments => ("deployments", "/deployments"),
             _ => ("allocations", "/allocations"),
         };
-        let mut rows = if self.extent.family.is_some() && jobs.len() <= FEW_JOBS {
+        let mut rows = if self.extent.family().is_some() && jobs.len() <= FEW_JOBS {
             let read = |job: &ListedRow<ListedJob>| self.api.list(list, &path_of_rows(&job.key(), of_job));
             self.api.each(list, jobs, read)?.into_iter().flatten().collect()
         } else {
@@ -386,31 +456,5 @@ impl ReadPlan<'_> {
         };
         rows.retain(|row| self.access.details.covers(&row.job().namespace) && self.is_listed(&row.job()));
         Ok(rows)
-    }
-
-    /// The list of services has only their names, so each is asked for by itself.
-    fn services(&self) -> Result<Option<Vec<Box<RawValue>>>, LiveError> {
-        if !self.purpose.needs(TableName::ServiceRegistrations) || self.access.details.is_missing() {
-            return Ok(Some(Vec::new()));
-        }
-        let paths = match &self.extent.family {
-            Some(root) => vec![ApiPath::of("job", &root.id, "/services").in_namespace(&*root.namespace)],
-            None => {
-                let path = ApiPath::new("services").in_namespace(self.extent.listed_namespace());
-                // Nomad has had services of its own since 1.3.
-                let listed = unless(self.api.list::<NamespaceServices>("services", &path), LiveError::is_missing)?;
-                let readable = listed.iter().flatten().filter(|listed| self.access.details.covers(&listed.namespace));
-                let paths = readable.flat_map(|listed| {
-                    let path = |name: &str| ApiPath::of("service", name, "").in_namespace(&*listed.namespace);
-                    Vec::from_iter(listed.services.iter().map(|service| path(&service.name)))
-                });
-                paths.collect()
-            }
-        };
-        let read = |path: &ApiPath| {
-            self.tolerate(unless(self.api.get::<Option<Vec<Box<RawValue>>>>(path), LiveError::is_missing))
-        };
-        let answers: Option<Vec<_>> = self.api.each("services", &paths, read)?.into_iter().collect();
-        Ok(answers.map(|answers| answers.into_iter().flatten().flatten().flatten().collect()))
     }
 }

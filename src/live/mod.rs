@@ -3,11 +3,11 @@
 //! The lists come first, and details only where they can change the answer. Each table then gets a coverage, which says
 //! what the token could read and what was asked for. Everything after that works as it does for a printed state.
 //!
-//! - `api.rs` sends the requests, and `failure.rs` says why one failed.
-//! - `rights.rs` learns what the token may read, and `extent.rs` decides which jobs the question needs, with
-//!   the help of `dependencies.rs`.
-//! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs` and `allocs.rs` add what those lack,
-//!   and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
+//! - `api.rs` sends the requests, `traffic.rs` paces them, `retries.rs` repeats them, and `failure.rs` says why one failed.
+//! - `rights.rs` learns what the token may read, `names.rs` what a name means, and `servers.rs` what is out of reach.
+//! - `extent.rs` decides which lists the question needs, and `choice.rs` which jobs, with the help of `dependencies.rs`.
+//! - `lists.rs` reads the lists of jobs and of their rows. `jobs.rs`, `launches.rs`, `services.rs` and `allocs.rs` add
+//!   what those lack, and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
 //! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`. `consul.rs` adds the checks that Consul runs.
 //! - `wait.rs` reads one job until the gate has a verdict on its deploy.
@@ -15,6 +15,7 @@
 mod allocs;
 mod api;
 mod checks;
+mod choice;
 mod clients;
 mod consul;
 mod csi;
@@ -24,38 +25,48 @@ mod failure;
 mod jobs;
 mod launches;
 mod lists;
+mod names;
 mod others;
 mod output;
+mod retries;
 mod rights;
+mod servers;
+mod services;
+mod traffic;
 mod wait;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use raftscope_client::connect::variable;
+use serde::de::DeserializeOwned;
 
-use crate::coverage::{namespaces_in_words, stale_read_in_words};
+use crate::coverage::{namespaces_in_words, regions_in_words, stale_read_in_words};
 use crate::doctor::LiveChecks;
 use crate::error::Error;
 use crate::evidence::Evidence;
 use crate::evidence::answers::AnsweredState;
-use crate::evidence::coverage::{CoveredRows, TableCoverage};
+use crate::evidence::coverage::{CoveredRows, FederatedRegions, TableCoverage};
+use crate::fsm::id::Id;
 use crate::fsm::state::fold;
 use crate::fsm::table::TableName;
 use crate::replay::notes::Notes;
 use crate::types::JobKey;
-use api::{ListedRow, NamedRow, NomadApi};
+use crate::words::counted;
+use api::{ApiPath, FirstAnswer, NomadApi};
 pub use api::{LiveProgress, ProgressListener};
 use extent::{JobAccess, ReadExtent};
-use failure::{LiveError, RequestFailure};
+use failure::LiveError;
 use jobs::JobSpecs;
-use lists::JobLists;
+use lists::{JobLists, OfJob};
+use names::{NameMeaning, NamedJobs, TypedName};
 use rights::TokenRights;
+use traffic::{locked, together};
 pub use wait::{DeployRequest, wait_for_deploy};
 
-/// If the cluster refuses more requests for details than this, the fault is not with single objects.
-const MOST_REFUSALS: usize = 5;
+/// Only this many failed requests get a warning of their own.
+const MOST_WARNINGS: usize = 5;
 
 /// What the rows are read for, which decides how many details are needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,6 +123,7 @@ enum ReadMode {
 }
 
 /// Everything that decides which rows are read.
+#[derive(Clone)]
 struct ReadPlan<'p> {
     api: &'p NomadApi,
     purpose: &'p LivePurpose,
@@ -119,8 +131,8 @@ struct ReadPlan<'p> {
     rights: &'p TokenRights,
     extent: ReadExtent,
     access: JobAccess,
-    /// The errors of the requests for details that the diagnosis does without.
-    refusals: Mutex<Vec<String>>,
+    /// The errors of the requests that the diagnosis does without.
+    failures: &'p Mutex<BTreeSet<String>>,
 }
 
 /// Everything that was read for one extent.
@@ -130,6 +142,9 @@ struct Reading {
     checks: LiveChecks,
     warnings: Vec<String>,
     extent_in_words: String,
+    extent: ReadExtent,
+    /// The jobs that fail a health check.
+    unsound: BTreeSet<JobKey>,
 }
 
 /// Reads the cluster that the environment names, as the `nomad` command would find it.
@@ -148,20 +163,22 @@ fn read_in_mode(
     mut notes: impl Notes,
 ) -> Result<(Evidence, LiveCluster), Error> {
     let api = NomadApi::from_environment(mode, progress)?;
-    let first = api.greet()?;
-    let rights = TokenRights::read(&api, first.namespaces.iter().map(|namespace| namespace.name.clone()).collect())?;
     let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
-    let extent = ReadExtent::find(&api, &rights, request.name, asked.filter(|namespace| namespace != "*"))?;
+    let asked = asked.filter(|namespace| namespace != "*");
+    let name = request.name.map(|text| TypedName { text, namespace: asked.as_deref() });
+    let Opening { first, rights, mut named, mut regions } = Opening::read(&api, name, mode)?;
+    let extent = ReadExtent::find(&api, &rights, request.name, &named, asked.clone())?;
     if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &extent.job) {
         let (doubt, advice) = if rights.sees_all_namespaces() {
             ("", "")
         } else {
-            (" that the token may list", ", and check that the token's policy has its namespace")
+            (" that the token may read", ", and check that the token's policy has its namespace")
         };
         let place = extent.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
         let name = name.strip_prefix("job:").unwrap_or(name);
+        let regions = servers::regions(&api).map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
         return Err(Error::Usage(format!(
-            "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}"
+            "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}{regions}"
         )));
     }
     if let Some((job, namespace)) = extent.job.as_ref().zip(request.namespace)
@@ -169,101 +186,194 @@ fn read_in_mode(
     {
         return Err(Error::Usage(format!("the job {job} is not in the namespace `{namespace}`")));
     }
-    let access = JobAccess::learn(&api, &rights, extent.listed_namespace())?;
-    let mut plan = ReadPlan {
-        api: &api,
-        purpose: &request.purpose,
-        mode,
-        rights: &rights,
-        extent,
-        access,
-        refusals: Mutex::default(),
-    };
-    let mut lists = JobLists::read(&plan)?;
-    let lists_show_failure = lists.show_present_failure(first.time);
-    if request.purpose == LivePurpose::Diagnosis && mode == ReadMode::Once && plan.extent.widen_for(&lists, &api)? {
-        plan.access = JobAccess::learn(&api, &rights, plan.extent.listed_namespace())?;
-        lists = JobLists::read(&plan)?;
-    }
-
-    let mut reading = plan.read_details(lists, first.time, &first.namespaces)?;
-    let is_failing = lists_show_failure || reading.checks.all().any(|(_, own)| own.unsound().next().is_some());
-    while is_failing && plan.extent.widen_for_dependencies(&reading.specs) {
-        let wider = JobAccess::learn(&api, &rights, plan.extent.listed_namespace()).and_then(|access| {
-            plan.access = access;
-            plan.read_details(JobLists::read(&plan)?, first.time, &first.namespaces)
-        });
-        match wider {
-            Ok(wider) => reading = wider,
-            Err(error) => {
-                reading.warnings.push(format!("cannot read the jobs that this one may depend on: {error}"));
-                break;
+    let access = JobAccess::learn(&api, &rights, &extent)?;
+    let failures = &Mutex::new(BTreeSet::from_iter(rights.warning.clone()));
+    let mut plan = ReadPlan { api: &api, purpose: &request.purpose, mode, rights: &rights, extent, access, failures };
+    if let (Some(name), None) = (request.name, &plan.extent.job) {
+        match plan.meaning_of(name) {
+            NameMeaning::Job(job) => {
+                named = TypedName { text: &job.to_string(), namespace: None }.among_listed(&api, &rights.namespaces)?;
+                plan = plan.with_extent(ReadExtent::find(&api, &rights, request.name, &named, asked)?)?;
             }
+            NameMeaning::Nothing(error) => {
+                api.report(LiveProgress::Done);
+                let doubts = [api.stale_read().map(stale_read_in_words), regions.as_ref().map(regions_in_words)];
+                doubts.into_iter().flatten().for_each(|doubt| notes.warn(doubt));
+                return Err(error);
+            }
+            NameMeaning::Undecided => {}
         }
     }
-    let Reading { mut state, checks, warnings, extent_in_words, .. } = reading;
+    let Reading { mut state, specs, checks, warnings, extent_in_words, extent, .. } = plan.read(named, &first)?;
+    state.coverage.stale = api.stale_read();
+    if state.coverage.stale.is_some() {
+        state.coverage.servers = servers::in_words(&api);
+    }
     api.report(LiveProgress::Done);
 
-    state.coverage.stale = api.stale_read();
     if let Some(stale) = state.coverage.stale {
         notes.warn(stale_read_in_words(stale));
     }
-    notes.note(format!("read {extent_in_words} from {}", api.address()));
-    warnings.into_iter().for_each(|warning| notes.warn(warning));
+    if let Some(regions) = &mut regions {
+        regions.read = regions.read.take().or(specs.region);
+    }
+    let of_regions = regions.as_ref().map(|all| format!("; {}", regions_in_words(all))).unwrap_or_default();
+    notes.note(format!("read {extent_in_words} from {}{of_regions}", api.address()));
+    state.coverage.regions = regions;
+    plan.failures_in_words().into_iter().chain(warnings).for_each(|warning| notes.warn(warning));
     let age = state.coverage.stale.and_then(|stale| stale.age_seconds).unwrap_or(0);
     let time = first.time.saturating_sub(SignedDuration::from_secs(age.into())).unwrap_or(first.time);
     let evidence = state.finish(api.address(), time).map_err(LiveError::from)?;
-    let ReadExtent { job, namespace, .. } = plan.extent;
+    let ReadExtent { job, namespace, .. } = extent;
     Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks) }))
 }
 
-impl ReadPlan<'_> {
-    fn read_details(
-        &mut self,
-        mut lists: JobLists,
-        now: Timestamp,
-        namespaces: &[ListedRow<NamedRow>],
-    ) -> Result<Reading, LiveError> {
-        let mut state = AnsweredState::default();
-        let specs = jobs::add(self, &mut lists, &mut state)?;
-        self.extent.note_providers(&specs);
-        let running = allocs::add(self, &mut lists, &specs, now, &mut state)?;
-        self.add_listed_rows(&lists, &mut state)?;
-        launches::add(self, &lists, &specs, now, &mut state)?;
-        let mut warnings = others::add(self, &lists, &specs, namespaces, &mut state)?;
-        let checks = match self.purpose {
-            LivePurpose::Diagnosis => checks::read(self, running, &mut warnings)?,
-            _ => LiveChecks::default(),
+/// What is known before the extent is.
+struct Opening {
+    first: FirstAnswer,
+    rights: TokenRights,
+    named: NamedJobs,
+    regions: Option<FederatedRegions>,
+}
+
+impl Opening {
+    fn read(api: &NomadApi, name: Option<TypedName<'_>>, mode: ReadMode) -> Result<Self, LiveError> {
+        let is_once = mode == ReadMode::Once;
+        let look_up = || {
+            let first =
+                api.greet().map_err(|error| if is_once { servers::explain_denial(api, error) } else { error })?;
+            let namespaces = BTreeSet::from_iter(first.namespaces.iter().map(|namespace| namespace.name.clone()));
+            let named = name.map(|name| name.among_listed(api, &namespaces)).transpose()?;
+            Ok::<_, LiveError>((first, namespaces, named.unwrap_or_default()))
         };
-        let refusals = std::mem::take(self.refusals.get_mut().unwrap_or_else(PoisonError::into_inner));
-        let warnings = [refusals, warnings].concat();
-        Ok(Reading { state, specs, checks, warnings, extent_in_words: self.extent_in_words() })
+        let regions = || if is_once { servers::regions(api) } else { None };
+        let (found, (rights, regions)) = together(look_up, || together(|| TokenRights::read(api), regions));
+        let (first, namespaces, mut named) = found?;
+        let mut rights = rights?;
+        rights.namespaces = namespaces;
+        if let Some(name) = name
+            && named.jobs.is_empty()
+        {
+            named = name.among_unlisted(api, &rights)?;
+        }
+        Ok(Opening { first, rights, named, regions })
+    }
+}
+
+impl ReadPlan<'_> {
+    fn with_extent(&self, extent: ReadExtent) -> Result<Self, LiveError> {
+        Ok(ReadPlan { access: JobAccess::learn(self.api, self.rights, &extent)?, extent, ..self.clone() })
     }
 
-    /// Returns `None` in place of a refusal to give one object, which must not hide the problems of all others. Nomad
+    /// Returns true if an answer with a gap is better than none.
+    fn is_tolerant(&self) -> bool {
+        *self.purpose == LivePurpose::Diagnosis && self.mode == ReadMode::Once
+    }
+
+    /// Returns true if other jobs may be read to explain the trouble of a named one.
+    fn may_widen(&self) -> bool {
+        self.is_tolerant() && self.extent.job.is_some() && !self.extent.is_unlisted
+    }
+
+    /// Reads an object that a wider reading would ask for again. `revision` is its index in a list, or 0.
+    fn get_once<T: DeserializeOwned>(&self, path: &ApiPath, revision: u64) -> Result<T, LiveError> {
+        if self.may_widen() { self.api.keeping(path, revision, || self.api.get(path)) } else { self.api.get(path) }
+    }
+
+    /// Reads the extent, and widens it for as long as other jobs can explain the trouble of a named one.
+    fn read(&self, named: NamedJobs, first: &FirstAnswer) -> Result<Reading, LiveError> {
+        let has_family = self.extent.job.is_some() && self.extent.job == self.extent.root;
+        let known = has_family.then_some(named.answer);
+        if !self.may_widen() {
+            return self.clone().read_details(JobLists::read(self, known)?, first);
+        }
+        let (lists, ()) =
+            together(|| JobLists::read(self, known), || named.jobs.iter().for_each(|job| jobs::read_ahead(self, job)));
+        let lists = lists?;
+        let lists_show_failure = lists.show_present_failure(first.time);
+        let wider = self.extent.widened_for(&lists, self.api);
+        let mut reading = match wider.and_then(|extent| self.read_wider(extent, first)) {
+            Some(reading) => reading,
+            None => self.clone().read_details(lists, first)?,
+        };
+        while (lists_show_failure || !reading.unsound.is_empty())
+            && let Some(extent) = reading.extent.widened_for_dependencies(&reading.specs, &reading.unsound)
+            && let Some(wider) = self.read_wider(extent, first)
+        {
+            reading = wider;
+        }
+        Ok(reading)
+    }
+
+    fn read_wider(&self, extent: ReadExtent, first: &FirstAnswer) -> Option<Reading> {
+        let wider = self.with_extent(extent).and_then(|plan| {
+            let lists = JobLists::read(&plan, None)?;
+            plan.read_details(lists, first)
+        });
+        if let Err(error) = &wider {
+            locked(self.failures).insert(format!("cannot read the jobs that this one may depend on: {error}"));
+        }
+        wider.ok()
+    }
+
+    fn read_details(mut self, mut lists: JobLists, first: &FirstAnswer) -> Result<Reading, LiveError> {
+        let mut state = AnsweredState::default();
+        let specs = jobs::add(&self, &mut lists, first.time, &mut state)?;
+        self.extent.note_providers(&specs);
+        let mut warnings = Vec::new();
+        let allocs_and_checks = || {
+            let running = allocs::add(&self, &lists, &specs, first.time, &mut state)?;
+            match self.purpose {
+                LivePurpose::Diagnosis => checks::read(&self, running, &mut warnings),
+                _ => Ok(LiveChecks::default()),
+            }
+        };
+        let (checks, tables) = together(allocs_and_checks, || others::read(&self, &lists, &specs, &first.namespaces));
+        let checks = checks?;
+        services::add(&self, &lists, &specs, &mut state)?;
+        self.add_listed_rows(&lists, &mut state)?;
+        launches::add(&self, &lists, &specs, first.time, &mut state)?;
+        warnings.extend(others::add(tables?, &mut state)?);
+        let is_unsound = |id: &str| checks.of(&Id::new(id)).is_some_and(|own| own.unsound().next().is_some());
+        let unsound = lists.allocs.iter().filter(|alloc| is_unsound(&alloc.id)).map(|alloc| alloc.job()).collect();
+        let extent_in_words = self.extent_in_words();
+        Ok(Reading { state, specs, checks, warnings, extent_in_words, extent: self.extent, unsound })
+    }
+
+    /// Returns `None` in place of a request that has failed for good, which must not hide what the others show. Nomad
     /// redirects the request for a job whose ID has two slashes in a row, for example.
     fn tolerate<T>(&self, answer: Result<T, LiveError>) -> Result<Option<T>, LiveError> {
-        let mut refusals = self.refusals.lock().unwrap_or_else(PoisonError::into_inner);
         match answer {
-            Err(error)
-                if matches!(error.failure(), Some(RequestFailure::Refused { .. } | RequestFailure::Redirected))
-                    && *self.purpose == LivePurpose::Diagnosis
-                    && self.mode == ReadMode::Once
-                    && refusals.len() < MOST_REFUSALS =>
-            {
-                refusals.push(error.to_string());
+            Err(error @ (LiveError::Request(_) | LiveError::GivenUp)) if self.is_tolerant() => {
+                locked(self.failures).insert(error.to_string());
                 Ok(None)
             }
             other => other.map(Some),
         }
     }
 
+    fn failures_in_words(&self) -> Vec<String> {
+        let mut lines = Vec::from_iter(locked(self.failures).iter().cloned());
+        if lines.len() > MOST_WARNINGS {
+            let more = counted(lines.split_off(MOST_WARNINGS).len(), "further request");
+            lines.push(format!("at least {more} failed"));
+        }
+        lines
+    }
+
     /// Returns the coverage of a table whose rows belong to jobs. `readable` is where the token may read it.
     fn coverage_of(&self, readable: &TableCoverage, lists: &JobLists) -> TableCoverage {
-        match &self.extent.family {
+        if self.extent.family().is_some() { self.coverage_of_asked(readable, lists) } else { readable.clone() }
+    }
+
+    /// Returns the coverage of a table that has only the rows for the named job, its family and its providers.
+    fn coverage_of_asked(&self, readable: &TableCoverage, lists: &JobLists) -> TableCoverage {
+        match &self.extent.root {
             Some(root) if readable.covers(&root.namespace) => {
+                let jobs = lists.jobs.iter().map(|job| job.key());
+                let asked = jobs.filter(|job| extent::is_in_family(job, root) || self.extent.is_asked_about(job));
                 // The versions of a job are kept under its name in lower case.
-                let whole_jobs = lists.jobs.iter().flat_map(|job| [job.key(), fold(&job.key())]).collect();
+                let whole_jobs = asked.flat_map(|job| [fold(&job), job]).collect();
                 TableCoverage { whole_jobs, ..TableCoverage::of(CoveredRows::Filtered) }
             }
             _ => readable.clone(),
@@ -272,24 +382,18 @@ impl ReadPlan<'_> {
 
     /// Adds the rows that the lists have whole.
     fn add_listed_rows(&self, lists: &JobLists, state: &mut AnsweredState) -> Result<(), LiveError> {
-        let mut add = |table: TableName, rows: &mut dyn Iterator<Item = &str>| {
-            for row in rows {
-                state.add_text(table, row)?;
-            }
-            if self.purpose.needs(table) {
+        lists.evals.iter().try_for_each(|row| state.add_text(TableName::Evals, row.text()))?;
+        lists.deployments.iter().try_for_each(|row| state.add_text(TableName::Deployments, row.text()))?;
+        for table in [TableName::Evals, TableName::Deployments] {
+            if self.purpose.needs(table) && !lists.failed.contains(&table) {
                 state.coverage.set(table, self.coverage_of(&self.access.details, lists));
             }
-            Ok::<_, LiveError>(())
-        };
-        if let Some(services) = &lists.services {
-            add(TableName::ServiceRegistrations, &mut services.iter().map(|service| service.get()))?;
         }
-        add(TableName::Evals, &mut lists.evals.iter().map(|eval| eval.text()))?;
-        add(TableName::Deployments, &mut lists.deployments.iter().map(|deployment| deployment.text()))
+        Ok(())
     }
 
     fn extent_in_words(&self) -> String {
-        let namespaces = match (&self.extent.family, &self.access.jobs.rows) {
+        let namespaces = match (self.extent.family(), &self.access.jobs.rows) {
             (Some(root), _) => return format!("the job {root}"),
             (None, CoveredRows::All) => &self.rights.namespaces,
             (None, CoveredRows::Namespaces(readable)) => readable,

@@ -10,12 +10,15 @@ use super::api::{ApiPath, ListedRow, NamedRow};
 use super::extent::in_namespaces;
 use super::failure::{LiveError, RequestFailure, unless};
 use super::jobs::JobSpecs;
-use super::lists::JobLists;
+use super::lists::{JobLists, OfJob};
 use super::rights::NamespaceRight;
 use super::{LivePurpose, ReadMode, ReadPlan};
 use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
+
+/// With at most this many nodes, any trouble of a job is reason enough to read them all.
+const FEW_NODES: usize = 128;
 
 #[derive(Deserialize)]
 pub(super) struct RowAddress {
@@ -52,25 +55,29 @@ fn whole() -> TableCoverage {
     TableCoverage::of(CoveredRows::All)
 }
 
-/// Returns a warning for each table that could not be read although the token may.
-pub(super) fn add(
+pub(super) struct TableAnswer {
+    table: TableName,
+    read: Result<ReadTable, LiveError>,
+    /// The right that the table needs.
+    right: Option<&'static str>,
+}
+
+pub(super) fn read(
     plan: &ReadPlan<'_>,
     lists: &JobLists,
     specs: &JobSpecs,
     namespaces: &[ListedRow<NamedRow>],
-    state: &mut AnsweredState,
-) -> Result<Vec<String>, LiveError> {
+) -> Result<Vec<TableAnswer>, LiveError> {
     use TableName::*;
-    let mut warnings = Vec::new();
-    for table in
-        [Namespaces, Nodes, SchedulerConfig, Variables, RootKeys, HostVolumes, CsiVolumes, CsiPlugins, AclTokens]
-    {
+    let tables =
+        [Namespaces, Nodes, SchedulerConfig, Variables, RootKeys, HostVolumes, CsiVolumes, CsiPlugins, AclTokens];
+    let answers = plan.api.each("other tables", &tables, |&table| {
         let is_needed = match plan.mode {
             ReadMode::Once => plan.purpose.needs(table),
             ReadMode::Polling => table == Nodes && lists.have_job_on_every_node(),
         };
         if table != Namespaces && !is_needed {
-            continue;
+            return Ok(None);
         }
         let (read, right) = match table {
             Namespaces => (Ok(plan.namespaces(namespaces)), None),
@@ -87,8 +94,17 @@ pub(super) fn add(
             RootKeys if *plan.purpose != LivePurpose::Diagnosis => {
                 (plan.plain(&ApiPath::new("operator/keyring/keys")), None)
             }
-            _ => continue,
+            _ => return Ok(None),
         };
+        Ok(Some(TableAnswer { table, read, right }))
+    })?;
+    Ok(answers.into_iter().flatten().collect())
+}
+
+/// Returns a warning for each table that could not be read although the token may.
+pub(super) fn add(answers: Vec<TableAnswer>, state: &mut AnsweredState) -> Result<Vec<String>, LiveError> {
+    let mut warnings = Vec::new();
+    for TableAnswer { table, read, right } in answers {
         match read {
             Ok(ReadTable { rows, coverage }) => {
                 rows.iter().try_for_each(|row| state.add_text(table, row))?;
@@ -116,27 +132,54 @@ impl ReadPlan<'_> {
         ReadTable::of(listed, TableCoverage::of(rows))
     }
 
-    fn each_whole(&self, what: &'static str, paths: &[ApiPath]) -> Result<Vec<String>, LiveError> {
-        let rows =
-            self.api.each(what, paths, |path| unless(self.api.get::<Box<RawValue>>(path), LiveError::is_missing))?;
-        Ok(rows.into_iter().flatten().map(|row| Box::<str>::from(row).into()).collect())
+    /// `coverage` is that of the table if no request fails.
+    fn each_whole(
+        &self,
+        what: &'static str,
+        paths: &[ApiPath],
+        coverage: TableCoverage,
+    ) -> Result<ReadTable, LiveError> {
+        let read = |path: &ApiPath| match unless(self.get_once::<Box<RawValue>>(path, 0), LiveError::is_missing) {
+            Err(error) if error.is_denied() => Err(error),
+            answer => self.tolerate(answer),
+        };
+        let rows = self.api.each(what, paths, read)?;
+        let coverage =
+            if rows.iter().all(Option::is_some) { coverage } else { TableCoverage::of(CoveredRows::Filtered) };
+        Ok(ReadTable {
+            rows: rows.into_iter().flatten().flatten().map(|row| Box::<str>::from(row).into()).collect(),
+            coverage,
+        })
     }
 
-    /// The list lacks the attributes and the events of nodes. One job needs only its own nodes, unless it wants all.
+    /// The list lacks the attributes and the events of nodes. A job needs only its own nodes, unless it could want any.
     fn nodes(&self, lists: &JobLists) -> Result<ReadTable, LiveError> {
-        let (ids, coverage) = if self.extent.family.is_some() && !lists.have_job_on_every_node() {
-            let ids = BTreeSet::from_iter(lists.allocs.iter().map(|alloc| alloc.node_id.clone()));
-            (ids, self.coverage_of(&self.access.details, lists))
-        } else {
+        let path = |id: &String| ApiPath::of("node", id, "");
+        let is_alone = self.extent.family().is_some();
+        let everywhere = lists.jobs.iter().filter(|job| job.kind.is_on_every_node()).map(|job| job.key());
+        let unplaced = if self.is_tolerant() { lists.jobs_without_room() } else { BTreeSet::new() };
+        let needs_all = self.extent.job.is_none()
+            || everywhere.chain(unplaced).any(|job| is_alone || self.extent.is_asked_about(&job));
+        if needs_all || !is_alone {
             let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;
-            (listed.iter().map(|node| node.id.clone()).collect(), whole())
-        };
-        let paths = Vec::from_iter(ids.iter().map(|id| ApiPath::of("node", id, "")));
-        Ok(ReadTable { rows: self.each_whole("nodes", &paths)?, coverage })
+            if needs_all || listed.len() <= FEW_NODES {
+                return self.each_whole("nodes", &Vec::from_iter(listed.iter().map(|node| path(&node.id))), whole());
+            }
+        }
+        let allocs = lists
+            .allocs
+            .iter()
+            .filter(|alloc| is_alone || alloc.shows_trouble() || self.extent.is_asked_about(&alloc.job()));
+        let ids = BTreeSet::from_iter(allocs.map(|alloc| &alloc.node_id));
+        self.each_whole(
+            "nodes",
+            &Vec::from_iter(ids.into_iter().map(path)),
+            self.coverage_of_asked(&self.access.details, lists),
+        )
     }
 
     fn scheduler(&self) -> Result<ReadTable, LiveError> {
-        let answer: SchedulerAnswer = self.api.get(&ApiPath::new("operator/scheduler/configuration"))?;
+        let answer: SchedulerAnswer = self.get_once(&ApiPath::new("operator/scheduler/configuration"), 0)?;
         Ok(ReadTable { rows: vec![answer.scheduler_config.get().to_owned()], coverage: whole() })
     }
 
@@ -176,6 +219,10 @@ impl ReadPlan<'_> {
         let paths =
             Vec::from_iter(readable.map(|row| ApiPath::of("volume/host", &row.id, "").in_namespace(&*row.namespace)));
         let coverage = self.coverage_by(NamespaceRight::ReadHostVolumes, !paths.is_empty());
-        Ok(ReadTable { rows: self.each_whole("volumes", &paths)?, coverage })
+        self.each_whole("volumes", &paths, coverage)
+    }
+
+    pub(super) fn has_host_volumes(&self) -> bool {
+        self.host_volumes().is_ok_and(|table| !table.rows.is_empty())
     }
 }

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
-use serde_json::{Map, Value};
 
 use super::api::{ApiPath, NamedRow, NomadApi};
 use super::failure::{LiveError, RequestFailure};
+use super::traffic::together;
 use crate::model::constraints::is_glob_match;
 
 /// A right within a namespace.
@@ -62,22 +62,15 @@ impl NamespaceRule {
 struct NamespaceRules(BTreeMap<String, NamespaceRule>);
 
 impl NamespaceRules {
-    /// Adds a policy in HCL or JSON. It returns `None` for one that it does not understand.
-    fn add(&mut self, rules: &str) -> Option<()> {
-        let policy: Value = serde_json::from_str(rules).ok().or_else(|| hcl::from_str(rules).ok())?;
-        for (name, block) in labelled(policy.as_object()?, "namespace")? {
-            let rule = self.0.entry(name.to_owned()).or_default();
-            rule.policies.extend(texts(block, "policy"));
-            rule.capabilities.extend(texts(block, "capabilities"));
-            for variables in fields(block, "variables") {
-                for variables in blocks(variables)? {
-                    for (path, block) in labelled(variables, "path")? {
-                        rule.variables.entry(path.to_owned()).or_default().extend(texts(block, "capabilities"));
-                    }
-                }
+    fn add(&mut self, policy: ParsedPolicy) {
+        for parsed in policy.namespaces.into_iter().flatten() {
+            let rule = self.0.entry(parsed.name).or_default();
+            rule.policies.extend(parsed.policy);
+            rule.capabilities.extend(parsed.capabilities.into_iter().flatten());
+            for path in parsed.variables.and_then(|variables| variables.paths).into_iter().flatten() {
+                rule.variables.entry(path.path_spec).or_default().extend(path.capabilities.into_iter().flatten());
             }
         }
-        Some(())
     }
 
     /// Nomad takes the rule with the very name, or else the closest pattern. Here, every pattern that fits must agree.
@@ -94,32 +87,33 @@ impl NamespaceRules {
     }
 }
 
-type PolicyBlock = Map<String, Value>;
-
-fn fields<'p>(block: &'p PolicyBlock, name: &'p str) -> impl Iterator<Item = &'p Value> {
-    block.iter().filter(move |(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+/// The rules of a policy as Nomad has parsed them.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct ParsedPolicy {
+    namespaces: Option<Vec<ParsedNamespace>>,
 }
 
-fn texts<'p>(block: &'p PolicyBlock, name: &'p str) -> impl Iterator<Item = String> {
-    let items =
-        fields(block, name).flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
-    items.filter_map(Value::as_str).map(str::to_owned)
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct ParsedNamespace {
+    name: String,
+    policy: Option<String>,
+    capabilities: Option<Vec<String>>,
+    variables: Option<ParsedVariables>,
 }
 
-/// A block that is repeated becomes a list.
-fn blocks(value: &Value) -> Option<Vec<&PolicyBlock>> {
-    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().map(Value::as_object).collect()
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct ParsedVariables {
+    paths: Option<Vec<ParsedPath>>,
 }
 
-/// Returns each block of this kind with its label, or `None` if one has no label.
-fn labelled<'p>(parent: &'p PolicyBlock, kind: &'p str) -> Option<Vec<(&'p str, &'p PolicyBlock)>> {
-    let mut found = Vec::new();
-    for value in fields(parent, kind) {
-        for (label, content) in blocks(value)?.into_iter().flatten() {
-            found.extend(blocks(content)?.into_iter().map(|block| (label.as_str(), block)));
-        }
-    }
-    Some(found)
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct ParsedPath {
+    path_spec: String,
+    capabilities: Option<Vec<String>>,
 }
 
 /// The fields of the token that matter here. Its secret is in the same answer, and is not kept.
@@ -132,9 +126,9 @@ struct OwnToken {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct PolicyText {
-    rules: String,
+struct PolicyAnswer {
+    #[serde(rename = "RulesJSON")]
+    rules: Option<ParsedPolicy>,
 }
 
 enum TokenPower {
@@ -149,25 +143,34 @@ pub(super) struct TokenRights {
     power: TokenPower,
     /// The namespaces in which the token has any right.
     pub namespaces: BTreeSet<String>,
+    /// Set if a failed request has left the rights unknown.
+    pub warning: Option<String>,
 }
 
 impl TokenRights {
-    pub fn read(api: &NomadApi, namespaces: BTreeSet<String>) -> Result<Self, LiveError> {
-        let power = match api.get::<OwnToken>(&ApiPath::new("acl/token/self")) {
+    /// The caller adds the namespaces, which it reads at the same time.
+    pub fn read(api: &NomadApi) -> Result<Self, LiveError> {
+        let (token, policies) = together(
+            || api.get_early::<OwnToken>(&ApiPath::new("acl/token/self")),
+            || api.get_early::<Option<Vec<NamedRow>>>(&ApiPath::new("acl/policies")),
+        );
+        let power = match token {
             Ok(token) if token.accessor == "acls-disabled" => Ok(TokenPower::Unchecked),
             Ok(token) if token.kind == "management" => Ok(TokenPower::Management),
-            Ok(_) => read_rules(api).map(TokenPower::Rules),
+            Ok(_) => policies.and_then(|names| read_rules(api, &names.unwrap_or_default())).map(TokenPower::Rules),
             Err(error) => Err(error),
         };
+        let mut warning = None;
         let power = match power {
             Err(error) if error.says("ACL support disabled") => TokenPower::Unchecked,
             // A workload identity cannot read its own rules, and a proxy may hide these endpoints.
-            Err(error) if matches!(error.failure(), Some(RequestFailure::Refused { .. })) => {
+            Err(error) if error.may_pass() || matches!(error.failure(), Some(RequestFailure::Refused { .. })) => {
+                warning = error.may_pass().then(|| format!("the token's rights are unknown: {error}"));
                 TokenPower::Rules(NamespaceRules::default())
             }
             other => other?,
         };
-        Ok(TokenRights { power, namespaces })
+        Ok(TokenRights { power, namespaces: BTreeSet::new(), warning })
     }
 
     pub fn is_management(&self) -> bool {
@@ -188,39 +191,41 @@ impl TokenRights {
     }
 }
 
-fn read_rules(api: &NomadApi) -> Result<NamespaceRules, LiveError> {
-    let names = api.list::<NamedRow>("policies", &ApiPath::new("acl/policies"))?;
-    let policies =
-        api.each("policies", &names, |row| api.get::<PolicyText>(&ApiPath::of("acl/policy", &row.name, "")))?;
+fn read_rules(api: &NomadApi, names: &[NamedRow]) -> Result<NamespaceRules, LiveError> {
+    let read = |row: &NamedRow| Ok(api.get_early::<PolicyAnswer>(&ApiPath::of("acl/policy", &row.name, ""))?.rules);
+    // A policy without parsed rules could deny what the others grant.
+    let policies: Option<Vec<_>> = api.each("policies", names, read)?.into_iter().collect();
     let mut rules = NamespaceRules::default();
-    // A policy that is not understood could deny what the others grant.
-    let are_understood = policies.iter().all(|policy| rules.add(&policy.rules).is_some());
-    Ok(if are_understood { rules } else { NamespaceRules::default() })
+    policies.into_iter().flatten().for_each(|policy| rules.add(policy));
+    Ok(rules)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::NamespaceRight::*;
     use super::*;
 
-    fn rules(policies: &[&str]) -> NamespaceRules {
+    /// Each rule is a policy of its own.
+    fn rules(namespaces: &[&Value]) -> NamespaceRules {
         let mut rules = NamespaceRules::default();
-        policies.iter().for_each(|policy| rules.add(policy).unwrap());
+        namespaces.iter().for_each(|rule| rules.add(ParsedPolicy::deserialize(json!({"Namespaces": [rule]})).unwrap()));
         rules
     }
 
     #[test]
     fn only_a_rule_for_all_namespaces_without_an_exception_proves_a_list_whole() {
-        let all = r#"namespace "*" { policy = "read" }"#;
+        let all = &json!({"Name": "*", "Policy": "read"});
         assert!(rules(&[all]).grant_everywhere(ReadJob));
-        assert!(rules(&[r#"{"namespace": [{"*": [{"capabilities": ["read-job"]}]}]}"#]).grant_everywhere(ReadJob));
-        assert!(!rules(&[r#"namespace "shop" { policy = "write" }"#]).grant_everywhere(ReadJob));
+        assert!(rules(&[&json!({"Name": "*", "Capabilities": ["read-job"]})]).grant_everywhere(ReadJob));
+        assert!(!rules(&[&json!({"Name": "shop", "Policy": "write"})]).grant_everywhere(ReadJob));
         for exception in [
-            r#"namespace "hr" { policy = "deny" }"#,
-            r#"namespace "h*" { capabilities = ["deny"] }"#,
-            r#"namespace "hr" { capabilities = ["submit-job"] }"#,
+            json!({"Name": "hr", "Policy": "deny"}),
+            json!({"Name": "h*", "Capabilities": ["deny"]}),
+            json!({"Name": "hr", "Capabilities": ["submit-job"]}),
         ] {
-            let rules = rules(&[all, exception]);
+            let rules = rules(&[all, &exception]);
             assert!(!rules.grant_everywhere(ReadJob) && !rules.grant_in("hr", ReadJob), "{exception}");
             assert!(rules.grant_in("shop", ReadJob), "{exception}");
         }
@@ -229,26 +234,12 @@ mod tests {
     #[test]
     fn variables_are_whole_only_if_every_path_may_be_listed() {
         let with_paths = |paths: &[(&str, &str)]| {
-            let path = |(path, right): &(&str, &str)| format!("path \"{path}\" {{ capabilities = [\"{right}\"] }}\n");
-            let paths = String::from_iter(paths.iter().map(path));
-            rules(&[&format!("namespace \"*\" {{\npolicy = \"read\"\nvariables {{\n{paths}}}\n}}")])
+            let paths = paths.iter().map(|(path, right)| json!({"PathSpec": path, "Capabilities": [right]}));
+            rules(&[&json!({"Name": "*", "Policy": "read", "Variables": {"Paths": Vec::from_iter(paths)}})])
         };
         assert!(with_paths(&[("*", "list")]).grant_in("shop", ListVariables));
         for paths in [&[][..], &[("app/*", "list")], &[("*", "list"), ("keys/*", "deny")]] {
             assert!(!with_paths(paths).grant_in("shop", ListVariables), "{paths:?}");
         }
-    }
-
-    #[test]
-    fn a_policy_in_an_unknown_form_is_not_guessed_at() {
-        for policy in [r#"namespace { policy = "deny" }"#, r#"namespace "*" { policy = "read" x = 1 }"#] {
-            assert!(NamespaceRules::default().add(policy).is_none(), "{policy}");
-        }
-    }
-
-    #[test]
-    fn the_recommended_policy_grants_every_right() {
-        let rules = rules(&[&std::fs::read_to_string("deploy/nomad/raftscope-read.policy.hcl").unwrap()]);
-        assert!([ListJobs, ReadJob, ReadHostVolumes, ListVariables].iter().all(|right| rules.grant_everywhere(*right)));
     }
 }

@@ -26,6 +26,8 @@ pub mod inputs;
 mod job;
 pub mod needs;
 pub mod networks;
+#[cfg(feature = "live")]
+pub mod outline;
 pub mod resources;
 pub mod schedule;
 pub mod settings;

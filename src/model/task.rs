@@ -50,6 +50,11 @@ impl<'j> TaskModel<'j> {
         self.row["Leader"] == Row::Bool(true)
     }
 
+    #[cfg(feature = "live")]
+    pub fn has_logs_disabled(self) -> bool {
+        self.row["LogConfig"]["Disabled"] == Row::Bool(true)
+    }
+
     pub fn logs_in_to_vault(self) -> bool {
         !self.row["Vault"].is_null()
     }

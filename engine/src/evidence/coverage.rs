@@ -71,7 +71,7 @@ pub struct TableCoverage {
     /// The evidence has every row of these jobs, although the table is filtered.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub whole_jobs: BTreeSet<JobKey>,
-    /// The cluster did not give all rows of these jobs, whatever the other fields say.
+    /// Not all rows of these jobs were read, whatever the other fields say.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unread_jobs: BTreeSet<JobKey>,
     /// The right that the token would have needed to read more of the table.
@@ -144,7 +144,18 @@ pub struct StateCoverage {
     pub source: PartialSource,
     /// Set if the cluster had no leader, so that a server answered from its own state.
     pub stale: Option<StaleRead>,
+    /// Set if a running cluster is one of several regions.
+    pub regions: Option<FederatedRegions>,
+    /// Says in words which servers are alive, if the cluster had no leader.
+    pub servers: Option<String>,
     tables: BTreeMap<TableName, TableCoverage>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FederatedRegions {
+    pub all: Vec<String>,
+    /// It is `None` if the token may not find out which region has answered.
+    pub read: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -169,6 +180,8 @@ impl StateCoverage {
         StateCoverage {
             source,
             stale: None,
+            regions: None,
+            servers: None,
             tables: others.map(|table| (*table, TableCoverage::of(CoveredRows::All))).collect(),
         }
     }

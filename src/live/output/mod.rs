@@ -8,7 +8,7 @@ mod quoter;
 mod rollback;
 mod runs;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::LiveCluster;
 use super::api::{ApiEndpoint, ApiPath, LiveProgress, NomadApi};
@@ -17,8 +17,10 @@ use super::failure::{ApiOwner, LiveError};
 use crate::acts::job_name;
 use crate::acts::revealed_values::SecretValues;
 use crate::doctor::{DoctorReport, OutputSource, RolledBackOutput};
+use crate::entry::body::details::AllocDetails;
 use crate::error::Error;
 use crate::fsm::row::Alloc;
+use crate::health::live_checks::silence_in_words;
 use crate::health::stored::StoredValues;
 use crate::model::JobModel;
 use crate::quoting::{BothStreams, LONGEST_READ, OutputHider, decode_log, needs_longer_read};
@@ -64,7 +66,7 @@ impl LiveCluster {
         // This sends no request. It only gives the token for Consul, which a task can print too.
         let consul = ApiEndpoint::from_environment(ApiOwner::Consul).ok();
         let endpoints = Vec::from_iter([&self.api.endpoint].into_iter().chain(&consul));
-        let mut failures = BTreeMap::<ClientFailure, Vec<String>>::new();
+        let mut failures = BTreeMap::<String, Vec<String>>::new();
         for ClientAnswer { item: Question { position, alloc, source }, result: logs } in answers {
             // Without the job, its secrets could not be hidden.
             let Some(of_alloc) = &alloc.job else { continue };
@@ -88,11 +90,18 @@ impl LiveCluster {
                 report.rolled_back = RolledBackOutput::new(of_alloc.version, quotes, region, &alloc.job_key.namespace);
             }
             if let Err(reason) = logs {
-                failures.entry(reason).or_default().push(job_name(&alloc.job_key));
+                let is_disabled = |task: &&String| {
+                    JobModel::of(&job).task(&alloc.task_group, task).is_some_and(|task| task.has_logs_disabled())
+                };
+                let words = match source.tasks.iter().find(is_disabled) {
+                    Some(task) if reason == ClientFailure::Gone => format!("the task {task} has its logs disabled"),
+                    _ => failure_words(reason, &stored.value(alloc.origin).read::<AllocDetails<'_>>().node_name),
+                };
+                failures.entry(words).or_default().push(job_name(&alloc.job_key));
             }
         }
         for (reason, jobs) in failures {
-            notes.warn(format!("the output of {} is unknown, because {}", first_few(&jobs), failure_words(reason)));
+            notes.warn(format!("the output of {} is unknown, because {reason}", first_few(&jobs)));
         }
         report.limit_quotes(self.job.is_some() || report.condition.is_some());
         report.suggest_without_log(true);
@@ -116,14 +125,16 @@ impl LiveCluster {
     }
 }
 
-fn failure_words(failure: ClientFailure) -> &'static str {
-    match failure {
+fn failure_words(failure: ClientFailure, node: &str) -> String {
+    let words = match failure {
         ClientFailure::Denied => "the token lacks the right \"read-logs\"",
-        ClientFailure::Silent => "the client does not answer",
+        ClientFailure::Silent => &silence_in_words(&BTreeSet::from([node.to_owned()])),
+        ClientFailure::Skipped => "too many other clients do not answer; name the job to see it",
         ClientFailure::Gone => "the client no longer has it",
         ClientFailure::Refused => "Nomad answers the request for it with an error",
         ClientFailure::OutOfTime => "other clients have used up the time; name the job to see it",
-    }
+    };
+    words.to_owned()
 }
 
 /// Returns the logs of each task of a question. A stream that the client refuses does not cost the other one.

@@ -1,0 +1,203 @@
+//! Finds out from the lists what a name means, before any details are read.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+use super::ReadPlan;
+use super::api::{ApiPath, ListedRow, NomadApi};
+use super::failure::{LiveError, RequestFailure, unless};
+use super::lists::ListedJob;
+use super::rights::{NamespaceRight, TokenRights};
+use super::traffic::together;
+use crate::acts::object::ObjectKind;
+use crate::acts::{Subject, Target, TargetKind};
+use crate::coverage::of_unknown_name;
+use crate::error::Error;
+use crate::evidence::answers::AnsweredState;
+use crate::evidence::coverage::{CoveredRows, TableCoverage};
+use crate::fsm::table::TableName;
+use crate::history::search::Search;
+use crate::types::{JobKey, suggest};
+
+/// A name as it was typed: `web`, `shop/web`, `web@shop` or `job:web`.
+#[derive(Clone, Copy)]
+pub(super) struct TypedName<'n> {
+    pub text: &'n str,
+    /// The namespace of the question, if it has one.
+    pub namespace: Option<&'n str>,
+}
+
+/// The jobs that have a name as their whole ID.
+#[derive(Default)]
+pub(super) struct NamedJobs {
+    pub jobs: Vec<ListedJob>,
+    /// The answer in which they were found. It also has their runs.
+    pub answer: Vec<ListedRow<ListedJob>>,
+    /// The token may read these jobs, but may not list them.
+    pub are_unlisted: bool,
+}
+
+impl<'n> TypedName<'n> {
+    /// Returns each ID and namespace that the name can stand for, the likeliest first.
+    fn readings(self, namespaces: &BTreeSet<String>) -> Vec<TypedName<'n>> {
+        let text = self.text.strip_prefix("job:").unwrap_or(self.text);
+        let qualified = [text.split_once('/'), text.rsplit_once('@').map(|(id, namespace)| (namespace, id))];
+        let qualified = qualified.into_iter().flatten().filter(|(namespace, _)| namespaces.contains(*namespace));
+        let qualified = qualified.map(|(namespace, text)| TypedName { text, namespace: Some(namespace) });
+        qualified.chain([TypedName { text, ..self }]).collect()
+    }
+
+    pub fn among_listed(self, api: &NomadApi, namespaces: &BTreeSet<String>) -> Result<NamedJobs, LiveError> {
+        for TypedName { text, namespace } in self.readings(namespaces) {
+            let path = ApiPath::new("jobs").in_namespace(namespace).with("prefix", text);
+            let answer = unless(api.list::<ListedJob>("jobs", &path), LiveError::is_denied)?.unwrap_or_default();
+            let jobs = Vec::from_iter(answer.iter().filter(|job| job.id == text).map(|job| ListedJob::clone(job)));
+            if !jobs.is_empty() {
+                return Ok(NamedJobs { jobs, answer, are_unlisted: false });
+            }
+        }
+        Ok(NamedJobs::default())
+    }
+
+    /// Asks for the job itself in each namespace whose jobs the token is not known to list.
+    pub fn among_unlisted(self, api: &NomadApi, rights: &TokenRights) -> Result<NamedJobs, LiveError> {
+        for TypedName { text, namespace } in self.readings(&rights.namespaces) {
+            let places = rights.namespaces.iter().filter(|own| namespace.is_none_or(|asked| asked == *own));
+            let places = places.filter(|own| !rights.has_in(own, NamespaceRight::ListJobs));
+            let keys = Vec::from_iter(places.map(|own| JobKey::new(&**own, text)));
+            let found = api.each("jobs", &keys, |key| unless(unlisted_job(api, key), LiveError::is_denied))?;
+            let answer = Vec::from_iter(found.into_iter().flatten().flatten());
+            if !answer.is_empty() {
+                let jobs = answer.iter().map(|job| ListedJob::clone(job)).collect();
+                return Ok(NamedJobs { jobs, answer, are_unlisted: true });
+            }
+        }
+        Ok(NamedJobs::default())
+    }
+}
+
+/// Returns a job as the list of jobs would have it, or `None` if it does not exist.
+pub(super) fn unlisted_job(api: &NomadApi, key: &JobKey) -> Result<Option<ListedRow<ListedJob>>, LiveError> {
+    let get = |suffix| {
+        let path = ApiPath::of("job", &key.id, suffix).in_namespace(&*key.namespace);
+        unless(api.get::<Map<String, Value>>(&path), LiveError::is_missing)
+    };
+    // Only the summary shows that the job exists, because the path of the job `web/versions` has another meaning.
+    let (job, summary) = together(|| get(""), || get("/summary"));
+    let Some(summary) = summary? else { return Ok(None) };
+    let Some(mut job) = job? else { return Ok(None) };
+    let is_dispatched = job.remove("Dispatched") == Some(true.into());
+    for (block, applies) in [("Periodic", true), ("ParameterizedJob", !is_dispatched)] {
+        let is_set = applies && job.get(block).is_some_and(Value::is_object);
+        job.insert(block.into(), is_set.into());
+    }
+    job.insert("JobSummary".into(), summary.into());
+    Ok(Some(ListedRow::parse(serde_json::value::to_raw_value(&job)?)?))
+}
+
+/// The fields by which a row of any list is named.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct RowNames {
+    #[serde(rename = "ID", alias = "Path", alias = "AccessorID")]
+    id: String,
+    name: String,
+    namespace: String,
+}
+
+/// What the lists say of a name that is not the whole ID of a job.
+pub(super) enum NameMeaning {
+    /// It is the beginning of this job's ID, and fits nothing else as well.
+    Job(JobKey),
+    /// Only the whole state can decide.
+    Undecided,
+    Nothing(Error),
+}
+
+impl ReadPlan<'_> {
+    pub(super) fn meaning_of(&self, text: &str) -> NameMeaning {
+        let may_be_id = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        let has_other_kind = text.split_once(':').is_some_and(|(kind, _)| kind != "job");
+        if may_be_id || has_other_kind {
+            return NameMeaning::Undecided;
+        }
+        let Ok(ClusterNames { targets, has_nodes }) = self.all_names() else { return NameMeaning::Undecided };
+        let mut search = Search::new(text, self.extent.namespace.as_deref());
+        targets.iter().for_each(|target| search.target(target));
+        match search.best(|_| true) {
+            Ok(Subject::Job(job)) => return NameMeaning::Job(job),
+            Ok(_) => return NameMeaning::Undecided,
+            Err(ambiguity) if search.has_match() => return NameMeaning::Nothing(ambiguity),
+            Err(_) => {}
+        }
+        let mut coverage = AnsweredState::default().coverage;
+        coverage.set(TableName::Jobs, self.access.jobs.clone());
+        if has_nodes {
+            coverage.set(TableName::Nodes, TableCoverage::of(CoveredRows::All));
+        }
+        let is_qualified = text.contains(['/', '@']);
+        let names = BTreeSet::from_iter(targets.into_iter().map(|target| match target.kind {
+            TargetKind::Job if is_qualified => format!("{}/{}", target.namespace, target.job),
+            _ => target.name,
+        }));
+        let hint = suggest::hint(text, names.iter().map(String::as_str));
+        let complaint = format!("nothing has the name or ID `{text}`{hint}");
+        NameMeaning::Nothing(of_unknown_name(complaint, &search.likely_tables(), &coverage))
+    }
+
+    fn all_names(&self) -> Result<ClusterNames, LiveError> {
+        use TargetKind::{Job, Node, Object};
+        let namespace = self.extent.listed_namespace();
+        let mut lists = vec![
+            (Job, ApiPath::new("jobs").in_namespace(namespace)),
+            (Node, ApiPath::new("nodes")),
+            (Object(ObjectKind::Variable), ApiPath::new("vars").in_namespace(namespace)),
+            (Object(ObjectKind::CsiVolume), ApiPath::new("volumes").with("type", "csi").in_namespace(namespace)),
+            (Object(ObjectKind::HostVolume), ApiPath::new("volumes").with("type", "host").in_namespace(namespace)),
+            (Object(ObjectKind::CsiPlugin), ApiPath::new("plugins").with("type", "csi")),
+        ];
+        if self.rights.is_management() {
+            lists.push((Object(ObjectKind::Token), ApiPath::new("acl/tokens")));
+        }
+        let is_hidden = |error: &LiveError| {
+            error.is_denied() || error.is_missing() || matches!(error.failure(), Some(RequestFailure::Empty))
+        };
+        let (answers, services) = together(
+            || self.api.each("names", &lists, |(_, path)| unless(self.api.list::<RowNames>("names", path), is_hidden)),
+            || unless(self.service_names(), is_hidden),
+        );
+        let mut names = ClusterNames::default();
+        for ((kind, _), rows) in lists.iter().zip(answers?) {
+            names.has_nodes |= *kind == Node && rows.is_some();
+            rows.iter().flatten().for_each(|row| names.add(*kind, &row.namespace, &row.id, &row.name));
+        }
+        for service in services?.iter().flatten() {
+            names.add(Object(ObjectKind::Service), &service.namespace, &service.id, "");
+        }
+        self.rights.namespaces.iter().for_each(|name| names.add(Object(ObjectKind::Namespace), "", name, ""));
+        names.add(Object(ObjectKind::SchedulerConfig), "", "scheduler", "");
+        Ok(names)
+    }
+}
+
+#[derive(Default)]
+struct ClusterNames {
+    targets: Vec<Target>,
+    /// The token may list the nodes.
+    has_nodes: bool,
+}
+
+impl ClusterNames {
+    fn add(&mut self, kind: TargetKind, namespace: &str, id: &str, name: &str) {
+        let is_job = kind == TargetKind::Job;
+        self.targets.push(Target {
+            kind,
+            namespace: namespace.to_owned(),
+            job: if is_job { id } else { "" }.to_owned(),
+            object: id.to_owned(),
+            name: if is_job || name.is_empty() { id } else { name }.to_owned(),
+        });
+    }
+}

@@ -1,0 +1,111 @@
+//! Decides whether a failed request is sent again. All requests of a reading share one budget, so that a cluster in
+//! trouble gets few more of them.
+
+use std::time::{Duration, Instant};
+
+use super::failure::{LiveError, RequestFailure};
+
+const PAUSES: [Duration; 5] = [millis(100), millis(300), millis(700), millis(1500), millis(3000)];
+
+/// The budget begins with this many retries, and successes add to it.
+const FIRST_RETRIES: usize = 64;
+const SUCCESSES_PER_RETRY: usize = 4;
+
+/// Nothing more is sent once every request has failed for this long, or once this many have timed out.
+const LONGEST_OUTAGE: Duration = Duration::from_secs(30);
+const MOST_TIMEOUTS: usize = 48;
+
+const fn millis(count: u64) -> Duration {
+    Duration::from_millis(count)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RetryPolicy {
+    /// The pauses outlast an election.
+    Patient,
+    /// Another reading will follow, so only a brief fault is worth waiting for.
+    Polling,
+    /// For clients and for Consul. Only a fault on the way to them is retried, and never their silence or their error.
+    Forwarded,
+}
+
+impl RetryPolicy {
+    /// Returns the pause before the next attempt, or `None` if there is to be none.
+    pub fn pause_after(self, error: &LiveError, retries: usize) -> Option<Duration> {
+        let most = match (self, error.failure()?) {
+            // A server has already waited for a leader before it says that there is none.
+            _ if !error.may_pass() || error.is_lack_of_leader() || error.is_lack_of_path() => 0,
+            (_, RequestFailure::Empty | RequestFailure::Endless) => 0,
+            (RetryPolicy::Forwarded, RequestFailure::Refused { status: 500 | 504, .. }) => 0,
+            (RetryPolicy::Forwarded, _) if error.is_timeout() => 0,
+            (RetryPolicy::Polling, _) => 2,
+            (RetryPolicy::Forwarded, RequestFailure::Unreachable(_)) => 1,
+            (_, RequestFailure::Truncated | RequestFailure::Dropped(_)) => 3,
+            (_, RequestFailure::Refused { status: 500, .. }) => 4,
+            _ => PAUSES.len(),
+        };
+        if retries < most { PAUSES.get(retries).copied() } else { None }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct RetryBudget {
+    successes: usize,
+    retries: usize,
+    timeouts: usize,
+    /// The time of the first failure since the last success.
+    failing_since: Option<Instant>,
+    is_given_up: bool,
+}
+
+impl RetryBudget {
+    pub fn note_success(&mut self) {
+        self.successes += 1;
+        self.failing_since = None;
+    }
+
+    pub fn note_failure(&mut self, is_timeout: bool, now: Instant) {
+        self.timeouts += usize::from(is_timeout);
+        let outage = now.saturating_duration_since(*self.failing_since.get_or_insert(now));
+        self.is_given_up |= outage >= LONGEST_OUTAGE || self.timeouts >= MOST_TIMEOUTS;
+    }
+
+    pub fn has_had_answer(&self) -> bool {
+        self.successes > 0
+    }
+
+    pub fn is_given_up(&self) -> bool {
+        self.is_given_up
+    }
+
+    /// Returns false if no retry is left.
+    pub fn take_retry(&mut self) -> bool {
+        let is_left = !self.is_given_up && self.retries < FIRST_RETRIES + self.successes / SUCCESSES_PER_RETRY;
+        self.retries += usize::from(is_left);
+        is_left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_successes_renew_the_budget() {
+        let mut budget = RetryBudget::default();
+        assert!((0..FIRST_RETRIES).all(|_| budget.take_retry()) && !budget.take_retry());
+        (0..SUCCESSES_PER_RETRY).for_each(|_| budget.note_success());
+        assert!(budget.take_retry() && !budget.take_retry());
+    }
+
+    #[test]
+    fn only_an_unbroken_outage_ends_the_reading() {
+        let (mut budget, start) = (RetryBudget::default(), Instant::now());
+        budget.note_failure(false, start);
+        budget.note_success();
+        budget.note_failure(false, start + LONGEST_OUTAGE);
+        assert!(!budget.is_given_up());
+        budget.note_failure(false, start + 2 * LONGEST_OUTAGE);
+        assert!(budget.is_given_up() && !budget.take_retry());
+    }
+}

@@ -1,0 +1,87 @@
+//! Says which regions were not read, and which servers are alive if they have no leader. A request that fails here only
+//! shortens the words.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+
+use serde::Deserialize;
+
+use super::api::{ApiPath, NomadApi};
+use super::failure::LiveError;
+use super::traffic::together;
+use crate::evidence::coverage::FederatedRegions;
+use crate::words::first_few;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Gossip {
+    server_region: String,
+    members: Vec<Member>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Member {
+    name: String,
+    addr: IpAddr,
+    status: String,
+    tags: BTreeMap<String, String>,
+}
+
+impl Member {
+    /// Raft has the port for RPC, with the address for either gossip or RPC.
+    fn is_at(&self, peer: &SocketAddr) -> bool {
+        self.tags.get("port") == Some(&peer.port().to_string())
+            && (self.addr == peer.ip() || self.tags.get("rpc_addr") == Some(&peer.ip().to_string()))
+    }
+}
+
+fn gossip(api: &NomadApi) -> Option<Gossip> {
+    api.get_aside(&ApiPath::new("agent/members"))
+}
+
+/// Returns `None` unless there are several regions.
+pub(super) fn regions(api: &NomadApi) -> Option<FederatedRegions> {
+    let all = api.get_aside::<Vec<String>>(&ApiPath::new("regions")).filter(|all| all.len() > 1)?;
+    let read = api.region().map(str::to_owned).or_else(|| Some(gossip(api)?.server_region));
+    Some(FederatedRegions { all, read })
+}
+
+/// A server that has restarted without a leader knows only the tokens in its snapshot.
+pub(super) fn explain_denial(api: &NomadApi, error: LiveError) -> LiveError {
+    let has_no_leader = || api.get_aside::<String>(&ApiPath::new("status/leader")).is_some_and(|at| at.is_empty());
+    if (error.is_denied() || error.says("ACL token")) && has_no_leader() {
+        let servers = in_words(api).map(|words| format!("; {words}")).unwrap_or_default();
+        return LiveError::UnverifiedToken { servers };
+    }
+    error
+}
+
+pub(super) fn in_words(api: &NomadApi) -> Option<String> {
+    let (gossip, peers) = together(|| gossip(api), || api.get_aside::<Vec<SocketAddr>>(&ApiPath::new("status/peers")));
+    let mut peers = peers.unwrap_or_default();
+    peers.sort();
+    let expected =
+        format!("raft expects servers at {}", first_few(&Vec::from_iter(peers.iter().map(ToString::to_string))));
+    let Some(Gossip { server_region, mut members }) = gossip else {
+        return (!peers.is_empty()).then(|| format!("{expected}, and `nomad server members` shows which are alive"));
+    };
+    let region = api.region().unwrap_or(&server_region);
+    members.retain(|member| member.tags.get("region").is_some_and(|own| own == region));
+    members.sort_by(|a, b| a.name.cmp(&b.name));
+    let listed = Vec::from_iter(members.iter().map(|one| format!("{} at {} ({})", one.name, one.addr, one.status)));
+    let alive = Vec::from_iter(members.iter().filter(|member| member.status == "alive"));
+    let mut words = format!("the last known states of the servers are {}", first_few(&listed));
+    let present = peers.iter().filter(|peer| alive.iter().any(|member| member.is_at(peer))).count();
+    if !peers.is_empty() && present <= peers.len() / 2 {
+        let advice = if alive.len() > peers.len() / 2 {
+            "so give them those addresses again, or recover with a peers.json that has the new ones"
+        } else {
+            "and needs most of them, so start those again, or recover with a peers.json that has the rest"
+        };
+        words += &format!("; {expected}, {advice}");
+    } else {
+        words += "; a server that has just failed can still be listed as alive";
+    }
+    Some(words)
+}

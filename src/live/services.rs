@@ -1,0 +1,140 @@
+//! Reads the registrations of Nomad's own services. Their list has only names, so each service takes a request.
+
+use std::collections::{BTreeSet, HashSet};
+
+use serde::Deserialize;
+
+use super::ReadPlan;
+use super::api::{ApiPath, ListedRow};
+use super::dependencies::ReadDependencies;
+use super::failure::{LiveError, unless};
+use super::jobs::JobSpecs;
+use super::lists::{JobLists, OfJob};
+use crate::evidence::answers::AnsweredState;
+use crate::evidence::coverage::{CoveredRows, TableCoverage};
+use crate::fsm::table::{RowKey, TableName};
+use crate::model::dependencies::Facility;
+use crate::types::JobKey;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct NamespaceServices {
+    namespace: String,
+    services: Vec<ServiceName>,
+}
+
+#[derive(Deserialize)]
+struct ServiceName {
+    #[serde(rename = "ServiceName")]
+    name: String,
+}
+
+#[derive(Deserialize)]
+pub(super) struct ListedService {
+    #[serde(rename = "Namespace")]
+    namespace: String,
+    #[serde(rename = "JobID")]
+    job_id: String,
+    #[serde(rename = "AllocID")]
+    alloc_id: String,
+}
+
+impl OfJob for ListedService {
+    fn job(&self) -> JobKey {
+        JobKey::new(&*self.namespace, &*self.job_id)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct ReadServices {
+    pub rows: Vec<ListedRow<ListedService>>,
+    /// It is false if a request has failed.
+    pub are_all: bool,
+}
+
+type ServiceAnswer = Option<Vec<ListedRow<ListedService>>>;
+
+fn path_of(service: &RowKey) -> ApiPath {
+    ApiPath::of("service", &service.id, "").in_namespace(&*service.namespace)
+}
+
+impl ReadPlan<'_> {
+    pub(super) fn service_names(&self) -> Result<Vec<RowKey>, LiveError> {
+        let path = ApiPath::new("services").in_namespace(self.extent.listed_namespace());
+        // Nomad has had services of its own since 1.3.
+        let listed = unless(self.get_once::<Option<Vec<NamespaceServices>>>(&path, 0), LiveError::is_missing)?;
+        let readable = listed.iter().flatten().flatten().filter(|one| self.access.details.covers(&one.namespace));
+        Ok(readable.flat_map(|one| one.services.iter().map(|own| RowKey::new(&*one.namespace, &*own.name))).collect())
+    }
+
+    fn registrations(
+        &self,
+        paths: &[ApiPath],
+        get: impl Fn(&ApiPath) -> Result<ServiceAnswer, LiveError> + Sync,
+    ) -> Result<ReadServices, LiveError> {
+        let answers =
+            self.api.each("services", paths, |path| self.tolerate(unless(get(path), LiveError::is_missing)))?;
+        let are_all = answers.iter().all(Option::is_some);
+        Ok(ReadServices { rows: answers.into_iter().flatten().flatten().flatten().flatten().collect(), are_all })
+    }
+
+    /// Reads those of the named job, or else all.
+    pub(super) fn services(&self) -> Result<ReadServices, LiveError> {
+        let paths = match &self.extent.root {
+            _ if !self.purpose.needs(TableName::ServiceRegistrations) || self.access.details.is_missing() => Vec::new(),
+            Some(root) => vec![ApiPath::of("job", &root.id, "/services").in_namespace(&*root.namespace)],
+            None => match self.tolerate(self.service_names())? {
+                Some(names) => names.iter().map(path_of).collect(),
+                None => return Ok(ReadServices::default()),
+            },
+        };
+        self.registrations(&paths, |path| self.api.get(path))
+    }
+
+    /// Reads the services that the named job needs, directly or not, and all others of their providers.
+    pub(super) fn services_of_providers(&self, known: &ReadDependencies) -> Result<ReadServices, LiveError> {
+        let needs = self.extent.sought_needs(known);
+        let providers = needs.iter().flat_map(|need| known.providers_of(need));
+        let offered = providers.flat_map(|provider| known.offered_by(&provider.job));
+        let mut wanted = BTreeSet::new();
+        for facility in needs.iter().map(|need| &need.facility).chain(offered) {
+            if let Facility::NomadService { namespace, name } = facility {
+                wanted.insert(RowKey::new(&**namespace, &**name));
+            }
+        }
+        if wanted.is_empty() {
+            return Ok(ReadServices { rows: Vec::new(), are_all: true });
+        }
+        let Some(names) = self.tolerate(self.service_names())? else { return Ok(ReadServices::default()) };
+        let paths = Vec::from_iter(names.iter().filter(|name| wanted.contains(name)).map(path_of));
+        self.registrations(&paths, |path| self.get_once(path, 0))
+    }
+}
+
+pub(super) fn add(
+    plan: &ReadPlan<'_>,
+    lists: &JobLists,
+    specs: &JobSpecs,
+    state: &mut AnsweredState,
+) -> Result<(), LiveError> {
+    const TABLE: TableName = TableName::ServiceRegistrations;
+    lists.services.rows.iter().try_for_each(|row| state.add_text(TABLE, row.text()))?;
+    let mut coverage = plan.coverage_of(&plan.access.details, lists);
+    if let Some((root, known)) = plan.extent.widened_root().zip(specs.dependencies.as_ref()) {
+        let later = plan.services_of_providers(known)?;
+        // These are newer than the list of allocations, so one without its allocation need not be stale.
+        let allocs: HashSet<&str> = lists.allocs.iter().map(|alloc| &*alloc.id).collect();
+        for row in later.rows.iter().filter(|row| row.job() != *root && allocs.contains(&*row.alloc_id)) {
+            state.add_text(TABLE, row.text())?;
+        }
+        let is_read = |job: &JobKey| job == root || (later.are_all && plan.extent.is_asked_about(job));
+        coverage.unread_jobs = lists.jobs.iter().map(|job| job.key()).filter(|job| !is_read(job)).collect();
+    }
+    if !lists.services.are_all && !coverage.is_missing() {
+        coverage = TableCoverage::of(CoveredRows::Filtered);
+    }
+    if plan.purpose.needs(TABLE) {
+        state.coverage.set(TABLE, coverage);
+    }
+    Ok(())
+}

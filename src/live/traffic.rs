@@ -1,0 +1,178 @@
+//! Sends independent requests together, and fewer at once while the server is overloaded.
+//!
+//! Each sign of overload halves the number of connections. With one connection left, it doubles a pause between the
+//! requests, which is what a limit on the rate asks for. Successes slowly undo both.
+
+use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, ScopedJoinHandle};
+use std::time::Duration;
+
+use raftscope_client::connect::MOST_CONNECTIONS;
+
+const SUCCESSES_PER_CONNECTION: usize = 4;
+const SHORTEST_SPACING: Duration = Duration::from_millis(25);
+const LONGEST_SPACING: Duration = Duration::from_millis(500);
+
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn result_of<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+pub(super) fn together<A, B: Send>(first: impl FnOnce() -> A, second: impl FnOnce() -> B + Send) -> (A, B) {
+    thread::scope(|scope| {
+        let second = scope.spawn(second);
+        (first(), result_of(second))
+    })
+}
+
+/// Begins the items in their order, and no further one after an error. A pool that steals work would not keep that
+/// order, and would let a thread that waits for an answer hold up others.
+pub(super) fn each_together<I: Sync, T: Send, E: Send>(
+    items: &[I],
+    read: impl Fn(&I) -> Result<T, E> + Sync,
+) -> Result<Vec<T>, E> {
+    let next = AtomicUsize::new(0);
+    let work = || {
+        let mut done = Vec::new();
+        loop {
+            let position = next.fetch_add(1, Ordering::Relaxed);
+            let Some(item) = items.get(position) else { return done };
+            let result = read(item);
+            if result.is_err() {
+                next.store(items.len(), Ordering::Relaxed);
+            }
+            done.push((position, result));
+        }
+    };
+    let mut results = thread::scope(|scope| {
+        let workers = Vec::from_iter((1..items.len().min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)));
+        Vec::from_iter(work().into_iter().chain(workers.into_iter().flat_map(result_of)))
+    });
+    results.sort_by_key(|(position, _)| *position);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+#[derive(Default)]
+struct Pace {
+    /// How many of the connections are not to be used.
+    withheld: usize,
+    spacing: Duration,
+    successes: usize,
+    /// The requests are numbered, and are sent in that order.
+    queued: usize,
+    sent: usize,
+    ended: usize,
+    /// The first request that was sent at the present pace. The failures of earlier ones say nothing about it.
+    slowed_from: usize,
+}
+
+impl Pace {
+    fn connections(&self) -> usize {
+        MOST_CONNECTIONS - self.withheld
+    }
+
+    fn slow_down(&mut self) {
+        if self.connections() == 1 {
+            self.spacing = (self.spacing * 2).clamp(SHORTEST_SPACING, LONGEST_SPACING);
+        }
+        self.withheld += self.connections() / 2;
+        self.successes = 0;
+        self.slowed_from = self.sent;
+    }
+
+    fn speed_up(&mut self) {
+        if self.spacing >= SHORTEST_SPACING {
+            self.spacing = self.spacing * 9 / 10;
+            return;
+        }
+        self.spacing = Duration::ZERO;
+        self.successes += 1;
+        if self.successes.is_multiple_of(SUCCESSES_PER_CONNECTION) {
+            self.withheld = self.withheld.saturating_sub(1);
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Throttle {
+    pace: Mutex<Pace>,
+    changed: Condvar,
+}
+
+/// The right to use a connection, until this is dropped.
+pub(super) struct ConnectionPermit<'t> {
+    throttle: &'t Throttle,
+    number: usize,
+    /// The caller waits this long before it sends its request.
+    pub spacing: Duration,
+}
+
+impl Throttle {
+    pub fn acquire(&self) -> ConnectionPermit<'_> {
+        let mut pace = locked(&self.pace);
+        let number = pace.queued;
+        pace.queued += 1;
+        let must_wait = |pace: &mut Pace| pace.sent != number || pace.sent - pace.ended >= pace.connections();
+        let mut pace = self.changed.wait_while(pace, must_wait).unwrap_or_else(PoisonError::into_inner);
+        pace.sent += 1;
+        self.changed.notify_all();
+        ConnectionPermit { throttle: self, number, spacing: pace.spacing }
+    }
+}
+
+impl ConnectionPermit<'_> {
+    pub fn note_success(&self) {
+        locked(&self.throttle.pace).speed_up();
+    }
+
+    pub fn note_overload(&self) {
+        let mut pace = locked(&self.throttle.pace);
+        if self.number >= pace.slowed_from {
+            pace.slow_down();
+        }
+    }
+}
+
+impl Drop for ConnectionPermit<'_> {
+    fn drop(&mut self) {
+        locked(&self.throttle.pace).ended += 1;
+        self.throttle.changed.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overload_takes_connections_and_then_adds_pauses_and_successes_undo_that() {
+        let throttle = Throttle::default();
+        let connections = || locked(&throttle.pace).connections();
+        let at_once = Vec::from_iter((0..MOST_CONNECTIONS).map(|_| throttle.acquire()));
+        at_once.into_iter().for_each(|permit| permit.note_overload());
+        assert_eq!(connections(), MOST_CONNECTIONS / 2);
+        (0..5).for_each(|_| throttle.acquire().note_overload());
+        assert_eq!((connections(), throttle.acquire().spacing), (1, 2 * SHORTEST_SPACING));
+        (0..100).for_each(|_| throttle.acquire().note_success());
+        assert_eq!((connections(), throttle.acquire().spacing), (MOST_CONNECTIONS, Duration::ZERO));
+    }
+
+    #[test]
+    fn nested_work_keeps_its_order_and_the_limit() {
+        let (throttle, items, active) = (Throttle::default(), Vec::from_iter(0..100), AtomicUsize::new(0));
+        let read = |item: &i32| {
+            let _permit = throttle.acquire();
+            let others = active.fetch_add(1, Ordering::SeqCst);
+            thread::sleep(Duration::from_millis(2));
+            active.fetch_sub(1, Ordering::SeqCst);
+            if others < MOST_CONNECTIONS { Ok(*item) } else { Err(others) }
+        };
+        let both = together(|| each_together(&items, read), || each_together(&items, read));
+        assert_eq!(both, (Ok(items.clone()), Ok(items)));
+    }
+}
