@@ -76,6 +76,17 @@ fn compare_with_backup(cluster: &Cluster) {
     assert!(found.len() == backup.len() && backup.iter().all(|whole| found.contains(whole)), "{found:#?} {backup:#?}");
     assert!(backup.iter().filter(|[.., repair]| !repair.is_null()).count() >= 3, "{backup:#?}");
 
+    assert!(!live.stdout.contains("missing_right"), "the recommended policy lacks a right: {}", live.stdout);
+    for job in BROKEN {
+        let named = own(&cluster.run(&cluster.recommended, &format!("doctor --json {job}")));
+        let expected = Vec::from_iter(backup.iter().filter(|[problem, ..]| problem[0] == job));
+        assert!(
+            named.len() == expected.len() && expected.iter().all(|whole| named.contains(whole)),
+            "{named:#?} {expected:#?}"
+        );
+    }
+
+    assert!(own(&narrow).iter().any(|[problem, ..]| problem[0] == "shipper"), "{}", narrow.stdout);
     assert!(own(&narrow).len() >= BROKEN.len() - 2, "{}", narrow.stdout);
     for [problem, cause, repair] in own(&narrow) {
         let agrees = |whole: &[Value; 3]| {
@@ -134,7 +145,7 @@ fn freeze_a_client(cluster: &Cluster) {
     let start = Instant::now();
     let reply = cluster.run(&cluster.recommended, "doctor --task-logs far");
     assert!(start.elapsed() < Duration::from_secs(14));
-    assert!(reply.code == 3 && reply.stdout.contains("unknown, because a client does not answer"), "{}", reply.stdout);
+    assert!(reply.code == 3 && reply.stdout.contains("the client on node remote does not answer"), "{}", reply.stdout);
 }
 
 fn reads(version: &str) {

@@ -42,7 +42,7 @@ pub fn requires_both_certificates(version: &str) {
     for (wrong, advice) in [
         (&[("NOMAD_CLIENT_CERT", ""), ("NOMAD_CLIENT_KEY", "")][..], "NOMAD_CLIENT_CERT"),
         (&[("NOMAD_CACERT", &*client)], "NOMAD_CACERT"),
-        (&[("NOMAD_TLS_SERVER_NAME", "other.example")], "certificate"),
+        (&[("NOMAD_TLS_SERVER_NAME", "other.example")], "set NOMAD_TLS_SERVER_NAME"),
         (&[("NOMAD_ADDR", &address.replace("https", "http"))], "NOMAD_ADDR"),
     ] {
         let reply = run(wrong);

@@ -103,6 +103,45 @@ fn a_healthy_job_needs_only_its_own_rows() {
 }
 
 #[test]
+fn a_failing_job_needs_no_details_of_healthy_ones() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    cluster.run(1, "doctor shop/api");
+    assert_eq!(
+        ["job/api/versions", "job/pay/versions", "job/web/", "service/"].map(|start| cluster.count(start)),
+        [1, 1, 0, 0]
+    );
+}
+
+#[test]
+fn no_revert_is_advised_while_an_unread_job_may_be_a_provider() {
+    for is_readable in [true, false] {
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            if path.starts_with("job/web/versions") && !is_readable {
+                answer.set(301, "");
+            }
+            answer.body = answer.body.replace(r#""DB_PORT":"#, r#""DB_HOST":"db.service.consul","DB_PORT":"#);
+        });
+        let report = diagnosis(&cluster.run(1, "doctor --json shop/api"));
+        assert_eq!(problem(&report, "api")["repair"].is_object(), is_readable, "{}", problem(&report, "api"));
+    }
+}
+
+#[test]
+fn a_name_is_resolved_from_the_lists() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("jobs?namespace=%2A&prefix=") {
+            answer.set(200, "[]");
+        }
+    });
+    assert!(cluster.run(2, "doctor rankre").stderr.contains("did you mean `ranker`?"));
+    assert!(cluster.run(2, "doctor w").stderr.contains("write more of it"));
+    assert_eq!(["job/", "node/", "service/"].map(|start| cluster.count(start)), [0; 3]);
+    assert!(cluster.run(0, "doctor we").stdout.contains("2 of 2 running"));
+    assert_eq!(cluster.count("allocations"), 0);
+    assert!(cluster.run(1, "doctor node-1").stdout.contains("shop/cart"));
+}
+
+#[test]
 fn a_job_that_cannot_be_read_is_unknown_and_hides_no_other() {
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
         if path.starts_with("job/web/versions") {
@@ -153,7 +192,7 @@ fn a_list_is_whole_only_if_the_rules_prove_it() {
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
         if path.starts_with("acl/policy/") {
             answer.edit(|policy| {
-                policy["Rules"] = json!(format!("{}\nnamespace \"hr\" {{ policy = \"deny\" }}", text(&policy["Rules"])))
+                policy["RulesJSON"]["Namespaces"].as_array_mut().unwrap().push(json!({"Name": "hr", "Policy": "deny"}));
             });
         }
     });

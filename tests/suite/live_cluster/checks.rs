@@ -110,7 +110,7 @@ fn a_client_that_does_not_answer_is_asked_once_and_gives_unknown() {
     });
     let report = diagnosis(&cluster.run(3, "doctor --json --task-logs web"));
     assert!(report["standing"].is_null() && report["summary"].is_null());
-    assert!(text(&report["coverage"]["text"]).contains("2 allocations are unknown, because a client does not answer"));
+    assert!(text(&report["coverage"]["text"]).contains("2 allocations are unknown, because the client on node node-1"));
     assert_eq!(cluster.requests().iter().filter(|request| request.contains("/client/")).count(), 1);
 }
 

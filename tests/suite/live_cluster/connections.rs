@@ -57,7 +57,7 @@ fn what_needs_a_log_is_refused_before_any_request() {
 #[test]
 fn each_wrong_answer_gets_one_clear_line() {
     type Change = fn(&mut Answer);
-    let cases: [(&str, Change, &str); 9] = [
+    let cases: [(&str, Change, &str); 7] = [
         (
             "namespaces",
             |answer| answer.set(403, &format!("ACL token not found: {}", Token::Recommended.secret())),
@@ -68,8 +68,6 @@ fn each_wrong_answer_gets_one_clear_line() {
         ("namespaces", |answer| answer.set(400, "Client sent an HTTP request to an HTTPS server."), "expects TLS"),
         ("namespaces", |answer| answer.set(500, "No path to region"), "check NOMAD_REGION"),
         ("jobs", |answer| answer.delivery = Delivery::Half, "truncated"),
-        ("job/web/versions", |answer| answer.delivery = Delivery::Half, "truncated"),
-        ("allocations", |answer| answer.body.truncate(5000), "truncated"),
         (
             "jobs",
             |answer| {

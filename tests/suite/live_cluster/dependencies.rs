@@ -72,6 +72,14 @@ fn the_answer_about_one_job_has_its_chain() {
 }
 
 #[test]
+fn the_search_for_providers_reads_nothing_twice_and_no_unrelated_job() {
+    let cluster = cluster();
+    cluster.run(1, "doctor basket-web");
+    let paths = ["job/basket-web/versions", "job/cart-redis/versions", "node/", "job/pg-spare/", "service/newsletter"];
+    assert_eq!(paths.map(|start| cluster.count(start)), [1, 1, 1, 0, 0]);
+}
+
+#[test]
 fn a_provider_is_found_outside_the_namespace_of_the_question() {
     let output = cluster().run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor --json accounts");
     assert_eq!(root_of(&diagnosis(&output), "accounts"), "ledger-db");

@@ -14,7 +14,7 @@ use crate::support::run::{Output, run_with_variables};
 static RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&recorded("answers.json.xz")));
 static CSI_RECORDING: LazyLock<Value> = LazyLock::new(|| unpacked(&fixture("servers/live-csi/answers.json.xz")));
 
-fn unpacked(path: &str) -> Value {
+pub fn unpacked(path: &str) -> Value {
     let (packed, mut text) = (std::fs::read(path).unwrap(), String::new());
     lzma_rust2::XzReader::new(&packed[..], true).read_to_string(&mut text).unwrap();
     serde_json::from_str(&text).unwrap()
@@ -65,6 +65,8 @@ pub enum Delivery {
     /// The body follows `[`, and is repeated for ever.
     Endless,
     Never,
+    /// The connection is closed without an answer.
+    Dropped,
 }
 
 impl Answer {
@@ -112,6 +114,11 @@ impl PlayedCluster {
         self.requests.lock().unwrap().clone()
     }
 
+    /// Counts the GET requests whose paths have this beginning.
+    pub fn count(&self, start: &str) -> usize {
+        self.requests().iter().filter(|request| request.starts_with(&format!("GET /v1/{start}"))).count()
+    }
+
     /// Runs raftscope with `--live`, and fails if it prints the token. `variables` override the usual ones.
     pub fn run_with(&self, variables: &[(&str, &str)], line: &str) -> Output {
         let usual =
@@ -144,6 +151,7 @@ fn serve(mut stream: TcpStream, token: Token, seen: &Mutex<Vec<String>>, change:
         match delivery {
             Delivery::Whole => stream.write_all((head + &body).as_bytes()).ok()?,
             Delivery::Half => return stream.write_all((head + &body[..body.len() / 2]).as_bytes()).ok(),
+            Delivery::Dropped => return None,
             Delivery::Never => return lines.next().map(drop),
             Delivery::Endless => {
                 stream.write_all((head + "[").as_bytes()).ok()?;
@@ -155,7 +163,7 @@ fn serve(mut stream: TcpStream, token: Token, seen: &Mutex<Vec<String>>, change:
 }
 
 /// Leaves out the parameters that do not choose a recorded answer. Consul's has all checks, whatever the filter.
-fn plain(path: &str) -> String {
+pub fn plain(path: &str) -> String {
     path.split("?filter=").next().unwrap().replace("&stale=true", "").replace("?stale=true", "")
 }
 

@@ -104,7 +104,7 @@ fn it_waits_through_the_restart_of_a_server_and_says_each_state_once() {
 fn it_does_not_wait_for_a_token_or_for_a_job() {
     let refusing = by_reading(|_, answer| answer.set(403, "ACL token not found"));
     assert!(refusing.run(2, "doctor --wait 10m web").stderr.contains("NOMAD_TOKEN"));
-    assert_eq!(refusing.requests().len(), 1);
+    assert_eq!(refusing.count("namespaces"), 1);
     // Both `nomad` and `doctor` would take `we` for a prefix of `web`.
     let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
         if path.ends_with("prefix=we") {

@@ -1,0 +1,131 @@
+//! Requests that fail once, for good, or at random.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::server::{Answer, Delivery, PlayedCluster, Token};
+use super::{diagnosis, problem};
+
+type Fault = fn(&mut Answer);
+
+const DROP: Fault = |answer| answer.delivery = Delivery::Dropped;
+const TRUNCATE: Fault = |answer| answer.delivery = Delivery::Half;
+const BAD_GATEWAY: Fault = |answer| answer.set(502, "<html>Bad Gateway</html>");
+const OVERLOAD: Fault = |answer| answer.set(503, "<html>Unavailable</html>");
+
+fn problems(cluster: &PlayedCluster, line: &str) -> Vec<Value> {
+    cluster.run(1, line).json()["problems"].as_array().unwrap().clone()
+}
+
+fn failing(start: &'static str, fault: Fault) -> PlayedCluster {
+    PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if path.starts_with(start) {
+            fault(answer);
+        } else if path.ends_with("per_page=1") {
+            // The recording lacks the requests that try out a right, because it has the token's rules.
+            answer.set(200, "[]");
+        }
+    })
+}
+
+fn assert_recovery(faults: &[(&'static str, Fault)]) {
+    let undisturbed = PlayedCluster::new(Token::Recommended).run(1, "doctor").stdout;
+    for &(start, fault) in faults {
+        let has_failed = AtomicBool::new(false);
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            if path.starts_with(start) && !has_failed.swap(true, Ordering::SeqCst) {
+                fault(answer);
+            }
+        });
+        assert_eq!(cluster.run(1, "doctor").stdout, undisturbed, "{start}");
+        assert_eq!(cluster.count(start), 2, "{start}");
+    }
+}
+
+#[test]
+fn one_failed_request_changes_nothing() {
+    assert_recovery(&[
+        ("namespaces", |answer| answer.set(500, "rpc error: failed to get conn: connection refused")),
+        ("job/web/versions", DROP),
+        ("deployments", BAD_GATEWAY),
+        ("evaluations", OVERLOAD),
+        ("allocations", TRUNCATE),
+    ]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_request_that_times_out_is_sent_again() {
+    assert_recovery(&[("job/web/versions", |answer| answer.delivery = Delivery::Never)]);
+}
+
+#[test]
+fn a_denial_or_an_unknown_object_is_not_asked_for_again() {
+    let faults: [Fault; 3] =
+        [|answer| answer.set(403, "no"), |answer| answer.set(404, "no"), |answer| answer.set(500, "Permission denied")];
+    for fault in faults {
+        let cluster = failing("node/", fault);
+        cluster.run(1, "doctor");
+        assert_eq!(cluster.count("node/"), 1);
+    }
+}
+
+#[test]
+fn a_part_that_cannot_be_read_is_unknown_and_the_rest_is_answered() {
+    let whole = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
+    for start in ["job/web/versions", "evaluations", "deployments", "allocations", "service", "node/", "acl/"] {
+        let output = failing(start, |answer| answer.set(200, "")).run(1, "doctor --json");
+        let report = diagnosis(&output);
+        assert!(report["complete"] == false && output.stderr.contains(start), "{start}: {}", output.stderr);
+        for own in report["problems"].as_array().unwrap() {
+            assert!(problem(&whole, own["object"].as_str().unwrap()).is_object(), "{start}: {own}");
+        }
+        assert_eq!(problem(&report, "cart").is_object(), start != "allocations", "{start}");
+    }
+}
+
+#[test]
+fn a_gateway_or_an_election_is_not_taken_for_a_wrong_setting() {
+    let election: Fault = |answer| answer.set(500, "No cluster leader");
+    for (fault, words) in [(BAD_GATEWAY, "cannot reach Nomad"), (election, "electing"), (DROP, "try again")] {
+        let told = failing("jobs", fault).run(2, "doctor --wait 0s web").stderr;
+        assert!(told.contains(words) && !told.contains("login") && !told.contains("NOMAD_"), "{told}");
+    }
+}
+
+/// Disturbs one request in twenty. Its path and its attempt decide, so that the order of the requests does not.
+fn unreliable(seed: usize) -> PlayedCluster {
+    let delay: Fault = |_| std::thread::sleep(Duration::from_millis(200));
+    let attempts = Mutex::new(HashMap::<String, usize>::new());
+    PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        let attempt = *attempts.lock().unwrap().entry(path.to_owned()).and_modify(|count| *count += 1).or_default();
+        let lot = BuildHasherDefault::<DefaultHasher>::default().hash_one((seed, path, attempt)) % 100;
+        if let Some(fault) = [DROP, TRUNCATE, BAD_GATEWAY, OVERLOAD, delay].get(lot as usize) {
+            fault(answer);
+        }
+    })
+}
+
+#[test]
+#[ignore = "slow"]
+fn random_faults_rarely_hide_a_problem_and_never_add_one() {
+    let lines = ["doctor --json", "doctor --json --task-logs shop/api"];
+    let undisturbed = lines.map(|line| problems(&PlayedCluster::new(Token::Recommended), line));
+    let is_same = |seed: &usize| {
+        let cluster = unreliable(*seed);
+        let found = problems(&cluster, lines[seed % 2]);
+        assert!(found.iter().all(|one| undisturbed[seed % 2].contains(one)), "seed {seed}: {found:#?}");
+        assert_eq!(cluster.count(""), cluster.requests().len(), "only GET may be sent");
+        found == undisturbed[seed % 2]
+    };
+    let same: usize = std::thread::scope(|scope| {
+        let threads = [0, 10, 20, 30, 40].map(|first| scope.spawn(move || (first..first + 10).filter(is_same).count()));
+        threads.into_iter().map(|thread| thread.join().unwrap()).sum()
+    });
+    assert!(same >= 48, "{same} of 50");
+}
