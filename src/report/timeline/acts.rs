@@ -23,6 +23,8 @@ const LEAD_TIME: SignedDuration = SignedDuration::from_mins(30);
 enum ActSeries<'a> {
     /// All acts on one affected object.
     Related(&'a LaneKey),
+    /// The acts with this verb that the reader asked about, on objects that are neither jobs nor affected.
+    Asked(&'a str),
     /// The registrations of jobs that had been removed.
     Returns,
     /// The acts with this verb on jobs.
@@ -57,6 +59,11 @@ impl<'p> AffectedObjects<'p> {
         AffectedObjects { problems }
     }
 
+    /// A report on a namespace or a sender asks about every variable, however many have nothing to do with a problem.
+    fn is_routine(&self, act: &PersonAct) -> bool {
+        matches!(*act.target, LaneKey::Other { .. }) && !self.problems.contains_key(&*act.target)
+    }
+
     /// The first registration of a job causes nothing, so it is related only to a problem that it could repair.
     fn is_related(&self, act: &PersonAct) -> bool {
         let is_near = |problem: &&Problem| match act.at.index <= problem.since.index {
@@ -85,6 +92,7 @@ pub(super) fn rows(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Vec<Post
         match key_acts.remove(&act.at.index) {
             Some(key) => rows.push(KeyAct { at: act.at, text: &act.text, ..key }.into_row()),
             None if mortem.start.is_some_and(|start| act.last_entry() < start.index) => {}
+            None if act.role == ActRole::Single && affected.is_routine(act) => others.push(act),
             None if act.is_asked => asked.push(act),
             None if act.role != ActRole::Single => {
                 rows.push(operation_row(act, mortem, &affected, outline.is_filtered))
@@ -177,6 +185,7 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
         // A job that returns after a purge must not disappear into the row of the first registrations.
         let is_return = !known_targets.insert(&act.target) && act.is_registration;
         let key = match &*act.target {
+            _ if act.is_asked && affected.is_routine(act) => ActSeries::Asked(&act.verb),
             target if affected.is_related(act) => ActSeries::Related(target),
             _ if is_return => ActSeries::Returns,
             LaneKey::Job(_) => ActSeries::OnJobs(&act.verb),
@@ -186,7 +195,7 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
     }
     let rows = series.into_iter().flat_map(|((_, series), acts)| {
         let (kind, most) = match series {
-            ActSeries::Related(_) => (RowKind::RelatedAct, RELATED_ACTS),
+            ActSeries::Related(_) | ActSeries::Asked(_) => (RowKind::RelatedAct, RELATED_ACTS),
             _ => (RowKind::OtherAct, ROUTINE_ACTS),
         };
         let row = |at, text| PostMortemRow { at, kind, text, incidents: Vec::new() };

@@ -2,6 +2,7 @@
 
 use super::markdown::{markdown, rows, section};
 use crate::support::commands::{fixture, run_to};
+use crate::support::story::{Story, service};
 
 const WEEK: &str = "incidents/first-week/raft.tar.xz";
 
@@ -78,4 +79,15 @@ fn a_deployment_that_stalled_and_then_failed_lasts_until_its_repair() {
         "{report}"
     );
     assert_eq!(report.matches("problem began | shop/checkout: stalled deployment").count(), 1, "{report}");
+}
+
+#[test]
+fn the_report_on_a_namespace_folds_the_writes_of_unrelated_variables() {
+    let mut story = Story::new();
+    story.add_root_key("key").submit(&service("web"));
+    for number in 0..30 {
+        story.put_variable(&format!("cache/{number}"), "key");
+    }
+    let report = story.ask(&["report", "--format=markdown", "--namespace=default"]).expect_code(0).stdout;
+    assert!(report.matches("cache/").count() == 1 && report.contains("then 29 more acts"), "{report}");
 }
