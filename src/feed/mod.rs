@@ -12,6 +12,7 @@ mod findings;
 mod ids;
 mod printed;
 mod problems;
+mod refusals;
 mod resume;
 mod steps;
 
@@ -19,6 +20,8 @@ pub use acts::{ActFeed, ActNews, FeedLine};
 pub use findings::FindingFeed;
 pub use ids::LineId;
 pub use problems::ProblemFeed;
+#[doc(hidden)]
+pub use refusals::HarmlessRefusals;
 pub use steps::StepFeed;
 
 use crate::types::Index;

@@ -4,7 +4,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
@@ -13,7 +13,7 @@ use raftscope::audit::report::AuditReport;
 use raftscope::audit::words;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
-use raftscope::feed::FindingFeed;
+use raftscope::feed::{FindingFeed, HarmlessRefusals};
 use raftscope::follow::StartCause;
 use raftscope::render::{Format, Style};
 
@@ -114,11 +114,12 @@ fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<Strin
 pub(super) struct FindingLines<'o> {
     output: &'o Output,
     pub feed: FindingFeed,
+    refusals: HarmlessRefusals,
 }
 
 impl<'o> FindingLines<'o> {
     pub fn new(output: &'o Output) -> Self {
-        FindingLines { output, feed: FindingFeed::default() }
+        FindingLines { output, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
     }
 
     pub fn summary(&self, report: &AuditReport, reporter: &Reporter) -> Result<(), Error> {
@@ -133,7 +134,7 @@ impl<'o> FindingLines<'o> {
 
     /// Prints the findings that are new. People see faults.
     pub fn print_new(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error> {
-        let FindingLines { output, feed } = self;
+        let FindingLines { output, feed, refusals } = self;
         feed.forget_dropped(report);
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
@@ -154,7 +155,10 @@ impl<'o> FindingLines<'o> {
             }
         }
         let mut text = updates + &baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
-        text::others(&mut text, report.findings.iter().filter(|finding| is_new(finding)), true, &output.style);
+        let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
+        let folded = refusals.fold(&mut others, Instant::now());
+        text::others(&mut text, others, true, &output.style);
+        folded.iter().for_each(|sentence| text::line(&mut text, 0, sentence, &output.style));
         if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
     }
 }
