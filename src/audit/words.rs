@@ -460,6 +460,19 @@ pub(crate) fn answer(report: &AuditReport, all_right: &str) -> String {
     }
 }
 
+/// Names the version of the replay, and says what to do if the answer depends on that choice.
+fn version(report: &AuditReport) -> String {
+    if let [only] = report.versions.as_slice()
+        && let Some(rivals) = only.rivals_in_words()
+    {
+        return format!(
+            "{}. That version was inferred from the log; if you ran {rivals}, give yours with --rules",
+            only.version
+        );
+    }
+    report.version_words.clone()
+}
+
 /// The other sentences of the totals.
 pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
     let outside = match report.wrong_outside_filter.len() {
@@ -501,7 +514,7 @@ pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
         }
         entries => format!("{} entries", number(entries as usize)),
     };
-    let (upgrade, version) = (upgrade.unwrap_or_default(), &report.version_words);
+    let (upgrade, version) = (upgrade.unwrap_or_default(), version(report));
     // The lists of a running cluster do not show which release its servers run.
     let is_live = evidence.partial_source() == Some(PartialSource::Live);
     let rules = if is_live { " was checked".to_owned() } else { format!(", replayed as Nomad {version}") };

@@ -57,6 +57,8 @@ pub struct Reporter {
     verbose: bool,
     /// False if the answer does not show the status that Nomad stored for a job.
     shows_job_status: bool,
+    /// True if the answer itself says that other versions of Nomad would give another one.
+    states_version: bool,
     color: bool,
     progress: ProgressWhen,
     /// With `--quiet`, warnings wait here until it is known whether the command succeeds.
@@ -84,6 +86,7 @@ impl Reporter {
             least: Some(least),
             verbose: flags.verbose,
             shows_job_status: true,
+            states_version: false,
             color,
             progress,
             held: flags.quiet.then(Rc::default),
@@ -98,6 +101,7 @@ impl Reporter {
             least: Some(Level::Note),
             verbose: false,
             shows_job_status: true,
+            states_version: false,
             color: false,
             progress: ProgressWhen::Never,
             held: None,
@@ -114,6 +118,11 @@ impl Reporter {
     /// A copy of this reporter that prints notes about the stored status of jobs only with `--verbose`.
     pub fn without_job_status(&self) -> Self {
         Reporter { shows_job_status: false, ..self.clone() }
+    }
+
+    /// A copy of this reporter that prints notes about the inferred version only with `--verbose`.
+    pub fn without_version(&self) -> Self {
+        Reporter { states_version: true, ..self.without_job_status() }
     }
 
     /// For a command without an end: no warning waits for one, and there is no progress.
@@ -256,6 +265,12 @@ fn with<'s>(progress: &'s mut Progress, others: &'s mut [&mut dyn Subscriber]) -
 impl Notes for &Reporter {
     fn add(&mut self, level: Level, text: String) {
         self.say(level, &text);
+    }
+
+    fn note_on_version(&mut self, text: String) {
+        if !self.states_version || self.verbose {
+            self.say(Level::Note, &text);
+        }
     }
 
     fn note_on_job_status(&mut self, text: String) {

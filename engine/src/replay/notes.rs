@@ -30,6 +30,12 @@ pub trait Notes {
         self.add(Level::Warning, text.into());
     }
 
+    /// Adds a note that is needless if the answer itself says that other versions would give another one.
+    #[doc(hidden)]
+    fn note_on_version(&mut self, text: String) {
+        self.add(Level::Note, text);
+    }
+
     /// Adds a note that matters only if the answer shows the status that Nomad stored for a job.
     #[doc(hidden)]
     fn note_on_job_status(&mut self, text: String) {
@@ -45,6 +51,10 @@ impl Notes for () {
 impl<N: Notes> Notes for &mut N {
     fn add(&mut self, level: Level, text: String) {
         (**self).add(level, text);
+    }
+
+    fn note_on_version(&mut self, text: String) {
+        (**self).note_on_version(text);
     }
 
     fn note_on_job_status(&mut self, text: String) {

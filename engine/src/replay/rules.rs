@@ -178,6 +178,14 @@ impl VersionStretch {
         (2..=MAX_RANGES).contains(&self.parts().len())
     }
 
+    /// Names the other releases that fit the log, and that would count or refuse some entry differently.
+    #[doc(hidden)]
+    pub fn rivals_in_words(&self) -> Option<String> {
+        let matters = |dissent: &&Dissent| dissent.entries.iter().any(|(_, kind)| *kind != DissentKind::JobStatus);
+        let rivals = BTreeSet::from_iter(self.dissents.iter().filter(matters).flat_map(|dissent| &dissent.versions));
+        (!rivals.is_empty()).then(|| ranges(&Vec::from_iter(rivals.into_iter().copied())))
+    }
+
     fn differs_only_in_job_status(&self) -> bool {
         self.dissents.iter().flat_map(|dissent| &dissent.entries).all(|(_, kind)| *kind == DissentKind::JobStatus)
     }
@@ -361,6 +369,8 @@ impl Chosen {
         for (stretch, doubt) in self.doubts() {
             if stretch.differs_only_in_job_status() {
                 notes.note_on_job_status(doubt);
+            } else if self.stretches.len() == 1 {
+                notes.note_on_version(doubt);
             } else {
                 notes.note(doubt);
             }

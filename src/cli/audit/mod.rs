@@ -40,7 +40,7 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
                        term entry until until_entry type ignore_flag partial last_index detail committed leader_change \
                        cause known";
 
-/// Find wrong counts in Nomad's job summaries, and the entries that caused them.
+/// Find wrong counts in job summaries, and the entries behind them.
 ///
 /// A summary counts the allocations of each group, and the children of a periodic or parameterized job. `audit` replays
 /// the log, and checks those counts after every entry. It also reports entries that crash a server, and snapshots that
@@ -181,6 +181,8 @@ impl AuditCommand {
             let audit = |reporter: &Reporter| self.audit(&paths, reporter, reporter);
             return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), &paths, &self.output, reporter, &audit);
         }
+        let is_text = self.output.style.format == Format::Table;
+        let reporter = &if is_text { reporter.without_version() } else { reporter.clone() };
         let mut document = self.audit(&paths, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;
         let report = &mut document.report;
         if let Some(path) = &self.old.write_baseline {

@@ -51,7 +51,7 @@ fn the_table_of_an_audit_names_them_too() {
         "nomad#10145",
         "the last one was at entry 1561.",
         "upgrade to Nomad 1.0.6 or newer, then run `nomad system reconcile summaries`",
-        "1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5 (1.0.0 to 1.0.5 fit).",
+        "1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5. That version was inferred from the log; if you ran 1.0.0 to 1.0.3, give yours with --rules.",
     ] {
         assert!(table.replace("\n  ", " ").contains(words), "no {words:?} in\n{table}");
     }

@@ -40,6 +40,7 @@ fn what_is_no_version_is_refused() {
 #[test]
 fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_differently() {
     let hey = fixture("horizontal_hey");
+    assert_eq!(run_to(1, &["audit", &hey]).stderr, "", "the last line of an audit has the version");
     for command in ["timeline", "state"] {
         let told = run_to(0, &[command, &hey]).stderr;
         let note = "replaying as Nomad 1.0.5 (1.0.0 to 1.0.5 fit); 1.0.0 to 1.0.3 would count differently at entry 15";

@@ -87,7 +87,7 @@ fn the_page_says_what_the_audit_says_and_links_to_the_entries() {
     }
     for expected in [
         "Evidence boltdb",
-        "1 job is counted wrong now 3,045 entries, replayed as Nomad 1.0.5 (1.0.0 to 1.0.5 fit). 2021-01-18 ",
+        "1 job is counted wrong now 3,045 entries, replayed as Nomad 1.0.5. That version was inferred from the log; if you ran 1.0.0 to 1.0.3, give yours with --rules. 2021-01-18 ",
         "Job Now Should be Since Why State horizontal_hey Running −18 0 about 2021-01-18 03:35:18 UTC, entry 1609 (term 3, JobRegister) \
          A new child arrived with a status already set (nomad#10145) ✗ wrong now",
         "3045 replayed, of 1 to 3045",
