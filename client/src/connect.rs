@@ -1,9 +1,10 @@
 //! Connections to Nomad and Consul: addresses, TLS and unix sockets.
 
+use std::collections::BTreeMap;
 use std::env;
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ureq::config::Config;
 use ureq::http::Uri;
@@ -48,8 +49,18 @@ pub struct Connection {
     pub shown: String,
 }
 
+static OVERRIDES: OnceLock<BTreeMap<&'static str, String>> = OnceLock::new();
+
+/// Makes [`variable`] return these values, because safe code cannot change the environment. Only the first call counts.
+pub fn override_variables(values: BTreeMap<&'static str, String>) {
+    OVERRIDES.get_or_init(|| values);
+}
+
 /// An environment variable that is set and not empty.
 pub fn variable(name: &str) -> Option<String> {
+    if let Some(value) = OVERRIDES.get().and_then(|values| values.get(name)) {
+        return Some(value.clone());
+    }
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 

@@ -14,6 +14,7 @@ use super::dependencies::ReadDependencies;
 use super::failure::{LiveError, unless};
 use super::lists::{JobLists, ListedAlloc, ListedJob, OfJob};
 use super::rights::NamespaceRight;
+use super::submissions::VersionKey;
 use super::{LivePurpose, ReadPlan};
 use crate::evidence::answers::{AnsweredState, EncodedFields};
 use crate::evidence::coverage::TableCoverage;
@@ -76,6 +77,8 @@ impl VersionSpec {
 pub(super) struct JobSpecs {
     /// The versions that some allocation has, for each job whose versions were asked for.
     pub in_use: HashMap<JobKey, BTreeMap<u64, VersionSpec>>,
+    /// The versions that can have a file, which those of runs cannot.
+    pub submitted: Vec<VersionKey>,
     /// The current version of each periodic job.
     pub periodic: HashMap<JobKey, Row>,
     /// The jobs that ask for a CSI volume or run a plugin.
@@ -219,6 +222,9 @@ impl JobSpecs {
         for version in versions {
             if version.version <= newest.version {
                 state.add_text(TableName::JobVersions, version.text())?;
+                if job.parent_id.is_empty() {
+                    self.submitted.push(VersionKey { job: job.key(), version: version.version });
+                }
             }
             if allocs.iter().any(|alloc| alloc.job_version == version.version) {
                 in_use.insert(version.version, VersionSpec::of_version(version.text(), version.job_modify_index)?);

@@ -10,6 +10,7 @@
 //!   what those lack, and `others.rs` reads the remaining tables, with `csi.rs` for CSI plugins and volumes.
 //! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`. `consul.rs` adds the checks that Consul runs.
+//! - `owners.rs` finds the job behind an ID, and `submissions.rs` reads the files of jobs.
 //! - `wait.rs` reads one job until the gate has a verdict on its deploy.
 
 mod allocs;
@@ -28,10 +29,12 @@ mod lists;
 mod names;
 mod others;
 mod output;
+mod owners;
 mod retries;
 mod rights;
 mod servers;
 mod services;
+mod submissions;
 mod traffic;
 mod wait;
 
@@ -61,6 +64,7 @@ use failure::LiveError;
 use jobs::JobSpecs;
 use lists::{JobLists, OfJob};
 use names::{NameMeaning, NamedJobs, TypedName};
+pub use owners::job_behind_id;
 use rights::TokenRights;
 use traffic::{locked, together};
 pub use wait::{DeployRequest, wait_for_deploy};
@@ -334,6 +338,7 @@ impl ReadPlan<'_> {
         self.add_listed_rows(&lists, &mut state)?;
         launches::add(&self, &lists, &specs, first.time, &mut state)?;
         warnings.extend(others::add(tables?, &mut state)?);
+        warnings.extend(submissions::add(&self, &specs.submitted, &mut state)?);
         let is_unsound = |id: &str| checks.of(&Id::new(id)).is_some_and(|own| own.unsound().next().is_some());
         let unsound = lists.allocs.iter().filter(|alloc| is_unsound(&alloc.id)).map(|alloc| alloc.job()).collect();
         let extent_in_words = self.extent_in_words();

@@ -1,0 +1,40 @@
+//! Finds the job behind an ID, so that a question about one allocation does not read those of the whole cluster.
+
+use std::collections::BTreeSet;
+
+use raftscope_client::connect::variable;
+use serde::Deserialize;
+
+use super::ReadMode;
+use super::api::{ApiPath, NomadApi};
+use super::failure::{LiveError, RequestFailure, unless};
+use crate::error::Error;
+use crate::types::JobKey;
+
+/// The length to which Nomad shortens an ID. A shorter text is too likely to fit a node or a name as well.
+const SHORT_ID: usize = 8;
+
+#[derive(Deserialize)]
+struct RowOwner {
+    #[serde(rename = "Namespace")]
+    namespace: String,
+    #[serde(rename = "JobID")]
+    job: String,
+}
+
+/// Returns the only job that has an allocation, an evaluation or a deployment whose ID begins like `text`.
+pub fn job_behind_id(text: &str, namespace: Option<&str>) -> Result<Option<JobKey>, Error> {
+    let is_id = text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    let Some(prefix) = text.get(..SHORT_ID).filter(|prefix| is_id && !prefix.contains('-')) else { return Ok(None) };
+    let namespace = namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
+    let api = NomadApi::from_environment(ReadMode::Once, Box::new(|_| {}))?;
+    api.greet()?;
+    let is_refused = |error: &LiveError| matches!(error.failure(), Some(RequestFailure::Refused { .. }));
+    let lists = api.each("IDs", &["allocations", "evaluations", "deployments"], |list| {
+        let path = ApiPath::new(list).in_namespace(namespace.as_deref()).with("prefix", &prefix.to_lowercase());
+        unless(api.list::<RowOwner>(list, &path), is_refused)
+    })?;
+    let mut jobs =
+        BTreeSet::from_iter(lists.iter().flatten().flatten().map(|row| JobKey::new(&*row.namespace, &*row.job)));
+    Ok(if jobs.len() == 1 { jobs.pop_first() } else { None })
+}
