@@ -9,6 +9,8 @@ mod collect;
 mod error_text;
 mod error_words;
 mod event_id;
+#[doc(hidden)]
+pub mod focus;
 mod fold;
 mod live;
 mod operations;
