@@ -9,8 +9,8 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Start with these commands", &["doctor", "history", "spec", "report", "ui"]),
-    ("Examine the state and the log", &["state", "logs", "audit"]),
+    ("Start with these commands", &["audit", "doctor", "history", "spec", "report"]),
+    ("Examine the state and the log", &["state", "logs", "ui"]),
     ("More commands", &["why", "record", "at", "diff", "restarts", "timeline", "find", "info", "compare", "export"]),
     ("Reference and setup", &["rules", "man", "completions"]),
 ];
@@ -19,8 +19,8 @@ const GROUPS: [(&str, &[&str]); 4] = [
 /// all its options.
 const MAIN_OPTIONS: &[(&str, &str)] = &[
     ("doctor", "all by since until follow live task-logs wait namespace backup tz format json quiet"),
-    ("history", "all by since until follow namespace tz format json"),
-    ("spec", "version until json hcl namespace all output"),
+    ("history", "all by since until follow live namespace tz format json"),
+    ("spec", "version until live json hcl namespace all output"),
     ("report", "output format by since until live namespace backup tz"),
     ("ui", "until port backup tz unsafe-show-secrets"),
     ("state", "until last-index live tables claims filter backup tz format jq"),
@@ -29,7 +29,7 @@ const MAIN_OPTIONS: &[(&str, &str)] = &[
         "audit",
         "all prove fail-on exit-zero allow-incomplete until rules follow live baseline write-baseline db format quiet",
     ),
-    ("why", "namespace backup tz format"),
+    ("why", "live namespace backup tz format"),
     ("record", "keep-specs retention metrics-listen backup"),
     ("at", "tcp backup tz unsafe-show-secrets"),
     ("diff", "tables filter limit rules tz format"),
@@ -43,6 +43,9 @@ const MAIN_OPTIONS: &[(&str, &str)] = &[
 
 /// The help is never wider than this many columns.
 pub const WIDEST: usize = 110;
+
+/// The parts that clap does not wrap fit a terminal of this many columns.
+const NARROW: usize = 80;
 
 /// How much a command's help says about the options that are rarely needed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -74,18 +77,19 @@ fn rendered(command: Command) -> String {
 
 /// The answer to `raftscope` without arguments, where there is no log. It fits a terminal of 80 by 24.
 pub fn introduction(command: &Command) -> String {
-    let [(heading, first), others @ ..] = GROUPS;
-    let about = command.get_about().map(sentence).unwrap_or_default();
-    let others = Vec::from_iter(others.iter().flat_map(|(_, names)| names.iter().copied())).join(", ");
-    let text = format!(
-        "{about}\n\nUsage: raftscope COMMAND [OPTIONS] [NAME] [PATH]\n\n{}More commands: {others}.\n\n\
-         PATH is a server's data directory, a copy of its log, a backup or a ledger:\n  \
-         raftscope doctor /opt/nomad/data\n\n\
-         `raftscope --help` lists everything, and `raftscope help COMMAND` has details.\n",
-        command_group(command, heading, first)
-    );
-    let layout = textwrap::Options::new(80).subsequent_indent("            ");
-    text.lines().map(|line| textwrap::fill(line, &layout) + "\n").collect()
+    let [(_, first), ..] = GROUPS;
+    format!(
+        "{}{}Usage: raftscope COMMAND [OPTIONS] [NAME] [PATH | --live]\n\
+         `raftscope --help` lists all commands, and `raftscope help COMMAND` has details.\n",
+        opening(command),
+        command_group(command, "Main commands", first)
+    )
+}
+
+/// Says what the program is, and gives its examples.
+fn opening(command: &Command) -> String {
+    let about = textwrap::fill(&command.get_about().map(sentence).unwrap_or_default(), NARROW);
+    format!("{about}\n\n{}\n\n", command.get_before_help().map(ToString::to_string).unwrap_or_default())
 }
 
 /// Describes every option of a command, or gives the overview if `name` is not a command.
@@ -98,16 +102,18 @@ pub fn in_full(command: Command, name: Option<&str>) -> String {
 
 fn command_group(command: &Command, heading: &str, names: &[&str]) -> String {
     let width = names.iter().map(|name| name.len() + 1).fold(9, usize::max);
-    let line =
-        |name: &&str| Some(format!("  {name:<width$} {}\n", sentence(command.find_subcommand(name)?.get_about()?)));
+    let indent = " ".repeat(width + 3);
+    let line = |name: &&str| {
+        let text = format!("  {name:<width$} {}", sentence(command.find_subcommand(name)?.get_about()?));
+        Some(textwrap::fill(&text, textwrap::Options::new(NARROW).subsequent_indent(&indent)) + "\n")
+    };
     format!("{heading}:\n{}\n", String::from_iter(names.iter().filter_map(line)))
 }
 
 fn overview(command: Command) -> String {
     let groups = GROUPS.map(|(heading, names)| command_group(&command, heading, names)).concat();
-    let template = format!(
-        "{{about}}.\n\n{{usage-heading}} {{usage}}\n\n{groups}Options of every command:\n{{options}}{{after-help}}"
-    );
+    let template =
+        format!("{{usage-heading}} {{usage}}\n\n{groups}Options of every command:\n{{options}}{{after-help}}");
     let version = Arg::new("version").short('V').long("version").action(ArgAction::Version);
     let command = command
         .next_help_heading(None)
@@ -116,7 +122,7 @@ fn overview(command: Command) -> String {
         .disable_version_flag(true)
         .args([help_flag(), version.help("Print the version.")])
         .help_template(template);
-    rendered(command)
+    opening(&command) + &command.before_help(None::<&str>).render_help().to_string()
 }
 
 /// clap's long layout takes three lines for each option, so every kind of help uses the short one.

@@ -1,7 +1,7 @@
 //! `--live`, which reads a running cluster in place of PATH.
 
 use std::cell::RefCell;
-use std::ffi::OsString;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use clap::{ArgMatches, Args};
 use raftscope::audit::report::FailOn;
 use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks};
 use raftscope::error::Error;
-use raftscope::evidence::{Evidence, EvidenceError};
+use raftscope::evidence::Evidence;
 use raftscope::fsm::table::TableName;
 use raftscope::history::SecretValues;
 use raftscope::replay::Replay;
@@ -27,7 +27,7 @@ use super::terminal::Reporter;
 const OPTION: &str = "--live";
 
 /// The options that need the entries of a log, by their IDs.
-const NEEDING_LOG: [&str; 14] = [
+pub const NEEDING_LOG: [&str; 14] = [
     "since",
     "until",
     "last_index",
@@ -44,6 +44,11 @@ const NEEDING_LOG: [&str; 14] = [
     "min_running",
 ];
 
+/// The options that need `--live`.
+pub const NEEDING_CLUSTER: [&str; 4] = ["address", "region", "task-logs", "wait"];
+
+pub const BACKUP_ADVICE: &str = "take a backup with `nomad operator snapshot save backup.snap`, and give it as PATH";
+
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Evidence")]
 pub struct LiveFlag {
@@ -51,6 +56,47 @@ pub struct LiveFlag {
     /// rest from NOMAD_ADDR, NOMAD_TOKEN and the other variables of the `nomad` command.
     #[arg(id = "live", long = "live")]
     pub is_set: bool,
+    /// With --live, read the cluster at this address in place of NOMAD_ADDR.
+    #[arg(id = "address", long = "address", value_name = "URL", requires = "live")]
+    _address: Option<String>,
+    /// With --live, read this region in place of NOMAD_REGION.
+    #[arg(id = "region", long = "region", value_name = "NAME", requires = "live")]
+    _region: Option<String>,
+}
+
+/// The variables of the `nomad` command that `--address` and `--region` give another value.
+#[derive(Default)]
+pub struct ClusterTarget(BTreeMap<&'static str, String>);
+
+impl ClusterTarget {
+    pub fn of(matches: &ArgMatches) -> Self {
+        let mut target = ClusterTarget::default();
+        let Some((_, options)) = matches.subcommand() else { return target };
+        for (option, variable) in [("address", "NOMAD_ADDR"), ("region", "NOMAD_REGION")] {
+            if let Ok(Some(value)) = options.try_get_one::<String>(option)
+                && !value.is_empty()
+                && std::env::var(variable).as_ref() != Ok(value)
+            {
+                target.0.insert(variable, value.clone());
+            }
+        }
+        target
+    }
+
+    pub fn select(&self) {
+        #[cfg(feature = "live")]
+        raftscope_client::connect::override_variables(self.0.clone());
+    }
+
+    /// Without these variables, a suggested repair would go to another cluster.
+    pub fn explain_suggestions(&self, reporter: &Reporter) {
+        // An address can have a password.
+        let shown = |value: &str| if value.contains('@') { "…".to_owned() } else { quote(value).into_owned() };
+        let settings = String::from_iter(self.0.iter().map(|(name, value)| format!(" {name}={}", shown(value))));
+        if !settings.is_empty() {
+            reporter.note(format!("a suggested command reaches this cluster only after `export{settings}`"));
+        }
+    }
 }
 
 /// What a command needs of a cluster.
@@ -81,16 +127,8 @@ impl LiveAnswer {
 }
 
 fn name_among(operands: &[PathBuf], command: &str) -> Result<Option<String>, Error> {
-    match operands {
-        [] => Ok(None),
-        [name] if !ask::is_spelled_as_path(name) && !is_url(name) => {
-            Ok(Some(AskedName::new(command, name, None)?.text))
-        }
-        _ => {
-            let advice = "give at most a name, and put the address in NOMAD_ADDR";
-            Err(Error::Usage(format!("{OPTION} takes the place of PATH; {advice}")))
-        }
-    }
+    // `check` has refused any other operands.
+    operands.first().map(|name| Ok(AskedName::new(command, name, None)?.text)).transpose()
 }
 
 /// Waits until the deploy of the job in `operands` works or has failed.
@@ -212,7 +250,7 @@ impl LiveAnswer {
     }
 }
 
-/// Refuses the options that need a log, for any command.
+/// Refuses a PATH and the options that need a log, for any command.
 pub fn check(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
     let Some((_, options)) = matches.subcommand() else { return Ok(matches) };
     let is_given = |id: &&str| {
@@ -223,57 +261,25 @@ pub fn check(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
     }
     let is_about_past =
         options.try_get_one::<FailOn>("fail_on").ok().flatten().is_some_and(|when| *when != FailOn::default());
-    match NEEDING_LOG.into_iter().find(is_given).or(is_about_past.then_some("fail_on")) {
-        Some(id) => {
-            let option = id.replace('_', "-");
-            let text = format!(
-                "--{option} needs a log, and {OPTION} has only the present state; give a server's data directory"
-            );
-            Err(clap::Error::raw(ErrorKind::ValueValidation, text))
-        }
-        None => Ok(matches),
+    let refusal = |text| Err(clap::Error::raw(ErrorKind::ValueValidation, text));
+    if let Some(id) = NEEDING_LOG.into_iter().find(is_given).or(is_about_past.then_some("fail_on")) {
+        return refusal(format!("{}; give a server's data directory", lack_of_log(&id.replace('_', "-"))));
+    }
+    let operands = ["operands", "paths"].into_iter().filter_map(|id| options.try_get_many::<PathBuf>(id).ok()?);
+    match Vec::from_iter(operands.flatten()).as_slice() {
+        [] => Ok(matches),
+        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => Ok(matches),
+        _ => refusal(format!("{OPTION} takes the place of PATH; give at most a name")),
     }
 }
 
-fn is_url(operand: &Path) -> bool {
-    operand
-        .to_str()
-        .is_some_and(|text| ["http://", "https://", "unix://"].iter().any(|scheme| text.starts_with(scheme)))
+pub fn lack_of_log(option: &str) -> String {
+    format!("--{option} needs a log, and {OPTION} has only the present state")
 }
 
-/// Suggests `--live` to somebody who has no log, and who gave an address or a name, or has set NOMAD_ADDR.
-pub fn suggest(error: Error, typed: &[OsString]) -> Error {
-    let text = error.to_string();
-    let mut urls = typed.iter().filter(|word| is_url(Path::new(word))).filter_map(|word| word.to_str());
-    let own_command = typed
-        .get(1)
-        .and_then(|word| word.to_str())
-        .filter(|word| ["doctor", "audit", "state", "report"].contains(word));
-    let command = format!("raftscope {} {OPTION}", own_command.unwrap_or("doctor"));
-    // The address is not repeated, because it can have a password.
-    if urls.any(|url| text.contains(url)) {
-        return Error::Usage(format!(
-            "PATH cannot be an address; to read a running cluster, set NOMAD_ADDR and run `{command}`"
-        ));
-    }
-    let Error::Room(cause) = &error else { return error };
-    let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref() else { return error };
-    if own_command.is_some() && is_lone_name(path, typed) {
-        return Error::Usage(format!("{text}; to ask a running cluster about a job, run `{command} {}`", quote(path)));
-    }
-    if std::env::var_os("NOMAD_ADDR").is_some_and(|address| !address.is_empty()) {
-        return Error::Usage(format!("{text}; to read the cluster at NOMAD_ADDR, run `{command}`"));
-    }
-    error
-}
-
-/// Returns true if a path that does not exist can be a job's name, and no other operand comes before it.
-fn is_lone_name(path: &str, typed: &[OsString]) -> bool {
-    let first_operand = typed.iter().skip(2).find(|word| !word.to_string_lossy().starts_with('-'));
-    first_operand.is_some_and(|word| word == path)
-        && typed.iter().all(|word| word != "--backup")
-        && !Path::new(path).exists()
-        && !path.contains('.')
-        && !ask::is_spelled_as_path(Path::new(path))
-        && !path.ends_with("raft")
+/// An address without a scheme is recognised by its IP address or by Nomad's usual port.
+pub fn is_url(operand: &str) -> bool {
+    ["http://", "https://", "unix://"].iter().any(|scheme| operand.starts_with(scheme))
+        || operand.parse::<std::net::SocketAddr>().is_ok()
+        || operand.ends_with(":4646")
 }

@@ -34,6 +34,7 @@ mod find;
 mod flags;
 mod follow;
 mod front;
+mod guess;
 mod help;
 mod history;
 mod info;
@@ -42,6 +43,7 @@ mod json_out;
 mod ledger;
 mod legacy;
 mod live;
+mod live_past;
 mod logs;
 mod man;
 mod operands;
@@ -68,24 +70,24 @@ pub use exit::Exit;
 use terminal::Reporter;
 
 const EXAMPLES: &str = "\
-Three examples:
-  # Show what is wrong, since when, and why.
-  raftscope doctor server/raft
+Examples:
+  # Find the log entry that made a job's count wrong.
+  raftscope audit server/raft
+  # Ask the cluster at NOMAD_ADDR what is wrong, since when, and why.
+  raftscope doctor --live
   # Show who did what to the job web.
-  raftscope history web server/raft
-  # Print that job as it was submitted.
-  raftscope spec web server/raft";
+  raftscope history web server/raft";
 
 const CLOSING: &str = "\
 PATH is a server's data directory, a copy of its server/raft, a backup, a printed state, or a ledger that `record` wrote. \
 It defaults to the current directory, and `-` is standard input. With --live in its place, `doctor`, `audit`, \
-`state` and `report` read a running cluster. `raftscope COMMAND --help` explains a command.
+`history`, `why`, `spec`, `state` and `report` read a running cluster. `raftscope COMMAND --help` explains a command.
 
 `doctor` exits with 1 if an error is open. `audit` exits with 1 if Nomad's own state has a fault, such as a wrong \
 count. `raftscope PATH` prints a summary and exits as `audit` does, so it can exit with 0 while errors are open. Code 2 \
 means that there is no answer, 3 that evidence is missing, and 130 that the command was interrupted.";
 
-/// Read the raft log of a Nomad server, and show what is wrong and who did what.
+/// Show what is wrong with a Nomad cluster and who did what, from a server's raft log or from the running cluster.
 #[derive(Debug, Parser)]
 #[command(
     name = "raftscope",
@@ -93,7 +95,7 @@ means that there is no answer, 3 that evidence is missing, and 130 that the comm
     before_help = EXAMPLES,
     max_term_width = help::WIDEST,
     arg_required_else_help = true,
-    override_usage = "raftscope COMMAND [OPTIONS] [NAME] [PATH]\n       raftscope [PATH]",
+    override_usage = "raftscope COMMAND [OPTIONS] [NAME] [PATH | --live]\n       raftscope [PATH]",
     after_help = CLOSING
 )]
 struct Cli {
@@ -197,9 +199,10 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     let (own, rest) = args.split_at(args.iter().take_while(|arg| *arg != "--").count());
     let mut args: Vec<OsString> = own.iter().cloned().map(with_two_dashes).collect();
     let reporter = Reporter::without_options();
-    if let Err(error) = zone::set(&args) {
+    if let Err(error) = guess::refuse_credentials(&args, &command).and_then(|()| zone::set(&args)) {
         return ended(&reporter, Err(error));
     }
+    args = guess::in_usual_order(args, &command);
     operands::undash_durations(&mut args, &command);
     args.extend_from_slice(rest);
     let matches = command
@@ -208,6 +211,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
         .and_then(salvage::check)
         .and_then(backup::check)
         .and_then(live::check);
+    let target = matches.as_ref().map(live::ClusterTarget::of).unwrap_or_default();
     let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
         Ok(cli) => {
@@ -215,14 +219,18 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             if !cli.command.shows_job_status() {
                 reporter = reporter.without_job_status();
             }
+            target.select();
             let mut first = Some(cli);
             let result = retry::past_compactions(&reporter, || {
                 first.take().map_or_else(|| parse_again(&args), Ok)?.command.run(&reporter)
             });
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
-                _ => live::suggest(ledger::explain_refusal(error), &args),
+                _ => guess::suggest_cluster(ledger::explain_refusal(error), &args, &command),
             });
+            if result.is_ok() {
+                target.explain_suggestions(&reporter);
+            }
             finished(&reporter, result)
         }
         Err(e) if front_page_path(&e, &args).is_some_and(|path| is_log_or_ledger(&path)) => {
@@ -244,7 +252,10 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             eprint!("{}", help::introduction(&command));
             Exit::Failure
         }
-        Err(e) => ended(&reporter, Err(live::suggest(Error::Usage(usage::message(&e, &command, &args)), &args))),
+        Err(e) => {
+            let plain = || guess::suggest_cluster(Error::Usage(usage::message(&e, &command, &args)), &args, &command);
+            ended(&reporter, Err(guess::correct_usage(&args, &command).unwrap_or_else(plain)))
+        }
     }
 }
 

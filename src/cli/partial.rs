@@ -32,6 +32,15 @@ pub fn require_tables(state: &State, tables: &[TableName], asker: &str) -> Resul
         .map_or(Ok(()), |lack| Err(Error::OutOfEvidence(format!("{asker}: {lack}"))))
 }
 
+/// Returns what messages call evidence that has a state and no entries, and `None` for a log.
+pub fn name_without_log(evidence: &Evidence) -> Option<String> {
+    match evidence.coverage().map(|coverage| coverage.source) {
+        Some(PartialSource::Live) => Some("Nomad's API".to_owned()),
+        Some(source) => Some(format!("this {source}")),
+        None => evidence.log.bounds().is_none().then(|| "this backup".to_owned()),
+    }
+}
+
 pub fn note_missing_tables(state: &State, reporter: &Reporter) {
     if let Some(lack) = state.coverage().and_then(coverage::main_lack_in_words) {
         reporter.note(format!("{lack}, so the answer may leave something out"));

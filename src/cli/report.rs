@@ -51,7 +51,7 @@ const ENTRIES: usize = 60;
 const CHANGES: usize = 24;
 const LETTERS: usize = 160;
 
-/// Write a post-mortem or a weekly review, as one HTML page or as Markdown.
+/// Write a post-mortem or a weekly review, as HTML or Markdown.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope report [OPTIONS] -o <FILE> [NAME] [PATH]

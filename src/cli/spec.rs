@@ -13,10 +13,12 @@ use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::holds_marker;
 use raftscope::error::Error;
+use raftscope::fsm::state::fold;
 use raftscope::fsm::table::TableName;
 use raftscope::history::subject::{self, Haystack};
 use raftscope::ledger::LedgerFile;
 use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, UnprovenEntries, in_older_snapshot};
+use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
@@ -24,6 +26,8 @@ use raftscope::words::times::TimeStyle;
 
 use super::exit::Exit;
 use super::flags::ReplayFlags;
+use super::live::LiveFlag;
+use super::live_past::{ClusterPast, PastQuestion};
 use super::operands;
 use super::terminal::Reporter;
 use tags::VersionTags;
@@ -36,6 +40,8 @@ use tags::VersionTags;
     before_help = "Examples:
   # Print the latest version of the job web.
   raftscope spec web server/raft
+  # Print it from a running cluster.
+  raftscope spec --live web
   # Save it for `nomad job run -json web.json`.
   raftscope spec web --json server/raft > web.json
   # Print an earlier version.
@@ -83,6 +89,8 @@ pub struct SpecCommand {
     #[arg(long, value_name = "FORMAT", conflicts_with_all = ["hcl", "json"])]
     format: Option<SpecFormat>,
     #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
     replay: ReplayFlags,
 }
 
@@ -97,10 +105,17 @@ impl SpecCommand {
         if let Some(folder) = self.output.as_ref().filter(|_| self.all) {
             return self.write_all(folder, reporter);
         }
-        let ([name], path) = operands::split("spec", &super::ask::name_first(&self.operands), ["JOB"])?;
-        let range = Range { since: None, until: self.until };
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
+        if self.live.is_set {
+            if self.operands.is_empty() {
+                return Err(Error::Usage("spec: JOB is missing; write `raftscope spec --live JOB`".into()));
+            }
+            let ClusterPast { replay, name } = self.read_cluster(reporter)?;
+            return self.print_from(&name.unwrap_or_default(), tag, replay, reporter);
+        }
+        let ([name], path) = operands::split("spec", &super::ask::name_first(&self.operands), ["JOB"])?;
+        let range = Range { since: None, until: self.until };
         if let Some(ledger) = LedgerFile::open(&path)? {
             if tag.is_some() {
                 let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
@@ -109,11 +124,41 @@ impl SpecCommand {
             return self.of_ledger(&name, &ledger, &range, reporter);
         }
         let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        let replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        self.print_from(&name, tag, replay, reporter)
+    }
+
+    /// Fails if a job is known only from the list of jobs, which would pass for a specification without groups.
+    fn read_cluster(&self, reporter: &Reporter) -> Result<ClusterPast, Error> {
+        let past =
+            self.replay.read_past(PastQuestion::Specification, &self.operands, self.namespace.as_deref(), reporter)?;
+        let state = past.replay.state();
+        let named = past
+            .name
+            .as_ref()
+            .map(|name| subject::find_job(name, self.namespace.as_deref(), Haystack::Log(&past.replay)))
+            .transpose()?;
+        let asked = named.map_or_else(|| Vec::from_iter(state.jobs().map(|job| job.key.clone())), |job| vec![job]);
+        if let Some(unread) = asked.iter().find(|job| state.versions(&fold(job)).is_empty()) {
+            let right =
+                state.coverage().and_then(|coverage| coverage.of(TableName::JobVersions).missing_right.as_ref());
+            let advice = right.map(|right| format!("; the token needs the right \"{right}\"")).unwrap_or_default();
+            return Err(Error::OutOfEvidence(format!("the specification of {unread} could not be read{advice}")));
+        }
+        Ok(past)
+    }
+
+    fn print_from(
+        &mut self,
+        name: &str,
+        tag: Option<String>,
+        mut replay: Replay,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
         // The base and the entries up to it tell more about an earlier version, such as its number.
         let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
         replay.range.1 = replay.range.1.max(replay.base.index());
-        let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Log(&replay))?;
+        let key = subject::find_job(name, self.namespace.as_deref(), Haystack::Log(&replay))?;
         let mut keeper = SpecKeeper::new(key.clone());
         let unproven = UnprovenEntries::of(&key, &replay);
         let mut tags = VersionTags::new(key.clone());
@@ -126,7 +171,8 @@ impl SpecCommand {
         if found.is_none() {
             super::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
         }
-        let exit = self.replay.judge_tables(replay, true, reporter);
+        let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
+        let exit = self.replay.judge_tables(replay, is_current, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
         found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
@@ -206,6 +252,7 @@ impl SpecCommand {
         let wants_file = self.hcl || self.format == Some(SpecFormat::Hcl);
         let version = version.map_or("this version".to_owned(), |n| format!("version {n}"));
         let doubt = spec.check_file().err().map(|flaw| match flaw {
+            FileFlaw::Missing if self.live.is_set => format!("the cluster gave no file for {version}"),
             FileFlaw::Missing => format!("the log has no file for {version}"),
             FileFlaw::Outdated => format!("{version} was changed after its file was submitted"),
             flaw => format!("the file of {version} {flaw}"),

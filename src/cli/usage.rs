@@ -11,9 +11,8 @@ use raftscope::replay::range::LogMoment;
 use raftscope::shell::quote;
 use raftscope::types::suggest;
 
-/// Commands of other tools, each with the command that does the same here.
-const SYNONYMS: [(&str, &str); 5] =
-    [("status", "doctor"), ("health", "doctor"), ("check", "doctor"), ("inspect", "spec"), ("events", "history")];
+use super::guess::words;
+use super::live::BACKUP_ADVICE;
 
 /// The line for a usage error. `command` is the whole tree, and `typed` what the user typed.
 pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString]) -> String {
@@ -106,14 +105,14 @@ fn first_line(error: &clap::Error) -> String {
 }
 
 /// The commands of the first release still work, but no message recommends them.
-fn is_current(command: &clap::Command) -> bool {
+pub fn is_current(command: &clap::Command) -> bool {
     !["watch", "blame"].contains(&command.get_name())
 }
 
 fn no_such_command(typed: &str, command: &clap::Command) -> String {
     let names = || command.get_subcommands().filter(|one| is_current(one)).map(clap::Command::get_name);
-    let hint = match SYNONYMS.iter().find(|(synonym, _)| *synonym == typed) {
-        Some((_, name)) => format!("; did you mean `{name}`?"),
+    let hint = match words::synonym(typed) {
+        Some(name) => format!("; did you mean `{name}`?"),
         None => suggest::hint(typed, names()),
     };
     let path = Path::new(typed);
@@ -165,7 +164,7 @@ fn no_such_option(
     let others = others.map(clap::Command::get_name).collect::<Vec<_>>().join(", ");
     let called = called(command, subcommand);
     if typed == "--live" {
-        return format!("{called} needs a log or a backup; --live is an option of {others}");
+        return format!("--live is an option of {others}, and {called} needs a log or a backup; {BACKUP_ADVICE}");
     } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, line)) {
         hint = format!("; run `{working}`");
     } else if !others.is_empty() {

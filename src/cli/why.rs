@@ -7,7 +7,7 @@ mod incident;
 mod ledger;
 mod panic;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftscope::error::Error;
@@ -15,6 +15,7 @@ use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
 use raftscope::fsm::state::State;
 use raftscope::history::chain::ChainTracer;
+use raftscope::history::focus::JobFocus;
 use raftscope::history::panic::PanicClue;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
@@ -33,6 +34,9 @@ use super::exit::Exit;
 use super::flags::{Output, ReplayFlags, TypeNames};
 use super::history::EventLines;
 use super::legacy::keys::WhyDocument;
+use super::live::LiveFlag;
+use super::live_past::{ClusterPast, PastQuestion};
+use super::partial;
 use super::terminal::Reporter;
 
 /// The length to which Nomad shortens an ID.
@@ -51,6 +55,8 @@ const WHAT: &str = "WHAT is an entry, a job, a node, the ID of an allocation, ev
   raftscope why 1609 server/raft
   # Trace an allocation from start to end.
   raftscope why 34b015a4 server/raft
+  # Trace the allocation that best explains the job web, on a running cluster.
+  raftscope why --live web
   # List the requests that ended with this error.
   raftscope why 'max claims reached' server/raft"
 )]
@@ -64,6 +70,8 @@ pub struct WhyCommand {
     #[command(flatten)]
     types: TypeNames,
     #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
     replay: ReplayFlags,
     #[command(flatten)]
     output: Output,
@@ -71,29 +79,49 @@ pub struct WhyCommand {
 
 impl WhyCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let (what, path) = self.what_and_path()?;
-        let panic = PanicClue::read(&what);
         self.filter = self.filter_flag.parse(&self.types.0)?;
         self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
+        if self.live.is_set {
+            let AskFlags { operands, namespace, .. } = &self.ask;
+            if operands.is_empty() {
+                let advice = "give a job or an ID, or run `raftscope doctor --live` for the whole cluster";
+                return Err(Error::Usage(format!("why: WHAT is missing; {advice}")));
+            }
+            let ClusterPast { replay, name } =
+                self.replay.read_past(PastQuestion::ObjectHistory, operands, namespace.as_deref(), reporter)?;
+            return self.of_replay(&name.unwrap_or_default(), replay, Path::new("--live"), reporter);
+        }
+        let (what, path) = self.what_and_path()?;
         if let Some(ledger) = LedgerFile::open(&path)? {
             super::ask::learn_nodes(&self.filter, &ledger)?;
-            return match &panic {
+            return match &PanicClue::read(&what) {
                 Some(clue) => self.panic_in_ledger(clue, &ledger, reporter),
                 None => self.of_ledger(&what, &ledger, &path, reporter),
             };
         }
         let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
+        let replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
+        self.of_replay(&what, replay, &path, reporter)
+    }
+
+    fn of_replay(&self, what: &str, mut replay: Replay, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         self.filter.check(&replay.evidence)?;
-        if PanicClue::is_about_missing_entry(&what) {
+        let panic = PanicClue::read(what);
+        if let Some(evidence) = partial::name_without_log(&replay.evidence)
+            && (panic.is_some() || PanicClue::is_about_missing_entry(what))
+        {
+            reporter.warn(format!("{evidence} has no log entries; use the log of the server that panicked"));
+            return Ok(Exit::Findings);
+        }
+        if PanicClue::is_about_missing_entry(what) {
             return self.missing_entries(&replay, reporter);
         }
         if let Some(clue) = &panic {
             return self.panic_in_log(clue, replay, reporter);
         }
-        let question = Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter);
+        let question = Question::of(what, self.ask.namespace.as_deref(), &replay, reporter);
         let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
-        if is_unknown && self.incident_in_log(&what, &mut replay, &path, reporter)? {
+        if is_unknown && self.incident_in_log(what, &mut replay, path, reporter)? {
             return Ok(self.replay.judge(replay, reporter));
         }
         match question? {
@@ -107,9 +135,14 @@ impl WhyCommand {
                 return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
             }
             Question::Entry(at) => self.explain(at, &mut replay, reporter)?,
-            Question::Subject(subject) => self.trace(subject, &mut replay, reporter)?,
+            Question::Subject(subject) => {
+                self.trace(subject.clone(), &mut replay, reporter)?;
+                if self.live.is_set {
+                    return Ok(self.replay.judge_past(replay, Some(&subject), reporter));
+                }
+            }
             Question::Error { not_a_name } => {
-                if !self.refusals(&what, &mut replay, reporter)? {
+                if !self.refusals(what, &mut replay, reporter)? {
                     not_a_name.map_or(Ok(()), Err)?;
                     reporter.warn(no_such_error(&replay));
                     return Ok(Exit::Findings);
@@ -134,17 +167,23 @@ impl WhyCommand {
         }
     }
 
-    fn trace(&self, subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+    fn trace(&self, mut subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
         let (mut wanted, mut traced) = (Wanted::default(), None);
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
             let mut tracer = ChainTracer::default();
             reporter.run(replay, &mut [&mut tracer])?;
             traced = match &subject {
                 Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
-                Subject::Job(job) => latest_work(job, replay.state(), reporter),
+                Subject::Job(job) => self.focus_of(job, replay.state(), reporter),
                 _ => None,
             };
             replay.rewind()?;
+            // What happened to an object before the log is read from the snapshot only if it is the subject.
+            match &traced {
+                Some(id) if replay.state().alloc(id).is_some() => subject = Subject::Alloc(id.clone()),
+                Some(id) if replay.state().eval(id).is_some() => subject = Subject::Eval(id.clone()),
+                _ => {}
+            }
             if let Some(chain) = traced.as_ref().map(|id| tracer.chain(id)) {
                 wanted.only = Some(Box::new(move |event| chain.takes(event)));
             }
@@ -155,6 +194,13 @@ impl WhyCommand {
             Some(alloc) => self.say_still_runs(&alloc.id, reporter),
             None => Ok(()),
         }
+    }
+
+    fn focus_of(&self, job: &JobKey, state: &State, reporter: &Reporter) -> Option<Id> {
+        let JobFocus { id, role } = JobFocus::of(job, state)?;
+        let command = if self.live.is_set { "raftscope history --live" } else { "raftscope history" };
+        reporter.note(format!("this is {role}; `{command} {}` shows the whole job", shell::quote(&job.to_string())));
+        Some(id)
     }
 
     fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), Error> {
@@ -189,7 +235,10 @@ impl WhyCommand {
         let mut lines = self.lines(wanted);
         lines.traced = traced.map(Id::to_string);
         if !lines.of_replay(history, replay, reporter)? {
-            reporter.note("the log mentions it, but no entry changed it");
+            reporter.note(match partial::name_without_log(&evidence) {
+                Some(evidence) => format!("{evidence} shows no event of it"),
+                None => "the log mentions it, but no entry changed it".to_owned(),
+            });
         }
         Ok(())
     }
@@ -250,39 +299,22 @@ impl Question {
             });
         };
         let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
-        let entry = entry.map(Question::Entry);
+        let entry = match partial::name_without_log(&replay.evidence) {
+            Some(evidence) if replay.evidence.coverage().is_some() => {
+                Err(Error::OutOfEvidence(format!("{evidence} has no log entries; to explain one, give a server's log")))
+            }
+            _ => entry.map(Question::Entry),
+        };
         // One short ID in forty has only digits.
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
         if can_be_id { subject().or(entry) } else { entry }
     }
 }
 
-/// What explains the present state of a job: the evaluation that could not place it, or else the allocation that
-/// changed last.
-fn latest_work(job: &JobKey, state: &State, reporter: &Reporter) -> Option<Id> {
-    state.job(job)?;
-    let evals = || state.evals().filter(|eval| eval.job == *job);
-    let blocked = evals().find(|eval| eval.status == "blocked");
-    let allocs = state.allocs().filter(|alloc| alloc.job_key == *job);
-    let (id, what) = match blocked {
-        Some(blocked) => {
-            // The evaluation that gave up is the one that a request began.
-            let earlier =
-                evals().filter(|eval| eval.status == "complete" && eval.indexes.create < blocked.indexes.create);
-            let eval = earlier.max_by_key(|eval| (eval.indexes.create, &eval.id)).unwrap_or(blocked);
-            (&eval.id, "the evaluation that could not place it")
-        }
-        None => {
-            let latest = allocs.max_by_key(|alloc| (!alloc.is_terminal(), alloc.indexes.modify, &alloc.id))?;
-            (&latest.id, "its latest allocation")
-        }
-    };
-    let name = job.to_string();
-    reporter.note(format!("this is {what}; `raftscope history {}` shows the whole job", shell::quote(&name)));
-    Some(id.clone())
-}
-
 fn no_such_error(replay: &Replay) -> String {
+    if let Some(evidence) = partial::name_without_log(&replay.evidence) {
+        return format!("{evidence} does not show which requests were refused; give a server's log");
+    }
     match replay.base.index() {
         base if replay.range.0 < base => {
             format!("no request after entry {base} ended with such an error; how earlier ones ended is unknown")

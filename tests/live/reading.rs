@@ -114,6 +114,17 @@ fn compare_with_backup(cluster: &Cluster) {
     assert!(refused.code == 2 && refused.stderr.contains("NOMAD_TOKEN"), "{}", refused.stderr);
 }
 
+fn plan_what_spec_prints(cluster: &Cluster) {
+    for (job, option) in [("web", ""), ("web", " -json"), ("nightly", ""), ("mailer", " -json")] {
+        let spec = cluster.run(&cluster.narrow, &format!("spec {job}{option}")).stdout;
+        cluster.agent.write("planned", spec);
+        let mut plan = cluster.agent.nomad(cluster.agent.root_secret(), &format!("job plan{option} planned"));
+        let printed = String::from_utf8(plan.output().unwrap().stdout).unwrap();
+        // A job that differs has `+/-` before it.
+        assert!(printed.starts_with(&format!("Job: \"{job}\"")), "{job}{option}: {printed}");
+    }
+}
+
 fn revert_a_crashing_version(cluster: &Cluster) {
     cluster.post("job/api/revert", &json!({"JobID": "api", "JobVersion": 0}));
     let printed = eventually(|| {
@@ -152,6 +163,7 @@ fn reads(version: &str) {
     let cluster = Cluster::start(version);
     start_jobs(&cluster);
     compare_with_backup(&cluster);
+    plan_what_spec_prints(&cluster);
     revert_a_crashing_version(&cluster);
     delete_the_logs_of_a_task(&cluster);
     freeze_a_client(&cluster);

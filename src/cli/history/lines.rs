@@ -288,7 +288,8 @@ impl<'p> EventLines<'p> {
 }
 
 fn has_no_acls(replay: &Replay) -> bool {
-    !matches!(replay.base, Base::Nothing(_)) && replay.state().rows(TableName::AclTokens).next().is_none()
+    let has_table = replay.state().coverage().is_none_or(|coverage| coverage.of(TableName::AclTokens).has_all_rows());
+    has_table && !matches!(replay.base, Base::Nothing(_)) && replay.state().rows(TableName::AclTokens).next().is_none()
 }
 
 /// Prints or holds the wanted events as the replay comes to them.

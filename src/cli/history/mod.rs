@@ -12,6 +12,7 @@ use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::ledger::LedgerFile;
+use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
@@ -21,10 +22,12 @@ use super::ask::{self, ActFilterFlag, AskFlags};
 use super::exit::Exit;
 use super::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
 use super::ledger::{committed, judge, unless_in_gap};
+use super::live::LiveFlag;
+use super::live_past::{ClusterPast, PastQuestion};
 use super::terminal::Reporter;
 pub use lines::EventLines;
 
-/// Show who did what to the cluster, or to one job, node or other object.
+/// Show who did what to the cluster, a job, a node or another object.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
@@ -34,6 +37,8 @@ pub use lines::EventLines;
   raftscope history server/raft
   # Show what happened to the job web.
   raftscope history web server/raft
+  # Show what a running cluster still knows of that job.
+  raftscope history --live web
   # Show what happened to an allocation, or to another object with this ID.
   raftscope history 34b015a4 server/raft
   # Show what one token did.
@@ -57,6 +62,8 @@ pub struct HistoryCommand {
     #[command(flatten)]
     types: TypeNames,
     #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
     replay: ReplayFlags,
     #[command(flatten)]
     range: RangeFlags,
@@ -66,9 +73,16 @@ pub struct HistoryCommand {
 
 impl HistoryCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.filter = self.filter_flag.parse(&self.types.0)?;
+        if self.live.is_set {
+            let AskFlags { operands, namespace, .. } = &self.ask;
+            let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
+            let ClusterPast { replay, name } =
+                self.replay.read_past(question, operands, namespace.as_deref(), reporter)?;
+            return self.of_replay(name.as_deref(), replay, reporter);
+        }
         let (name, path) = self.ask.name_and_path("history")?;
         let what = name.map(|name| name.text);
-        self.filter = self.filter_flag.parse(&self.types.0)?;
         if self.follow.is_set {
             return self.follow(what.as_deref(), &path, reporter);
         }
@@ -80,12 +94,17 @@ impl HistoryCommand {
             self.last = ledger.span(&Range::default(), ())?.entries.map(|(_, last)| last);
             return self.of_ledger(what.as_deref(), ledger, reporter);
         }
-        let Some(mut replay) = self.replay.open_whole_log(&path, self.range.get(), &self.types.0, reporter)? else {
+        let Some(replay) = self.replay.open_whole_log(&path, self.range.get(), &self.types.0, reporter)? else {
             self.lines(Wanted::default()).finish()?;
             return Ok(Exit::Success);
         };
+        self.of_replay(what.as_deref(), replay, reporter)
+    }
+
+    fn of_replay(&self, what: Option<&str>, mut replay: Replay, reporter: &Reporter) -> Result<Exit, Error> {
         self.filter.check(&replay.evidence)?;
-        let wanted = self.wanted(what.as_deref(), Haystack::Log(&replay))?;
+        let wanted = self.wanted(what, Haystack::Log(&replay))?;
+        let subject = wanted.subject.clone();
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering_with(&wanted, &replay, &bodies, self.output.secret_values());
@@ -93,6 +112,9 @@ impl HistoryCommand {
         if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
             let hint = if self.ask.by.is_some() { "; some entries do not say who sent them" } else { "" };
             reporter.note(format!("there is no such event{hint}"));
+        }
+        if self.live.is_set {
+            return Ok(self.replay.judge_past(replay, subject.as_ref(), reporter));
         }
         Ok(self.replay.judge(replay, reporter))
     }

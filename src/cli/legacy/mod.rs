@@ -17,4 +17,4 @@ pub mod range;
 pub mod report;
 
 /// Long options that work with one dash although they look like a group of short ones.
-pub const ONE_DASH: &[&str] = &["all", "db", "id", "job", "jq", "output"];
+pub const ONE_DASH: &[&str] = &["all", "by", "db", "hcl", "id", "job", "jq", "output", "tz"];

@@ -23,7 +23,7 @@ impl SpecCommand {
         let usage = |text: &str| Err(Error::Usage(format!("spec --all {text}")));
         let path = match &self.operands[..] {
             [] => Path::new("."),
-            [path] => path,
+            [path] if !self.live.is_set => path,
             _ => return usage("takes one PATH and no JOB"),
         };
         if self.hcl || self.format == Some(SpecFormat::Hcl) {
@@ -33,7 +33,11 @@ impl SpecCommand {
             return usage("needs a log or a backup; a ledger gives one job at a time");
         }
         let range = Range { since: None, until: self.until };
-        let replay = self.replay.open(path, range, Purpose::State, &MessageTypes::new(), reporter)?;
+        let replay = if self.live.is_set {
+            Some(self.read_cluster(reporter)?.replay)
+        } else {
+            self.replay.open(path, range, Purpose::State, &MessageTypes::new(), reporter)?
+        };
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         reporter.run(&mut replay, &mut [])?;
         let always_json = self.json || self.format == Some(SpecFormat::Json);
@@ -55,6 +59,9 @@ impl SpecCommand {
         ));
         if jobs.iter().any(|job| job.has_secrets) {
             reporter.note("the files hold arguments, environment variables and the like, with any secrets in them");
+        }
+        if self.live.is_set {
+            return Ok(self.replay.judge_past(replay, None, reporter));
         }
         Ok(self.replay.judge_needing(replay, &[TableName::Jobs], reporter))
     }

@@ -12,7 +12,7 @@ fn the_introduction_fits_one_screen() {
     let empty = tempfile::tempdir().unwrap();
     let text = String::from_utf8(Command::new(PROGRAM).current_dir(&empty).output().unwrap().stderr).unwrap();
     assert!(text.lines().count() <= 22 && text.lines().all(|line| line.len() <= 80), "{text}");
-    assert!(["doctor", "export", "--help"].iter().all(|word| text.contains(word)), "{text}");
+    assert!(["raftscope audit", "raftscope doctor --live", "--help"].iter().all(|word| text.contains(word)), "{text}");
 }
 
 #[test]

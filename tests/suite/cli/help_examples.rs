@@ -146,16 +146,15 @@ fn the_endless_examples_have_valid_options() {
 #[cfg(feature = "live")]
 #[test]
 fn the_examples_that_read_a_cluster_work() {
-    use crate::live_cluster::server::{PlayedCluster, Token};
-
-    let cluster = PlayedCluster::new(Token::Recommended);
+    let cluster = crate::live_cluster::past::cluster();
     let all = declared::commands().into_iter().flat_map(|command| examples_of(&command.name));
     for line in all.filter(|line| line.contains(" --live")) {
         // In the recording, this is the job whose deploy has failed.
         let line = line.replace("raftscope ", "").replace(" --live", "").replace(" web", " shop/api");
         // A recording never changes, so there is nothing to wait for.
         let line = line.replace("--wait 10m", "--wait 0s");
-        assert!(cluster.run(1, &line).stdout.contains("exit code 1"), "{line}");
+        let words = if line.starts_with("spec") { "TaskGroups" } else { "exit code 1" };
+        assert!(cluster.run(line.starts_with("doctor").into(), &line).stdout.contains(words), "{line}");
     }
 }
 

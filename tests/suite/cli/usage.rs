@@ -50,19 +50,23 @@ fn a_path_alone_is_answered_with_what_it_is_and_what_is_wrong() {
 }
 
 #[test]
-fn help_starts_with_worked_examples() {
-    assert!(run_to(0, &["--help"]).stdout.starts_with("Three examples:"));
-    assert!(run_to(0, &["-help"]).stdout.starts_with("Three examples:"));
+fn help_starts_with_what_it_is_and_with_examples() {
+    for option in ["--help", "-help"] {
+        let help = run_to(0, &[option]).stdout;
+        let (start, _) = help.split_once("Options of every command:").unwrap();
+        assert!(start.starts_with("Show what is wrong") && start.lines().all(|line| line.len() <= 80), "{start}");
+        assert!(start.contains("raftscope audit ") && start.contains("raftscope doctor --live"), "{start}");
+    }
     assert!(run_to(0, &["--version"]).stdout.starts_with("raftscope "));
 }
 
 #[test]
-fn help_leads_with_five_commands_and_then_the_core_three() {
+fn help_leads_with_audit_and_doctor() {
     let help = run_to(0, &["--help"]).stdout;
     let (_, commands) = help.split_once("Start with these commands:").unwrap();
     let names = commands.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let first: Vec<_> = names.filter(|name| !name.is_empty()).take(8).collect();
-    assert_eq!(first, ["doctor", "history", "spec", "report", "ui", "state", "logs", "audit"]);
+    assert_eq!(first, ["audit", "doctor", "history", "spec", "report", "state", "logs", "ui"]);
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn without_the_option_no_cluster_is_contacted_but_it_is_suggested() {
     run(&["doctor", &recorded("backup.snap")]).expect_code(1);
     let url = cluster.address.replace("//", "//me:hush@");
     for line in
-        [&["doctor", "./nothing"][..], &["audit", &url], &["doctor", "web", &url], &[&url], &["history", "--live"]]
+        [&["doctor", "./nothing"][..], &["audit", &url], &["doctor", "web", &url], &[&url], &["timeline", "--live"]]
     {
         let told = run(line).expect_code(2).stderr;
         assert!(told.contains("--live") && !told.contains("hush"), "{line:?}: {told}");

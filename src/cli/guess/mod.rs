@@ -1,0 +1,102 @@
+//! Meets a command line that somebody has guessed from the habits of `nomad` and other tools.
+//!
+//! A guess with only one meaning runs: [`in_usual_order`] rearranges it. Any other guess about a running cluster fails
+//! with the command that works. That command is never run unasked, because only `--live` allows a request.
+//!
+//! `line.rs` splits a command line that clap refuses, `rules.rs` corrects it, and `words.rs` has the other tools' words.
+
+mod line;
+mod rules;
+pub mod words;
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use clap::Command;
+use raftscope::error::Error;
+use raftscope::evidence::EvidenceError;
+
+use super::{ask, live};
+use line::TypedLine;
+use rules::CorrectedLine;
+
+/// Lets `--live` and the other options of a command come before it. `raftscope --live` is `raftscope doctor --live`.
+pub fn in_usual_order(mut args: Vec<OsString>, program: &Command) -> Vec<OsString> {
+    let line = TypedLine::split(&args, program);
+    match (line.command_position, line.operands.as_slice()) {
+        (Some(position), _) if line.has("live") => {
+            let command = args.remove(position);
+            args.insert(1, command);
+        }
+        (None, [word]) if word == "version" && !super::is_log_or_ledger(Path::new(word)) => {
+            args.truncate(1);
+            args.push("--version".into());
+        }
+        (None, operands) if line.has("live") && words::meant_command(operands, program).is_none() => {
+            args.insert(1, "doctor".into());
+        }
+        _ => {}
+    }
+    args
+}
+
+/// Refuses a credential among the options before clap, or a suggested command, can repeat it.
+pub fn refuse_credentials(args: &[OsString], program: &Command) -> Result<(), Error> {
+    let line = TypedLine::split(args, program);
+    let Some(variable) = line.credential else { return Ok(()) };
+    let correction = if line.has("live") || !line.has_path() { CorrectedLine::of(line, program) } else { None };
+    let advice = correction.map_or("leave the option out".to_owned(), |correction| correction.advice());
+    Err(Error::Usage(format!(
+        "a credential cannot be an option, because other users can see a command line; set {variable}, and {advice}"
+    )))
+}
+
+/// Returns the error for a command line that cannot be parsed, if the line is about a running cluster and a
+/// correction is known.
+pub fn correct_usage(args: &[OsString], program: &Command) -> Option<Error> {
+    let line = TypedLine::split(args, program);
+    let has_only_cluster = || has_address() && !super::is_log_or_ledger(Path::new("."));
+    let is_about_cluster = line.has("live") || (!line.has_path() && (line.names_cluster() || has_only_cluster()));
+    if !is_about_cluster {
+        return None;
+    }
+    let correction = CorrectedLine::of(line, program)?;
+    Some(Error::Usage(format!("{}; {}", correction.reason.as_ref()?, correction.advice())))
+}
+
+/// Suggests `--live` to somebody who has no log, and who gave an address or a name, or has set NOMAD_ADDR.
+pub fn suggest_cluster(error: Error, args: &[OsString], program: &Command) -> Error {
+    let mut line = TypedLine::split(args, program);
+    let text = error.to_string();
+    // The error is not repeated, because an address can have a password.
+    if args.iter().filter_map(|word| word.to_str()).any(|word| live::is_url(word) && text.contains(word))
+        && !line.has("live")
+    {
+        let plain = "PATH cannot be an address; set NOMAD_ADDR, and run `raftscope doctor --live`";
+        return correct_usage(args, program).unwrap_or_else(|| Error::Usage(plain.into()));
+    }
+    let Error::Room(cause) = &error else { return error };
+    let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref() else { return error };
+    let is_name = line.operands.contains(path) && !line.has("backup") && !line.has_path();
+    let is_lone_name = is_name && line.operands.len() == 1;
+    if !is_lone_name && !has_address() {
+        return error;
+    }
+    line.operands.retain(|operand| is_name || operand != path);
+    let cluster = if has_address() { "the cluster at NOMAD_ADDR" } else { "a running cluster" };
+    match CorrectedLine::of(line, program) {
+        Some(correction) => Error::Usage(format!("{text}; to ask {cluster}, {}", correction.advice())),
+        None if has_address() => Error::Usage(format!("{text}; {}", live::BACKUP_ADVICE)),
+        None => error,
+    }
+}
+
+fn has_address() -> bool {
+    std::env::var_os("NOMAD_ADDR").is_some_and(|address| !address.is_empty())
+}
+
+/// Returns true if an operand is more likely a name than a path, even a mistyped one.
+fn can_be_name(operand: &str) -> bool {
+    let path = Path::new(operand);
+    !path.exists() && !operand.contains('.') && !ask::is_spelled_as_path(path) && !operand.ends_with("raft")
+}

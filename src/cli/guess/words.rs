@@ -1,0 +1,97 @@
+//! The commands and options of `nomad` and other tools, and what corresponds to them in raftscope.
+
+use clap::Command;
+use raftscope::types::suggest;
+
+use crate::cli::usage::is_current;
+
+/// Each command, with the words that other tools have for it.
+const SYNONYMS: [(&str, &[&str]); 5] = [
+    (
+        "doctor",
+        &[
+            "status", "health", "check", "checks", "diagnose", "debug", "describe", "list", "ls", "ps", "members",
+            "live",
+        ],
+    ),
+    ("spec", &["inspect"]),
+    ("history", &["events"]),
+    ("why", &["explain"]),
+    ("logs", &["log", "tail"]),
+];
+
+/// Nomad puts these before a verb, as in `nomad job status`.
+pub const NOUNS: [&str; 7] = ["server", "job", "alloc", "node", "eval", "deployment", "volume"];
+
+/// The options whose values are secret, each with the variable that replaces it.
+pub const CREDENTIALS: [(&str, &str); 4] = [
+    ("token", "NOMAD_TOKEN"),
+    ("nomad-token", "NOMAD_TOKEN"),
+    ("http-auth", "NOMAD_HTTP_AUTH"),
+    ("consul-token", "CONSUL_HTTP_TOKEN"),
+];
+
+/// Nomad's options for TLS, each with the variable that replaces it.
+pub const TLS_SETTINGS: [(&str, &str); 6] = [
+    ("ca-cert", "NOMAD_CACERT"),
+    ("ca-path", "NOMAD_CAPATH"),
+    ("client-cert", "NOMAD_CLIENT_CERT"),
+    ("client-key", "NOMAD_CLIENT_KEY"),
+    ("tls-server-name", "NOMAD_TLS_SERVER_NAME"),
+    ("tls-skip-verify", "NOMAD_SKIP_VERIFY"),
+];
+
+/// Other names for options of raftscope.
+pub const OPTION_SYNONYMS: [(&str, &str); 11] = [
+    ("addr", "address"),
+    ("url", "address"),
+    ("host", "address"),
+    ("n", "namespace"),
+    ("ns", "namespace"),
+    ("f", "follow"),
+    ("w", "follow"),
+    ("watch", "follow"),
+    ("logs", "task-logs"),
+    ("stderr", "task-logs"),
+    ("stdout", "task-logs"),
+];
+
+/// The value of such an option is the operand NAME in raftscope.
+pub const SELECTORS: [&str; 5] = ["job", "alloc", "node", "eval", "deployment"];
+
+/// Nomad's switches for which raftscope needs no counterpart.
+pub const SWITCHES: [&str; 9] = ["short", "evals", "allocs", "all-allocs", "stats", "stale", "tail", "full", "p"];
+
+/// Nomad's options with a value for which raftscope needs no counterpart.
+pub const WITH_VALUE: [&str; 4] = ["task", "group", "t", "c"];
+
+pub fn counterpart(pairs: &[(&str, &'static str)], word: &str) -> Option<&'static str> {
+    pairs.iter().find(|(known, _)| *known == word).map(|(_, counterpart)| *counterpart)
+}
+
+pub fn synonym(word: &str) -> Option<&'static str> {
+    SYNONYMS.iter().find(|(_, words)| words.contains(&word)).map(|(command, _)| *command)
+}
+
+/// The command that the first operands stand for.
+pub(super) struct MeantCommand<'c> {
+    pub name: &'c str,
+    pub word_count: usize,
+}
+
+pub(super) fn meant_command<'c>(operands: &[String], program: &'c Command) -> Option<MeantCommand<'c>> {
+    let of_word = |word: &String| {
+        let names = program.get_subcommands().filter(|one| is_current(one)).map(Command::get_name);
+        // A job such as `report-mailer` only begins like a command.
+        synonym(word).or_else(|| suggest::nearest(word, names.filter(|name| name.len().abs_diff(word.len()) <= 1)))
+    };
+    let first = operands.first()?;
+    if !NOUNS.contains(&first.trim_end_matches('s')) {
+        return of_word(first).map(|name| MeantCommand { name, word_count: 1 });
+    }
+    match operands.get(1).and_then(of_word) {
+        Some(name) => Some(MeantCommand { name, word_count: 2 }),
+        None if operands.len() <= 2 => Some(MeantCommand { name: "doctor", word_count: 1 }),
+        None => None,
+    }
+}

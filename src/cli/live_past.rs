@@ -1,0 +1,87 @@
+//! `--live` for `history`, `why` and `spec`, which read what a running cluster still keeps of the past.
+
+use std::path::PathBuf;
+
+use raftscope::coverage::{self, QuestionScope};
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::error::Error;
+use raftscope::fsm::table::TableName;
+use raftscope::history::subject::Subject;
+use raftscope::replay::{Purpose, Replay};
+
+use super::exit::Exit;
+use super::flags::{Query, RangeFlags, ReplayFlags, Selection};
+use super::live::{LiveAnswer, LiveNeed};
+use super::terminal::Reporter;
+
+/// The question decides which tables are read. They are read whole, also for a job without a problem.
+#[derive(Clone, Copy)]
+pub enum PastQuestion {
+    /// Without a log, the history of a cluster consists of the versions of its jobs.
+    ClusterHistory,
+    ObjectHistory,
+    Specification,
+}
+
+impl PastQuestion {
+    fn tables(self) -> Vec<TableName> {
+        use TableName::*;
+        match self {
+            PastQuestion::ClusterHistory => vec![Jobs, JobVersions, AclTokens],
+            PastQuestion::ObjectHistory => {
+                let of_jobs = [Jobs, JobVersions, Allocs, Evals, Deployments, ServiceRegistrations];
+                [of_jobs, [Nodes, AclTokens, Variables, HostVolumes, CsiVolumes, CsiPlugins]].concat()
+            }
+            PastQuestion::Specification => vec![Jobs, JobVersions, JobSubmissions],
+        }
+    }
+}
+
+pub struct ClusterPast {
+    pub replay: Replay,
+    /// The name to look up in the replay, if one was given.
+    pub name: Option<String>,
+}
+
+impl ReplayFlags {
+    /// `operands` may have a name, and no path.
+    pub fn read_past(
+        &self,
+        question: PastQuestion,
+        operands: &[PathBuf],
+        namespace: Option<&str>,
+        reporter: &Reporter,
+    ) -> Result<ClusterPast, Error> {
+        #[cfg(feature = "live")]
+        if let (PastQuestion::ObjectHistory, Some(id)) = (question, operands.first().and_then(|name| name.to_str()))
+            && let Some(job) = raftscope::live::job_behind_id(id, namespace)?
+            // If the job has been purged, only the lists of the whole cluster have its rows.
+            && let Ok(past) = self.read_past(question, &[format!("job:{job}").into()], namespace, reporter)
+        {
+            return Ok(ClusterPast { name: Some(id.to_owned()), ..past });
+        }
+        let rows = Selection::everything(MessageTypes::new());
+        let mut query = Query { replay: self.clone(), range: RangeFlags::default(), rows, live: LiveAnswer::default() };
+        let path = query.read_cluster("--live", operands, namespace, LiveNeed::Tables(question.tables()), reporter)?;
+        let name = query.rows.name.take().map(|name| name.text);
+        let replay = query.open(&path, Purpose::History, reporter)?;
+        Ok(ClusterPast { replay: replay.ok_or_else(|| Error::OutOfEvidence("the cluster shows no job".into()))?, name })
+    }
+
+    /// Decides the exit code of a history from a cluster, and warns of the rows that it needed and could not read.
+    pub fn judge_past(&self, replay: Replay, subject: Option<&Subject>, reporter: &Reporter) -> Exit {
+        use TableName::{Allocs, Evals, JobVersions};
+        let (needed, scope): (&[_], _) = match subject {
+            Some(Subject::Job(job)) => (&[JobVersions, Allocs, Evals], QuestionScope::Job(job)),
+            None | Some(Subject::Token(..)) => (&[JobVersions], QuestionScope::Cluster),
+            // Any other history comes from the object's own row.
+            Some(_) => (&[], QuestionScope::Cluster),
+        };
+        let is_answered = coverage::has_rows(replay.state(), needed, scope);
+        if !is_answered && let Some(lack) = replay.state().coverage().and_then(|c| coverage::tables_in_words(c, needed))
+        {
+            reporter.warn(lack);
+        }
+        self.judge_tables(replay, is_answered, reporter)
+    }
+}
