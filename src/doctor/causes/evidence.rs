@@ -65,7 +65,7 @@ evidence! {
     ServiceDown: Strong, "it took down a service that the task reads";
     PluginDown: Strong, "it took down a CSI plugin that the job needs";
     NarrowedNodes: Strong, "it left the job fewer nodes to choose from";
-    NotWorkedSince: Likely, "it changed something that bears on the symptom, and the job has not worked since";
+    NotWorkedSince: Likely, "it changed something that can cause the symptom, and the job has not worked since";
     NeedsCanary: Likely, "its deployment needs room for a canary beside the allocations that run";
     ReadByTask: Likely, "the task reads what it changed";
     StoredAsSuspect: Likely, "an earlier release stored it as a suspect";

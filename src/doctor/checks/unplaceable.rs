@@ -25,7 +25,7 @@ impl Check for Unplaceable {
         quotes_nodes: true,
         ..CheckInfo::new(
             "unplaceable",
-            "a group that fits no node, with [what it needs and what the nearest nodes have](#a-job-that-cannot-be-placed)",
+            "a group that fits no node, with [what it needs and what the nearest nodes have](#placement)",
         )
     };
 
