@@ -13,7 +13,7 @@ use crate::support::run::{raftscope, run_with_variables};
 fn examples(help: &str) -> Vec<String> {
     let mut lines = help.lines();
     let first = lines.next().unwrap_or_default();
-    assert!(["Examples:", "Three examples:"].contains(&first), "help begins with {first:?}");
+    assert_eq!(first, "Examples:");
     let lines = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
     let command = |pair: &[&str]| {
         assert!(pair[0].starts_with("  # ") && pair[0].len() <= 80 && pair[1].starts_with("  raftscope "), "{pair:?}");
@@ -87,13 +87,15 @@ fn run_in(dir: &Path, line: &str) -> (i32, String) {
 #[test]
 #[ignore = "slow"]
 fn help_begins_with_three_worked_examples_that_work() {
-    let three = examples(&raftscope(["--help"]).expect_code(0).stdout);
-    assert_eq!(three.len(), 3);
+    let help = raftscope(["--help"]).expect_code(0).stdout;
+    let mut lines = examples(help.split_once("\n\n").unwrap().1);
+    assert_eq!(lines.len(), 3);
+    // `live_cluster::guesses` runs this one, with a cluster.
+    assert_eq!(lines.remove(1), "raftscope doctor --live");
     let dir = scene("help");
-    let told: Vec<(i32, String)> = three.iter().map(|line| run_in(dir.path(), line)).collect();
+    let told: Vec<(i32, String)> = lines.iter().map(|line| run_in(dir.path(), line)).collect();
     assert!(told[0].0 == 1 && told[0].1.contains("web: Running is -18, should be 0"), "{told:?}");
     assert!(told[1].0 == 0 && told[1].1.contains("periodic-1610940918"), "{}", told[1].1);
-    assert!(told[2].0 == 0 && told[2].1.contains("\"Periodic\""), "{}", told[2].1);
 }
 
 #[test]

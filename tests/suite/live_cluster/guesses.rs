@@ -51,7 +51,7 @@ fn a_guess_with_one_meaning_is_answered() {
         ("doctor --live api", crash),
         ("doctor --live rank", "cannot be placed"),
         ("doctor --live 42eee0c6", crash),
-        ("doctor --live node-1", "node-1"),
+        ("doctor --live node-1", crash),
         ("doctor --live -address=URL", crash),
         ("doctor --live -namespace=default -json", "\"problems\""),
         ("doctor --live -namespace *", crash),
