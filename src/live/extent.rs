@@ -113,7 +113,9 @@ impl ReadExtent {
 
     /// Returns an extent with the other jobs, if they can explain the trouble in the lists of the named one.
     pub fn widened_for(&self, lists: &JobLists, api: &NomadApi) -> Option<Self> {
-        let is_wider = !lists.jobs_without_room().is_empty() || (lists.show_trouble() && self.is_cluster_small(api));
+        let is_wider = !lists.jobs_without_room().is_empty()
+            || lists.show_wrong_child_count()
+            || (lists.show_trouble() && self.is_cluster_small(api));
         let has_failures = lists.allocs.iter().any(|alloc| alloc.shows_trouble());
         let search = if has_failures { ProviderSearch::UntilFound } else { ProviderSearch::Off };
         is_wider.then(|| ReadExtent { is_widened: true, search, ..self.clone() })

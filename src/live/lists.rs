@@ -376,6 +376,18 @@ impl JobLists {
         refused.chain(preempted.map(|alloc| alloc.job())).chain(nowhere).collect()
     }
 
+    /// Returns true if a parent counts other live runs than the list has. The repair for that affects every job.
+    pub fn show_wrong_child_count(&self) -> bool {
+        self.jobs.iter().filter(|job| job.is_parent()).any(|parent| {
+            [("/Children/Pending", JobStatus::Pending), ("/Children/Running", JobStatus::Running)].into_iter().any(
+                |(field, status)| {
+                    let listed = self.jobs.iter().filter(|job| job.parent_id == parent.id && job.status() == status);
+                    parent.job_summary.pointer(field).is_some_and(|count| *count != listed.count())
+                },
+            )
+        })
+    }
+
     pub fn have_job_on_every_node(&self) -> bool {
         self.jobs.iter().any(|job| job.kind.is_on_every_node())
     }

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
 
-use super::server::{PlayedCluster, Token, recorded};
+use super::server::{PlayedCluster, Token, recorded, recorded_answer};
 use super::{diagnosis, problem, text};
 use crate::support::commands::{check_sarif, check_schema, run_to};
 
@@ -18,6 +18,35 @@ fn every_problem_of_the_backup_is_found_with_its_cause_and_its_repair() {
         let own = problem(&live, text(&whole["object"]));
         for field in ["/check", "/severity", "/cause/index", "/cause/basis", "/repair"] {
             assert_eq!(own.pointer(field), whole.pointer(field), "{field} of {}", whole["text"]);
+        }
+    }
+}
+
+#[test]
+fn a_named_job_gets_the_cause_and_the_repair_of_the_backup() {
+    let backup = run_to(1, &["doctor", "--json", &recorded("backup.snap")]).json();
+    // The recording has the rows of most jobs only as parts of the whole lists.
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        let parts = Vec::from_iter(path.split(['/', '?']));
+        match parts[..] {
+            _ if answer.status != 501 => {}
+            ["jobs", _] => *answer = recorded_answer(Token::Recommended, "jobs?namespace=%2A"),
+            ["job", "pay", "services", _] => {
+                *answer = recorded_answer(Token::Recommended, "service/pay?namespace=shop")
+            }
+            ["job", _, "services", _] => answer.set(200, "[]"),
+            ["job", job, list, _] => {
+                let more = if list == "allocations" { "&resources=true" } else { "" };
+                *answer = recorded_answer(Token::Recommended, &format!("{list}?namespace=%2A{more}"));
+                answer.edit(|rows| rows.as_array_mut().unwrap().retain(|row| row["JobID"] == job.replace("%2F", "/")));
+            }
+            _ => {}
+        }
+    });
+    for job in ["api", "pay", "ranker", "sweep"] {
+        let named = diagnosis(&cluster.run(1, &format!("doctor --json {job}")));
+        for field in ["/check", "/severity", "/cause/index", "/cause/basis", "/repair"] {
+            assert_eq!(problem(&named, job).pointer(field), problem(&backup, job).pointer(field), "{field} of {job}");
         }
     }
 }
