@@ -41,7 +41,7 @@ impl fmt::Display for PartialSource {
         f.write_str(match self {
             PartialSource::Print => "printed state",
             PartialSource::Bundle => "debug bundle",
-            PartialSource::Live => "live answer",
+            PartialSource::Live => "answer",
         })
     }
 }
