@@ -6,6 +6,7 @@ use super::Observation;
 use super::families::{Families, Series, unix_seconds};
 use crate::doctor::{DoctorReport, Incident, Problem, ProblemSeverity, ViewClock};
 use crate::health::timeline::{JobAvailability, ServiceState};
+use crate::render::text::visible;
 use crate::types::JobKey;
 use crate::words::first_of;
 
@@ -159,6 +160,9 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
 }
 
 fn add_jobs(families: &mut Families, jobs: &[&(JobKey, JobAvailability)]) {
+    // An ID with a control character can look like another once it is escaped, and no series may appear twice.
+    let mut seen = HashSet::new();
+    let jobs = Vec::from_iter(jobs.iter().filter(|(key, _)| seen.insert((visible(&key.namespace), visible(&key.id)))));
     // Prometheus gives each target a `job` label of its own.
     let series = |number: fn(&JobAvailability) -> i64| {
         jobs.iter().map(move |(key, job)| {

@@ -32,7 +32,7 @@ impl Series {
         if !value.is_empty() {
             let mut label = LabelPair::default();
             label.set_name(name.to_owned());
-            label.set_value(value.to_owned());
+            label.set_value(visible(value).into_owned());
             self.labels.push(label);
         }
         self
@@ -45,7 +45,7 @@ impl Series {
 
     /// A label for people to read.
     pub fn text(self, name: &str, text: &str) -> Self {
-        self.label(name, &visible(&cut(text, LONGEST_TEXT)))
+        self.label(name, &cut(text, LONGEST_TEXT))
     }
 }
 
@@ -103,4 +103,16 @@ impl Families {
 /// With milliseconds, as Prometheus has them.
 pub(super) fn unix_seconds(time: jiff::Timestamp) -> f64 {
     time.as_millisecond() as f64 / 1000.0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_label_has_a_control_character() {
+        let mut families = Families::new(None);
+        families.gauges("job_down", "Down.", [Series::new(1.0).label("job_id", "a\x1b[2J\x07")]);
+        assert!(families.text().unwrap().contains(r#"job_id="a\\u{1b}[2J\\u{7}""#));
+    }
 }
