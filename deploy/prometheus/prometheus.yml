@@ -11,6 +11,14 @@ scrape_configs:
   - job_name: raftscope
     static_configs:
       - targets: ["server-1:9650", "server-2:9650", "server-3:9650"]
+  # Optional: the node exporter that serves the output of `doctor --live --format prometheus`, which sees failing checks.
+  - job_name: raftscope-live
+    static_configs:
+      - targets: ["monitor:9100"]
+        labels:
+          # Copy this from any metric of the recorders. Without it, the target repeats their pages.
+          cluster_id: "CLUSTER_ID"
+          evidence: live
 
 alerting:
   alertmanagers:

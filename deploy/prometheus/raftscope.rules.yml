@@ -269,8 +269,9 @@ groups:
             {{ with $labels.instance }}raftscope on {{ . }} does not report{{ else }}No raftscope reports{{ end }}
           description: Incidents can go unnoticed. Check that it runs, and that it can read the server's data directory.
 
+      # `doctor --live` reads no log, so its answer always seems new.
       - alert: NomadLogStopped
-        expr: min by (cluster_id) (raftscope_last_entry_age_seconds) > 180
+        expr: min by (cluster_id) (raftscope_last_entry_age_seconds{evidence!="live"}) > 180
         for: 1m
         labels:
           severity: critical
@@ -282,8 +283,8 @@ groups:
 
       - alert: NomadServerBehind
         expr: |
-          raftscope_last_entry_age_seconds > 300
-          and on (cluster_id) min by (cluster_id) (raftscope_last_entry_age_seconds) <= 180
+          raftscope_last_entry_age_seconds{evidence!="live"} > 300
+          and on (cluster_id) min by (cluster_id) (raftscope_last_entry_age_seconds{evidence!="live"}) <= 180
         for: 1m
         labels:
           severity: warning

@@ -462,3 +462,17 @@ tests:
       - expr: *minutes
         eval_time: 20m
         exp_samples: [{ labels: '{incident="web"}', value: 11 }]
+
+  - name: a timer that reads the cluster does not hide a log that has stopped
+    interval: 1m
+    input_series:
+      - series: raftscope_last_entry_age_seconds{cluster_id="c", instance="a"}
+        values: 400x5
+      - series: raftscope_last_entry_age_seconds{cluster_id="c", instance="monitor", evidence="live"}
+        values: 1x5
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname=~"Nomad.*"})
+        eval_time: 3m
+        exp_samples:
+          - labels: '{alertname="NomadLogStopped"}'
+            value: 1

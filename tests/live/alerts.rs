@@ -3,6 +3,7 @@
 mod jobs;
 mod monitoring;
 mod pages;
+mod repeats;
 
 use std::path::Path;
 use std::process::Command;

@@ -45,13 +45,14 @@ fn get(port: u16, path: &str) -> Option<String> {
 pub struct Monitoring {
     dir: PathBuf,
     prometheus_port: u16,
+    manager_port: u16,
     notifications: Arc<Mutex<Vec<Value>>>,
     _programs: [Running; 2],
 }
 
 impl Monitoring {
     /// The files are the deployed ones, with this test's addresses and shorter intervals.
-    pub fn start(dir: &Path, followers: &[u16; 3]) -> Self {
+    pub fn start(dir: &Path, followers: &[u16; 3], timer: u16, cluster_id: &str) -> Self {
         let (Ports { http: prometheus_port, rpc: manager_port, .. }, (webhook_port, notifications)) =
             (Ports::free(), webhook());
         let deployed = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/prometheus");
@@ -64,7 +65,13 @@ impl Monitoring {
         };
         let local = |port: u16| format!("127.0.0.1:{port}");
         let [one, two, three] = followers.map(local);
-        let targets = [("server-1:9650", one), ("server-2:9650", two), ("server-3:9650", three)];
+        let targets = [
+            ("server-1:9650", one),
+            ("server-2:9650", two),
+            ("server-3:9650", three),
+            ("monitor:9100", local(timer)),
+            ("CLUSTER_ID", cluster_id.to_owned()),
+        ];
         let waits = [("for: 30s", "for: 10s"), ("for: 1m", "for: 15s"), ("> 90", "> 15")];
         copy("raftscope.rules.yml", &waits.map(|(old, new)| (old, new.to_owned())));
         copy(
@@ -96,7 +103,7 @@ impl Monitoring {
             .arg(format!("--web.listen-address={}", local(prometheus_port)));
         let _programs = [start(&mut manager, "alertmanager"), start(&mut prometheus, "prometheus")];
         eventually(|| get(manager_port, "/-/ready")).expect("Alertmanager does not start");
-        Monitoring { dir: dir.to_owned(), prometheus_port, notifications, _programs }
+        Monitoring { dir: dir.to_owned(), prometheus_port, manager_port, notifications, _programs }
     }
 
     /// Waits until a query with one result has this value.
@@ -124,6 +131,24 @@ impl Monitoring {
         let notifications = self.notifications.lock().unwrap();
         let own = notifications.iter().filter(|notification| notification["groupLabels"]["namespace"] == namespace);
         own.map(|notification| text(notification, "receiver").to_owned()).collect()
+    }
+
+    /// Returns true once Alertmanager has an alert that another one inhibits.
+    pub fn has_inhibited_alert(&self) -> bool {
+        get(self.manager_port, "/api/v2/alerts?active=false&unprocessed=false")
+            .is_some_and(|alerts| alerts.contains("suppressed"))
+    }
+
+    /// Returns the receiver and the namespace of each notification about an incident of this cluster, sorted.
+    pub fn pages_of(&self, cluster_id: &str) -> Vec<String> {
+        let notifications = self.notifications.lock().unwrap();
+        let mut pages = Vec::from_iter(notifications.iter().filter_map(|notification| {
+            let labels = &notification["groupLabels"];
+            (labels["alertname"] == "NomadIncident" && labels["cluster_id"] == cluster_id)
+                .then(|| format!("{} {}", text(notification, "receiver"), labels["namespace"].as_str().unwrap_or("-")))
+        }));
+        pages.sort();
+        pages
     }
 
     /// One line for each notification about an incident.

@@ -37,7 +37,7 @@ struct Site {
 impl Site {
     fn start() -> Self {
         let (cluster, ports) = (Cluster::start(), [(); 3].map(|()| Ports::free().http));
-        let monitoring = Monitoring::start(cluster.dir(), &ports);
+        let monitoring = Monitoring::start(cluster.dir(), &ports, Ports::free().http, "none");
         let mut site = Site { recorders: [None, None, None], ports, monitoring, token: cluster.root.clone(), cluster };
         site.token = site.api("POST", "acl/token", json!({ "Name": "release-bot", "Type": "management" }));
         (0..3).for_each(|server| site.start_recorder(server));
