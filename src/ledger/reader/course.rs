@@ -46,6 +46,8 @@ pub(crate) enum JobPhase {
 pub(crate) enum CourseStep {
     /// The job has been in this phase since `at`. The rows of a snapshot have no time of their own.
     Change { job: JobKey, at: Mark, phase: JobPhase },
+    /// The job has had health checks since this entry, or has had none.
+    Checks { job: JobKey, since: Index, exist: bool },
     /// A late report has shown that the job had these states, from the first of them up to the change that follows.
     Correction { job: JobKey, states: Vec<StateSince> },
     /// A change follows the gap for every job that still exists.
@@ -72,6 +74,11 @@ impl LedgerFile {
                     Mark { index, time: if is_snapshot { None } else { time_at(row, 1)? }, or_earlier: is_snapshot };
                 if row.get_ref(9)? != ValueRef::Null {
                     take(CourseStep::Correction { job: job_at(row, 2)?, states: json_at(row, 9)? });
+                }
+                if row.get_ref(4)?.as_str()? == "working"
+                    && let Some(exist) = json_at::<HealthStanding>(row, 7)?.has_checks()
+                {
+                    take(CourseStep::Checks { job: job_at(row, 2)?, since: index, exist });
                 }
                 take(CourseStep::Change { job: job_at(row, 2)?, at, phase: phase(row, at)? });
                 Ok(())

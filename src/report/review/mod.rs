@@ -1,4 +1,4 @@
-//! The review of a period: how much of the time each service worked, and how the runs of each periodic job ended.
+//! The review of a period: how much of the time each service ran, and how the runs of each periodic job ended.
 //!
 //! This file feeds the rows of a ledger to the others, which work on plain data. `coverage.rs` measures the time that
 //! the ledger covers, and `services.rs` divides it among the phases of a job, apart from what `first_start.rs` leaves
@@ -80,6 +80,11 @@ impl PeriodReview {
                 for (state, time) in states.iter().filter_map(|change| Some((change.state, change.at.time?))) {
                     log.correct(state, self.clock.covered_by(time));
                 }
+            }
+            CourseStep::Checks { job, since, exist } => {
+                let Some(service) = self.services.get_mut(&job) else { return };
+                let had_some = service.has_checks == Some(true) && since > self.period.first.index;
+                service.has_checks = Some(exist || had_some);
             }
             CourseStep::Change { job, at, phase } => {
                 if let Some(log) = logs.get_mut(&job) {

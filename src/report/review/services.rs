@@ -17,6 +17,8 @@ pub(super) struct ServiceReview {
     pub open_outages: usize,
     /// The job had an error in the period, or has an open problem at its end.
     pub has_serious_problem: bool,
+    /// The job had health checks at some time of the period. It is `None` if the ledger does not say.
+    pub has_checks: Option<bool>,
     pub deploys: DeployCounts,
 }
 

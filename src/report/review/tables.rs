@@ -19,11 +19,13 @@ const NONE: &str = "none";
 const FEW_JOBS: usize = 30;
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
-const SERVICE_DEFINITIONS: &str = "A job is down while one of its groups has no working allocation, and degraded while one has \
-    too few. \"Worked\" is the share of the covered time in which the job was not down. It leaves out the time before \
+const UNSEEN_CHECKS: &str = "The figures show only that tasks ran. A failing health check leaves no trace in Nomad's \
+    log, so a job whose checks were not seen may have failed them while it ran.";
+const SERVICE_DEFINITIONS: &str = "A job is down while one of its groups has no running allocation, and degraded while one has \
+    too few. \"Ran\" is the share of the covered time in which the job was not down. It leaves out the time before \
     the job existed, a first start that took less than a minute and had no problem, and the time in which the job was \
     stopped, purged, scaled to 0 or without an eligible node. If a group has only allocations that are out of contact or \
-    that have failed their checks, that time is unknown and left out too. The outages are those of \
+    that a deployment has called unhealthy, that time is unknown and left out too. The outages are those of \
     `raftscope doctor --all`, whether the job was down or degraded. A brief replacement is not an outage. If \"Down\" \
     includes such time, \"Outages\" also says how long the job was down in outages alone. Scalings are not deploys.";
 const PARENT_DEFINITIONS: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
@@ -72,6 +74,9 @@ impl PeriodReview {
                  `raftscope audit --db` adds it for the entries that the log still has."
             ));
         }
+        if self.is_recorded() && self.services.values().any(|job| job.has_checks != Some(false)) {
+            sentences.push(UNSEEN_CHECKS.to_owned());
+        }
         sentences.join(" ")
     }
 
@@ -104,7 +109,7 @@ impl PeriodReview {
         sentences
     }
 
-    pub(in crate::report) fn service_table(&self, room: Allowance) -> Option<ReviewTable<7>> {
+    pub(in crate::report) fn service_table(&self, room: Allowance) -> Option<ReviewTable<8>> {
         let mut jobs = Vec::from_iter(&self.services);
         jobs.sort_by_key(|(_, job)| job.rank());
         self.table(jobs, room)
@@ -163,9 +168,10 @@ fn unknown_row<const N: usize>(name: &str) -> [String; N] {
     std::array::from_fn(|column| if column == 0 { name } else { UNKNOWN }.to_owned())
 }
 
-impl ReviewedJob<7> for ServiceReview {
+impl ReviewedJob<8> for ServiceReview {
     const TITLE: &'static str = "Services and system jobs";
-    const HEADINGS: [&'static str; 7] = ["Job", "Worked", "Down", "Degraded", "Stopped", "Outages", "Deploys"];
+    const HEADINGS: [&'static str; 8] =
+        ["Job", "Ran", "Down", "Degraded", "Stopped", "Outages", "Deploys", "Health checks"];
     const DEFINITIONS: &'static str = SERVICE_DEFINITIONS;
 
     fn is_notable(&self) -> bool {
@@ -174,8 +180,8 @@ impl ReviewedJob<7> for ServiceReview {
             || self.times.without_nodes.max(self.times.unknown()) >= SECOND
     }
 
-    fn row(&self, name: String) -> [String; 7] {
-        let [worked, down, degraded, stopped] = time_cells(&self.times);
+    fn row(&self, name: String) -> [String; 8] {
+        let [ran, down, degraded, stopped] = time_cells(&self.times);
         let mut outages = with_parts(self.outages, &[(self.open_outages, "open")]);
         let in_outages = self.times.down_in_outages;
         if self.outages > 0 && in_outages >= SECOND && length(in_outages) != down {
@@ -183,27 +189,37 @@ impl ReviewedJob<7> for ServiceReview {
         }
         let deploys =
             with_parts(self.deploys.all, &[(self.deploys.failed, "failed"), (self.deploys.reverted, "reverted")]);
-        [name, worked, down, degraded, stopped, outages, deploys]
+        let checks = match self.has_checks {
+            Some(true) => "checks not seen",
+            Some(false) => NONE,
+            None => UNKNOWN,
+        };
+        [name, ran, down, degraded, stopped, outages, deploys, checks.to_owned()]
     }
 
-    fn shared_row(name: String, jobs: &[&Self]) -> [String; 7] {
+    fn shared_row(name: String, jobs: &[&Self]) -> [String; 8] {
         let longest = |time: fn(&ReviewTimes) -> SignedDuration| {
             let longest = jobs.iter().map(|job| time(&job.times)).max().unwrap_or_default();
             if longest < SECOND { length(longest) } else { format!("up to {}", length(longest)) }
         };
-        let worked = match jobs.iter().filter_map(|job| job.times.share()).min().unwrap_or_default() {
+        let ran = match jobs.iter().filter_map(|job| job.times.share()).min().unwrap_or_default() {
             lowest @ ..10_000 => format!("at least {}", percent(lowest)),
             whole => percent(whole),
         };
         let deploys: usize = jobs.iter().map(|job| job.deploys.all).sum();
         let down = longest(ReviewTimes::down);
         let degraded = longest(ReviewTimes::degraded);
-        [name, worked, down, degraded, longest(|times| times.stopped), "0".to_owned(), deploys.to_string()]
+        let checks = match jobs.iter().filter(|job| job.has_checks == Some(true)).count() {
+            0 if jobs.iter().all(|job| job.has_checks.is_some()) => NONE.to_owned(),
+            0 => UNKNOWN.to_owned(),
+            count => format!("checks of {} not seen", counted(count, "job")),
+        };
+        [name, ran, down, degraded, longest(|times| times.stopped), "0".to_owned(), deploys.to_string(), checks]
     }
 }
 
 fn time_cells(times: &ReviewTimes) -> [String; 4] {
-    let worked = match times.share() {
+    let ran = match times.share() {
         Some(share) if times.unknown() >= SECOND => {
             format!("{} of {}; unknown for {}", percent(share), length(times.known()), length(times.unknown()))
         }
@@ -217,7 +233,7 @@ fn time_cells(times: &ReviewTimes) -> [String; 4] {
     if times.without_nodes >= SECOND {
         stopped += &format!("; no eligible node for {}", length(times.without_nodes));
     }
-    [worked, length(times.down()), length(times.degraded()), stopped]
+    [ran, length(times.down()), length(times.degraded()), stopped]
 }
 
 impl ReviewedJob<4> for ParentReview {

@@ -278,6 +278,12 @@ impl HealthStanding {
         matches!(self, HealthStanding::Idle(_))
     }
 
+    /// Says whether a job has health checks. Only the standing of one whose tasks all run can show that.
+    pub fn has_checks(&self) -> Option<bool> {
+        let HealthStanding::Working(working) = self else { return None };
+        (working.checks != WorkingChecks::Unrecorded).then_some(working.checks != WorkingChecks::None)
+    }
+
     /// The word for the column `condition` of a ledger.
     pub fn name(&self) -> &'static str {
         match self {

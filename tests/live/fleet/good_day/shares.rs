@@ -52,7 +52,7 @@ fn of_service(sample: &Sample, job: &str) -> Option<ServiceSample> {
     Some(ServiceSample { second: sample.second.into(), working: capacity.working, wanted })
 }
 
-/// Compares the unknown time in the cell "Worked" with the samples. The tolerance is that of the time down.
+/// Compares the unknown time in the cell "Ran" with the samples. The tolerance is that of the time down.
 fn unknown_time_disagreement(job: &str, worked: &str, samples: &[Sample], interval: u32) -> Option<String> {
     let reported = worked.split_once("unknown for ").map_or(0.0, |(_, length)| seconds_in(length));
     let is_unknown = |sample: &Sample| sample.services[job].is_unknown();

@@ -124,7 +124,7 @@ fn it_is_about_the_period_and_the_jobs_that_were_asked_for() {
     let ledger = long_day();
     // The job is down from 01:48:20 to 01:50:01 UTC.
     let inside = report(&ledger, &["--tz", "Europe/Berlin", "--since", "02:48:30", "--until", "02:49:30"]);
-    assert_eq!(cells(&inside, "search"), ["0% of 1 min", "1 min", "none", "none", "1 (1 open)", "0"]);
+    assert_eq!(cells(&inside, "search")[..6], ["0% of 1 min", "1 min", "none", "none", "1 (1 open)", "0"]);
     assert_eq!(cells(&inside, "web")[0], "100% of 1 min");
     assert!(cells(&inside, "backup")[2].starts_with("2026-12-28 02:45:"), "{inside}");
     assert_eq!(review_cells(&inside, "review-102"), None);
@@ -200,4 +200,24 @@ fn a_released_ledger_without_a_record_of_health_says_unknown() {
         assert!(!rows.is_empty() && rows.iter().flat_map(|row| &row[1..]).all(|cell| cell == "unknown"), "{review}");
         assert!(review.contains("did not record the health of jobs"), "{review}");
     }
+}
+
+#[test]
+fn a_job_with_health_checks_is_marked() {
+    for (log, job, mark) in [
+        ("reports/node-stays-dead/raft.tar.xz", "cache", "checks not seen"),
+        ("post-mortem/acl.tar.xz", "orders-db", "none"),
+    ] {
+        let ledger = TestLedger::new();
+        ledger.add(&[&fixture(log)]);
+        let report = report(&ledger, &["--since", "2min"]);
+        assert!(report.contains("| Job | Ran |") && cells(&report, job)[6] == mark, "{report}");
+    }
+}
+
+#[test]
+fn retention_keeps_the_name_of_a_job_that_runs_quietly() {
+    let ledger = TestLedger::new();
+    ledger.add(&["--retention", "1min", &fixture("post-mortem/acl.tar.xz")]);
+    assert!(ledger.run(0, &["doctor", "shop/orders-db"]).stdout.contains("1 of 1"));
 }
