@@ -227,6 +227,7 @@ impl ReportCommand {
         Ok((
             report,
             PostMortem::of_person_acts(diagnosis, unlisted, history.finish(), start)
+                .with_checks(self.query.live.checks())
                 .about(filter, self.query.rows.limit),
         ))
     }

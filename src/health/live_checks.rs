@@ -231,6 +231,10 @@ impl LiveChecks {
         self.allocs.iter()
     }
 
+    pub(crate) fn jobs_with_unread(&self) -> impl Iterator<Item = &JobKey> {
+        self.unread.keys()
+    }
+
     pub(crate) fn worst_unread(&self, job: &JobKey) -> Option<UnreadChecks> {
         self.unread.get(job)?.keys().max().copied()
     }

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::basis::ReportBasis;
 use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, numbers};
@@ -15,11 +16,10 @@ const ROWS: usize = 80;
 /// The minor incidents count as one.
 const FEW_JOBS: usize = 50;
 const WORST_JOBS: usize = 2;
-pub(super) const HEADINGS: [&str; 8] =
-    ["Job", "Fewest working", "Time at that count", "Problems lasted", "From", "To", "Symptoms", "Incident"];
 
 /// The cells are not escaped.
 pub(super) struct ImpactTable {
+    pub headings: [&'static str; 8],
     pub rows: Vec<[String; 8]>,
     /// The sentences that follow the table, with commands in backticks.
     pub notes: String,
@@ -39,10 +39,16 @@ pub(super) struct JobImpact<'p> {
     jobs: Vec<(String, AffectedJob<'p>)>,
     stops: &'p [JobStop],
     clock: ReportClock,
+    basis: ReportBasis,
 }
 
 impl<'p> JobImpact<'p> {
-    pub fn of(incidents: &[NumberedIncident<'p>], stops: &'p [JobStop], clock: ReportClock) -> Self {
+    pub fn of(
+        incidents: &[NumberedIncident<'p>],
+        stops: &'p [JobStop],
+        clock: ReportClock,
+        basis: ReportBasis,
+    ) -> Self {
         let mut by_name = BTreeMap::<String, AffectedJob<'p>>::new();
         for NumberedIncident { number, incident, is_minor, .. } in incidents {
             for problem in incident.problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
@@ -61,7 +67,7 @@ impl<'p> JobImpact<'p> {
             let nanos = lowest.map_or_else(|| job.length(now), |lowest| job.length_at(lowest, now)).nanos;
             (job.incidents.first().copied(), !job.was_down(), lowest.is_none(), Reverse(nanos))
         });
-        JobImpact { jobs, stops, clock }
+        JobImpact { jobs, stops, clock, basis }
     }
 
     pub fn job_count(&self) -> usize {
@@ -79,18 +85,19 @@ impl<'p> JobImpact<'p> {
         let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
         let is_of_groups = self.jobs.iter().any(|(_, job)| job.hidden_group().is_some());
         let place = if is_of_groups { " in some group" } else { "" };
+        let adjective = self.basis.adjective();
         let is_bound = self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
             (_, 0) => format!("{affected}."),
             (1, _) if is_of_groups => {
-                format!("{affected}, and at its worst it had a group with no working allocation.")
+                format!("{affected}, and at its worst it had a group with no {adjective} allocation.")
             }
-            (1, _) => format!("{affected}, and at its worst it had no working allocation."),
+            (1, _) => format!("{affected}, and at its worst it had no {adjective} allocation."),
             (_, down) if is_bound => {
-                format!("{affected}, and at least {down} of them had no working allocation{place} at some time.")
+                format!("{affected}, and at least {down} of them had no {adjective} allocation{place} at some time.")
             }
-            (_, down) => format!("{affected}, and at their worst {down} of them had no working allocation{place}."),
+            (_, down) => format!("{affected}, and at their worst {down} of them had no {adjective} allocation{place}."),
         }
     }
 
@@ -108,14 +115,16 @@ impl<'p> JobImpact<'p> {
         }
         rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
-        let mut notes = "An allocation works while its main tasks and sidecars run, unless the log shows that it fails its health checks.".to_owned();
+        let mut notes = self.basis.definition_of_count();
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
         }
         if shown.len() < self.jobs.len() + self.stops.len() {
             notes += " `raftscope report NAME` has the figures of any one job.";
         }
-        Some(ImpactTable { rows: shown.to_vec(), notes })
+        let fewest = if self.basis == ReportBasis::Live { "Fewest working" } else { "Fewest running" };
+        let headings = ["Job", fewest, "Time at that count", "Problems lasted", "From", "To", "Symptoms", "Incident"];
+        Some(ImpactTable { headings, rows: shown.to_vec(), notes })
     }
 
     fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 8] {
@@ -236,12 +245,12 @@ impl AffectedJob<'_> {
             }
             1 if !self.was_down() => format!("was degraded{}", whole.after("for")),
             1 if is_all_down => format!("was down{}", down.after("for")),
-            1 => format!("had an outage{}, with nothing working{place}{}", whole.after("of"), down.after("for")),
+            1 => format!("had an outage{}, with nothing running{place}{}", whole.after("of"), down.after("for")),
             _ if !self.was_down() => format!("was degraded {count} times{}", whole.after("for a total of")),
             _ if is_all_down => format!("was down {count} times{}", down.after("for a total of")),
             _ => {
                 format!(
-                    "had {count} outages{}, with nothing working{place}{}",
+                    "had {count} outages{}, with nothing running{place}{}",
                     whole.after("that lasted"),
                     down.after("for")
                 )

@@ -15,6 +15,7 @@ use crate::words::times::TimeStyle;
 #[doc(hidden)]
 pub mod acts;
 mod axis;
+mod basis;
 pub mod fit;
 pub mod html;
 mod impact;

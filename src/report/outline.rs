@@ -62,7 +62,7 @@ impl<'p> ReportOutline<'p> {
         let (routine_drains, others) = all.partition(|one| !is_filtered && one.is_routine_drain());
         let incidents = numbered(others, mortem);
         let clock = ReportClock { today: mortem.doctor.at };
-        let impact = JobImpact::of(&incidents, &mortem.doctor.stops, clock);
+        let impact = JobImpact::of(&incidents, &mortem.doctor.stops, clock, mortem.basis());
         ReportOutline { incidents, routine_drains, impact, clock, is_filtered }
     }
 

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::acts::PersonActs;
+use super::basis::{ReportBasis, checks_in_words};
 use super::review::PeriodReview;
 use crate::acts::object::ObjectKind;
 use crate::acts::{Act, Subject, Target, TargetKind};
-use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
+use crate::doctor::{DoctorReport, LiveChecks, Mark, Problem, ProblemObject};
 use crate::filter::Filter;
 use crate::types::{Index, JobKey};
 use crate::words::times::{self, TimeStyle};
@@ -30,6 +31,8 @@ pub struct PostMortem {
     pub(super) start: Option<Mark>,
     /// Only a report on a ledger has a review.
     pub(super) review: Option<PeriodReview>,
+    /// Only a report on a running cluster says which health checks it has read.
+    pub(super) checks_read: Option<String>,
 }
 
 /// What the reader asked about.
@@ -171,6 +174,7 @@ impl PostMortem {
             operations_of_causes,
             start,
             review: None,
+            checks_read: None,
         }
     }
 
@@ -178,6 +182,16 @@ impl PostMortem {
     #[must_use]
     pub fn with_review(self, review: Option<PeriodReview>) -> Self {
         PostMortem { review, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_checks(self, checks: Option<&Arc<LiveChecks>>) -> Self {
+        PostMortem { checks_read: checks.map(|checks| checks_in_words(checks)), ..self }
+    }
+
+    pub(super) fn basis(&self) -> ReportBasis {
+        ReportBasis::of(&self.doctor)
     }
 
     /// Makes the report one about the job or the sender that `filter` names, unless a limit has cut its problems.

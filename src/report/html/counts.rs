@@ -151,7 +151,8 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
             @if chart.changes.is_empty() { (cards) } @else {
                 div.beside {
                     div {
-                        (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption: "The whole log," }))
+                        @let caption = if log.types.is_empty() { "The state," } else { "The whole log," };
+                        (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption }))
                         @if !faults.is_empty() { (legend()) }
                         @if let Some(range) = near {
                             (chart::figure(log, number, chart, chart::ChartView { range, caption: "Close-up," }))

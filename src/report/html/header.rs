@@ -37,14 +37,16 @@ pub fn of_problems(page: &ReportPage, mortem: &PostMortem, title: &str) -> Marku
     let (report, doctor) = (&page.report, &mortem.doctor);
     let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
     html! {
+        @if let Some(caution) = mortem.basis().caution() { p.warn { (caution) } }
         @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem, title)) }
+        @if let Some(checks) = &mortem.checks_read { p { (visible(checks)) } }
         @if let Some(limits) = doctor.coverage.as_ref().filter(|limits| !limits.short_text.is_empty()) {
             p.warn { (visible(&limits.short_text)) }
         } @else if report.complete && !doctor.complete {
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }
         @if let Some(omission) = mortem.omission() { p.warn { (omission) } }
-        @if report.evidence.base.index > Index(0) {
+        @if report.evidence.base.index > Index(0) && !doctor.is_live() {
             p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed." }
         }
     }
@@ -118,7 +120,7 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
             }
         }
         @if page.secrets_shown {
-            p.warn { strong { "With secrets." } " This page shows tokens and keys as they are in the log." }
+            p.warn { strong { "With secrets." } " This page shows tokens and keys as they are in the evidence." }
         }
     }
 }

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::text::{visible, with_code};
-use crate::report::impact::{HEADINGS, JobImpact};
+use crate::report::impact::JobImpact;
 
 pub fn section(impact: &JobImpact<'_>, parts: usize) -> Markup {
     let Some(table) = impact.table(parts) else { return html! {} };
@@ -11,7 +11,7 @@ pub fn section(impact: &JobImpact<'_>, parts: usize) -> Markup {
         section #impact {
             h2 { "Impact by job" }
             div.wide tabindex="0" role="region" aria-label="Impact by job" { table {
-                thead { tr { @for heading in HEADINGS { th { (heading) } } } }
+                thead { tr { @for heading in table.headings { th { (heading) } } } }
                 tbody { @for cells in &table.rows { tr { @for cell in cells { td { (visible(cell)) } } } } }
             } }
             p.quiet { (with_code(&table.notes)) }

@@ -7,7 +7,7 @@ mod text;
 mod timeline;
 mod unknown;
 
-use super::impact::{self, JobImpact};
+use super::impact::JobImpact;
 use super::outline::ReportOutline;
 use super::postmortem::PostMortem;
 use super::sections::ReportSection;
@@ -41,6 +41,7 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
         ];
         sections.sort_by_key(|(section, _)| section.place(mortem, &outline));
         let mut texts = vec![format!("{MARK}{days}: {}\n", plain(&title))];
+        texts.extend(mortem.basis().caution().map(|caution| format!("{caution}\n")));
         texts.extend(sections.into_iter().map(|(_, text)| text).filter(|text| !text.is_empty()));
         texts.push(unknown::section(mortem, source, &outline.incidents));
         texts.join("\n")
@@ -51,5 +52,5 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
 fn impact_section(impact: &JobImpact<'_>, parts: usize) -> String {
     let Some(impact) = impact.table(parts) else { return String::new() };
     let rows = Vec::from_iter(impact.rows.iter().map(|row| row.each_ref().map(|text| cell(text))));
-    format!("## Impact by job\n\n{}\n{}\n", table(impact::HEADINGS, &rows), impact.notes)
+    format!("## Impact by job\n\n{}\n{}\n", table(impact.headings, &rows), impact.notes)
 }

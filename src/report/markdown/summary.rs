@@ -2,6 +2,7 @@
 
 use super::text::plain;
 use crate::acts::job_name;
+use crate::report::basis::ReportBasis;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::words::counted;
@@ -32,8 +33,13 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
         scope += &format!(" Times are in {zone}; those without a date are on {date}.");
     }
     if !mortem.doctor.is_live() && incidents.iter().any(|one| !one.is_minor && one.view.next.is_some()) {
-        scope += " In commands, `PATH` stands for the log, backup or ledger from which the report was made.";
+        let evidence = match mortem.basis() {
+            ReportBasis::Log => "log, backup or ledger".to_owned(),
+            other => other.noun(),
+        };
+        scope += &format!(" In commands, `PATH` stands for the {evidence} from which the report was made.");
     }
+    scope.extend(mortem.checks_read.iter().map(|checks| format!(" {}", plain(checks))));
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };
     let stops = mortem.doctor.stops.iter().take(INCIDENTS);
     let mut stops =

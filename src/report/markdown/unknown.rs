@@ -33,12 +33,14 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
         without_common_cause
             .map(|those| format!("Whether the problems of {those} have a common cause: the evidence shows none.")),
     );
+    let evidence = mortem.basis().noun();
     let without_proof = those(|incident| {
         let mut causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref()).peekable();
         causes.peek().is_some() && causes.all(|cause| !cause.is_proven())
     });
     lines.extend(
-        without_proof.map(|those| format!("Whether what came before {those} is the cause: the log does not prove it.")),
+        without_proof
+            .map(|those| format!("Whether what came before {those} is the cause: the {evidence} does not prove it.")),
     );
     let without_sender = those(|incident| incident.cause.is_some_and(|cause| cause.is_proven() && cause.by.is_none()));
     lines.extend(
@@ -55,11 +57,7 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
     if source.is_filtered && mortem.subject == ReportSubject::Cluster {
         lines.push("The state of the jobs and nodes that the name or the filter leaves out.".to_owned());
     }
-    lines.push(
-        "Whether running tasks answered requests, and what changed in Consul, Vault or an image. Nomad's log holds \
-         none of that."
-            .to_owned(),
-    );
+    lines.push(mortem.basis().unseen());
     format!("## What is unknown\n\n{}", String::from_iter(lines.iter().map(|line| format!("- {line}\n"))))
 }
 

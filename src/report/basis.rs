@@ -1,0 +1,84 @@
+//! What a report can claim from its kind of evidence. Only a running cluster has the results of health checks.
+
+use crate::acts::job_name;
+use crate::doctor::{DoctorReport, LiveChecks};
+use crate::evidence::coverage::PartialSource;
+use crate::words::{counted, first_of};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReportBasis {
+    /// The evidence is a log, a backup or a ledger.
+    Log,
+    State(PartialSource),
+    Live,
+}
+
+impl ReportBasis {
+    pub fn of(doctor: &DoctorReport) -> Self {
+        match doctor.coverage.as_ref().map(|limits| limits.source) {
+            None => ReportBasis::Log,
+            Some(PartialSource::Live) => ReportBasis::Live,
+            Some(source) => ReportBasis::State(source),
+        }
+    }
+
+    pub fn noun(self) -> String {
+        match self {
+            ReportBasis::Log => "log".to_owned(),
+            ReportBasis::State(source) => source.to_string(),
+            ReportBasis::Live => "cluster's present state".to_owned(),
+        }
+    }
+
+    /// Returns the word for the allocations that count.
+    pub fn adjective(self) -> &'static str {
+        if self == ReportBasis::Live { "working" } else { "running" }
+    }
+
+    /// Returns what a reader must know before anything else.
+    pub fn caution(self) -> Option<&'static str> {
+        (self == ReportBasis::Live)
+            .then_some("This report has only the cluster's present state. Outages that have ended may be missing.")
+    }
+
+    pub fn definition_of_count(self) -> String {
+        if self == ReportBasis::Live {
+            return "An allocation works while its main tasks and sidecars run, unless it fails a health check."
+                .to_owned();
+        }
+        format!(
+            "An allocation counts while its main tasks and sidecars run, unless Nomad has called it unhealthy. The {} \
+             has no results of health checks.",
+            self.noun()
+        )
+    }
+
+    /// Returns the last item in the list of what is unknown.
+    pub fn unseen(self) -> String {
+        const CHANGES: &str = "what changed in Consul, Vault or an image";
+        let holder = match self {
+            ReportBasis::Log => "Nomad's log".to_owned(),
+            ReportBasis::State(source) => format!("A {source}"),
+            ReportBasis::Live => {
+                return format!(
+                    "Whether health checks passed earlier, whether tasks without checks answer requests, and {CHANGES}."
+                );
+            }
+        };
+        format!("Whether running tasks answered requests, and {CHANGES}. {holder} holds none of that.")
+    }
+}
+
+/// Says which health checks were read, and names the jobs that have others.
+pub(super) fn checks_in_words(checks: &LiveChecks) -> String {
+    let mut text = match checks.all().filter(|(_, own)| !own.reports.is_empty()).count() {
+        0 => "No results of health checks were read.".to_owned(),
+        count => format!("The latest results of health checks were read for {}.", counted(count, "allocation")),
+    };
+    let mut unseen = Vec::from_iter(checks.jobs_with_unread().map(job_name));
+    unseen.sort();
+    if !unseen.is_empty() {
+        text += &format!(" Checks of {} were not seen.", first_of(&unseen, 20));
+    }
+    text
+}
