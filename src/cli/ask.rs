@@ -1,7 +1,6 @@
 //! The one way to ask: `[NAME] [PATH]`, `--namespace`, `--by` and `--filter`, of a log or a ledger.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 use raftscope::doctor::GateVerdict;
@@ -17,7 +16,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Purpose};
 
 use super::flags::{Query, Selection, one_path};
-use super::live::{LiveFlag, LiveNeed};
+use super::live::{GateOptions, LiveFlag, LiveNeed};
 use super::terminal::Reporter;
 
 #[derive(Args, Debug)]
@@ -150,9 +149,14 @@ impl AskFlags {
         query.read_cluster(command, &self.operands, self.namespace.as_deref(), LiveNeed::Diagnosis, reporter)
     }
 
-    pub fn wait_for_deploy(&self, limit: Duration, query: &Query, reporter: &Reporter) -> Result<GateVerdict, Error> {
-        let namespace = self.namespace.as_deref().or(query.rows.filter.one_namespace());
-        super::live::wait_for_deploy(&self.operands, namespace, limit, reporter)
+    pub fn wait_for_deploy(
+        &self,
+        options: GateOptions<'_>,
+        query: &mut Query,
+        reporter: &Reporter,
+    ) -> Result<GateVerdict, Error> {
+        self.add_options_to(&mut query.rows.filter);
+        query.wait_for_deploy(&self.operands, self.namespace.as_deref(), options, reporter)
     }
 
     /// For commands that print rows: makes the question part of the query's filter, and returns the path. The names in

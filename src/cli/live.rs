@@ -24,7 +24,7 @@ use super::flags::Query;
 use super::terminal::Reporter;
 
 /// It stands where a path would in suggested commands.
-const OPTION: &str = "--live";
+pub const OPTION: &str = "--live";
 
 /// The options that need the entries of a log, by their IDs.
 pub const NEEDING_LOG: [&str; 14] = [
@@ -131,25 +131,11 @@ fn name_among(operands: &[PathBuf], command: &str) -> Result<Option<String>, Err
     operands.first().map(|name| Ok(AskedName::new(command, name, None)?.text)).transpose()
 }
 
-/// Waits until the deploy of the job in `operands` works or has failed.
-#[cfg(feature = "live")]
-pub fn wait_for_deploy(
-    operands: &[PathBuf],
-    namespace: Option<&str>,
-    limit: Duration,
-    reporter: &Reporter,
-) -> Result<GateVerdict, Error> {
-    let Some(name) = &name_among(operands, "doctor")? else {
-        return Err(Error::Usage(
-            "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
-        ));
-    };
-    raftscope::live::wait_for_deploy(&raftscope::live::DeployRequest { name, namespace, limit }, reporter)
-}
-
-#[cfg(not(feature = "live"))]
-pub fn wait_for_deploy(_: &[PathBuf], _: Option<&str>, _: Duration, _: &Reporter) -> Result<GateVerdict, Error> {
-    Err(lack_of_feature())
+/// The options of the gate.
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))]
+pub struct GateOptions<'o> {
+    pub limit: Duration,
+    pub submitted: Option<&'o Path>,
 }
 
 #[cfg(not(feature = "live"))]
@@ -182,6 +168,31 @@ impl Query {
 
 #[cfg(feature = "live")]
 impl Query {
+    /// Waits until the deploy of the job in `operands` works or has failed, and keeps the reading that showed it.
+    pub fn wait_for_deploy(
+        &mut self,
+        operands: &[PathBuf],
+        namespace: Option<&str>,
+        GateOptions { limit, submitted }: GateOptions<'_>,
+        reporter: &Reporter,
+    ) -> Result<GateVerdict, Error> {
+        use raftscope::live::{self, DeployRequest, JudgedDeploy};
+
+        let Some(name) = &name_among(operands, "doctor")? else {
+            return Err(Error::Usage(
+                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
+            ));
+        };
+        let filtered = self.rows.filter.one_namespace();
+        let request = DeployRequest { name, namespace: namespace.or(filtered), limit, submitted };
+        let JudgedDeploy { verdict, evidence, cluster } = live::wait_for_deploy(&request, reporter)?;
+        if let Some(job) = &cluster.job {
+            self.rows.name = Some(AskedName::new("doctor", Path::new(&format!("job:{job}")), filtered)?);
+        }
+        self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
+        Ok(verdict)
+    }
+
     /// Returns the name that is to be looked up in the evidence.
     fn connect(
         &mut self,
@@ -228,6 +239,16 @@ impl LiveAnswer {
 
 #[cfg(not(feature = "live"))]
 impl Query {
+    pub fn wait_for_deploy(
+        &mut self,
+        _: &[PathBuf],
+        _: Option<&str>,
+        _: GateOptions<'_>,
+        _: &Reporter,
+    ) -> Result<GateVerdict, Error> {
+        Err(lack_of_feature())
+    }
+
     fn connect(
         &mut self,
         _: Option<String>,

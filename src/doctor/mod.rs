@@ -78,6 +78,8 @@ use episodes::{CheckGap, Episodes};
 pub(crate) use gate::moment::DeployMoment;
 #[cfg(feature = "live")]
 pub(crate) use gate::rules::{GateClock, GateMemory, judge as judge_deploy};
+#[cfg(feature = "live")]
+pub(crate) use gate::submission::SubmissionReceipt;
 pub use incidents::Incident;
 pub(crate) use incidents::page_id;
 pub(crate) use limits::DoctorQuestion;

@@ -327,15 +327,18 @@ struct KeptAnswer {
     json: Arc<RawValue>,
 }
 
+#[derive(Clone, Default)]
+pub(super) struct KeptAnswers(Arc<Mutex<HashMap<ApiPath, KeptAnswer>>>);
+
 pub(super) struct NomadApi {
     pub endpoint: ApiEndpoint,
     region: Option<String>,
-    may_be_stale: bool,
+    pub may_be_stale: bool,
     /// Once this is set, every request allows a stale answer.
     stale: OnceLock<StaleRead>,
     pub silent_clients: SilentClients,
     policy: RetryPolicy,
-    kept: Mutex<HashMap<ApiPath, KeptAnswer>>,
+    kept: KeptAnswers,
     progress: ProgressListener,
 }
 
@@ -349,13 +352,24 @@ impl NomadApi {
             stale: OnceLock::new(),
             silent_clients: SilentClients::default(),
             policy: if mode == ReadMode::Once { RetryPolicy::Patient } else { RetryPolicy::Polling },
-            kept: Mutex::default(),
+            kept: KeptAnswers::default(),
             progress,
         })
     }
 
     pub fn address(&self) -> &str {
         self.endpoint.client.address()
+    }
+
+    /// Takes over what earlier readings have kept. An answer with the revision 0 may have changed, and is dropped.
+    pub fn reuse(&mut self, kept: &KeptAnswers) {
+        locked(&kept.0).retain(|_, answer| answer.revision > 0);
+        self.kept = kept.clone();
+    }
+
+    /// Reads the token or its policies, which later readings take to be the same.
+    pub fn get_of_token<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
+        self.keeping(path, u64::MAX, || self.get_early(path))
     }
 
     pub fn region(&self) -> Option<&str> {
@@ -437,12 +451,13 @@ impl NomadApi {
         revision: u64,
         get: impl FnOnce() -> Result<Box<RawValue>, LiveError>,
     ) -> Result<T, LiveError> {
-        let kept = locked(&self.kept).get(path).filter(|kept| kept.revision == revision).map(|kept| kept.json.clone());
+        let kept =
+            locked(&self.kept.0).get(path).filter(|kept| kept.revision == revision).map(|kept| kept.json.clone());
         let json = match kept {
             Some(json) => json,
             None => get()?.into(),
         };
-        locked(&self.kept).insert(path.clone(), KeptAnswer { revision, json: json.clone() });
+        locked(&self.kept.0).insert(path.clone(), KeptAnswer { revision, json: json.clone() });
         serde_json::from_str(json.get()).map_err(|error| self.endpoint.error(path, RequestFailure::of_json(error)))
     }
 

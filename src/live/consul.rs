@@ -6,10 +6,10 @@ use raftscope_client::consul::{
 };
 use serde::Deserialize;
 
+use super::ReadPlan;
 use super::api::ApiEndpoint;
 use super::checks::{RunningAlloc, shortened};
 use super::failure::{ApiOwner, LiveError};
-use super::{ReadMode, ReadPlan};
 use crate::health::live_checks::{AllocChecks, CheckKind, CheckReport, CheckStatus, MOST_CHECKED_ALLOCS, UnreadChecks};
 use crate::model::checks::ServiceRegistry;
 
@@ -60,7 +60,7 @@ fn ask<'a>(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<(&'a RunningAlloc, AllocChecks)>, LiveError> {
     let consul = ApiEndpoint::from_environment(ApiOwner::Consul)?.sharing_budget_of(&plan.api.endpoint);
-    let options = ReadOptions { allows_stale: plan.mode == ReadMode::Once, searches_datacenters: true };
+    let options = ReadOptions { allows_stale: plan.api.may_be_stale, searches_datacenters: true };
     let mut reader = ConsulReader::read(&consul, &Vec::from_iter(allocs.iter().map(|alloc| &*alloc.id)), options)?;
     let mut results = Vec::new();
     let mut requests_left = MOST_CHECKED_ALLOCS;

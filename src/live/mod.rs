@@ -11,7 +11,7 @@
 //! - `checks.rs` reads the results of health checks, and `output/` quotes what failing tasks have printed. Both ask
 //!   the clients through `clients.rs`. `consul.rs` adds the checks that Consul runs.
 //! - `owners.rs` finds the job behind an ID, and `submissions.rs` reads the files of jobs.
-//! - `wait.rs` reads one job until the gate has a verdict on its deploy.
+//! - `wait.rs` reads one job until the gate has a verdict on its deploy, which `receipt.rs` can identify.
 
 mod allocs;
 mod api;
@@ -30,6 +30,7 @@ mod names;
 mod others;
 mod output;
 mod owners;
+mod receipt;
 mod retries;
 mod rights;
 mod servers;
@@ -67,7 +68,7 @@ use names::{NameMeaning, NamedJobs, TypedName};
 pub use owners::job_behind_id;
 use rights::TokenRights;
 use traffic::{locked, together};
-pub use wait::{DeployRequest, wait_for_deploy};
+pub use wait::{DeployRequest, JudgedDeploy, wait_for_deploy};
 
 /// Only this many failed requests get a warning of their own.
 const MOST_WARNINGS: usize = 5;
@@ -157,16 +158,15 @@ pub fn read(
     progress: ProgressListener,
     notes: impl Notes,
 ) -> Result<(Evidence, LiveCluster), Error> {
-    read_in_mode(request, ReadMode::Once, progress, notes)
+    read_in_mode(request, ReadMode::Once, NomadApi::from_environment(ReadMode::Once, progress)?, notes)
 }
 
 fn read_in_mode(
     request: &LiveRequest<'_>,
     mode: ReadMode,
-    progress: ProgressListener,
+    api: NomadApi,
     mut notes: impl Notes,
 ) -> Result<(Evidence, LiveCluster), Error> {
-    let api = NomadApi::from_environment(mode, progress)?;
     let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
     let asked = asked.filter(|namespace| namespace != "*");
     let name = request.name.map(|text| TypedName { text, namespace: asked.as_deref() });
@@ -279,9 +279,13 @@ impl ReadPlan<'_> {
         self.is_tolerant() && self.extent.job.is_some() && !self.extent.is_unlisted
     }
 
-    /// Reads an object that a wider reading would ask for again. `revision` is its index in a list, or 0.
+    /// Reads an object that a wider or later reading would ask for again. `revision` is its index in a list, or 0.
     fn get_once<T: DeserializeOwned>(&self, path: &ApiPath, revision: u64) -> Result<T, LiveError> {
-        if self.may_widen() { self.api.keeping(path, revision, || self.api.get(path)) } else { self.api.get(path) }
+        if self.may_widen() || self.mode == ReadMode::Polling {
+            self.api.keeping(path, revision, || self.api.get(path))
+        } else {
+            self.api.get(path)
+        }
     }
 
     /// Reads the extent, and widens it for as long as other jobs can explain the trouble of a named one.

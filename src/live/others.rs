@@ -81,6 +81,7 @@ pub(super) fn read(
         }
         let (read, right) = match table {
             Namespaces => (Ok(plan.namespaces(namespaces)), None),
+            Nodes if plan.mode == ReadMode::Polling => (plan.polled_nodes(), Some("node read")),
             Nodes => (plan.nodes(lists), Some("node read")),
             SchedulerConfig => (plan.scheduler(), Some("operator read")),
             Variables => (plan.variables(), Some(NamespaceRight::ListVariables.name())),

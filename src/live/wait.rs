@@ -1,17 +1,25 @@
 //! Reads one job again and again, until the gate has a verdict on its deploy.
+//!
+//! A diagnosis needs more rows than the gate does. So when a poll gives a verdict, the gate reads those too and judges
+//! again. The verdict and the diagnosis then describe the same moment.
 
+use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use jiff::SignedDuration;
 
+use super::api::NomadApi;
 use super::failure::LiveError;
-use super::{LivePurpose, LiveRequest, ReadMode, read_in_mode};
+use super::kept::KeptAnswers;
+use super::{LiveCluster, LivePurpose, LiveRequest, ReadMode, read_in_mode, receipt};
 use crate::acts::job_name;
 use crate::doctor::{DeployMoment, Doctor, GateClock, GateMemory, GateVerdict, judge_deploy};
 use crate::error::Error;
+use crate::evidence::Evidence;
 use crate::fsm::table::TableName;
-use crate::replay::notes::Notes;
-use crate::replay::{Purpose, ReplayPlan, ReplaySource};
+use crate::replay::notes::{Level, Notes};
+use crate::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
 use crate::rows::LogBodies;
 use crate::types::{Index, JobKey};
 
@@ -28,34 +36,85 @@ pub struct DeployRequest<'r> {
     pub name: &'r str,
     pub namespace: Option<&'r str>,
     pub limit: Duration,
+    /// The file with Nomad's answer to the submission.
+    pub submitted: Option<&'r Path>,
+}
+
+/// A verdict, and the reading that gave it.
+pub struct JudgedDeploy {
+    pub verdict: GateVerdict,
+    pub evidence: Evidence,
+    pub cluster: LiveCluster,
 }
 
 struct JobReading {
     job: JobKey,
     moment: DeployMoment,
+    evidence: Evidence,
+    cluster: LiveCluster,
+    notes: HeldNotes,
+}
+
+/// The notes of a reading, which are passed on only if it is the last one.
+#[derive(Default)]
+struct HeldNotes(Vec<(Level, String)>);
+
+impl Notes for HeldNotes {
+    fn add(&mut self, level: Level, text: String) {
+        self.0.push((level, text));
+    }
+}
+
+struct JobReader<'r> {
+    name: String,
+    namespace: Option<&'r str>,
+    kept: Arc<KeptAnswers>,
 }
 
 /// Notes each change of state once. It fails if the job cannot be read, and never decides from a stale read.
-pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Result<GateVerdict, Error> {
+pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Result<JudgedDeploy, Error> {
     let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
-    let (start, mut memory, mut last_line) = (Instant::now(), GateMemory::default(), None);
-    let mut name = request.name.to_owned();
+    let mut memory = GateMemory::new(request.submitted.map(receipt::read).transpose()?);
+    let mut reader = JobReader { name: request.name.to_owned(), namespace: request.namespace, kept: Arc::default() };
+    let start = Instant::now();
+    let mut last_line = None;
+    let mut is_introduced = false;
     let mut recovery_start: Option<Instant> = None;
     loop {
         let elapsed = start.elapsed();
-        let line = match read_job(&name, request.namespace) {
-            Ok(JobReading { job, moment }) => {
-                (name, recovery_start) = (format!("job:{job}"), Some(Instant::now()));
+        let line = match reader.read(ReadMode::Polling) {
+            Ok(mut reading) => {
+                reader.name = format!("job:{}", reading.job);
+                recovery_start = Some(Instant::now());
+                let name = job_name(&reading.job);
                 let clock = GateClock { elapsed: signed(elapsed), limit: signed(request.limit) };
-                let step = judge_deploy(&moment, memory, clock);
-                if let Some(verdict) = step.verdict(&job_name(&job), moment.symptom.as_deref()) {
-                    return Ok(verdict);
+                let mut step = judge_deploy(&reading.moment, memory, clock);
+                if !is_introduced && let Some(line) = step.introduction(&name) {
+                    notes.note(line);
+                    is_introduced = true;
                 }
-                let line = step.progress(&job_name(&job));
+                if step.verdict(&name).is_some() {
+                    match reader.read(ReadMode::Once) {
+                        Ok(whole) => {
+                            if let Some(next) = step.judged_again(&whole.moment, clock) {
+                                step = next;
+                                reading = whole;
+                            }
+                        }
+                        Err(error) => notes.warn(format!("the diagnosis rests on the job's own rows: {error}")),
+                    }
+                }
+                if let Some(verdict) = step.verdict(&name) {
+                    reading.notes.0.into_iter().for_each(|(level, text)| notes.add(level, text));
+                    return Ok(JudgedDeploy { verdict, evidence: reading.evidence, cluster: reading.cluster });
+                }
+                let line = step.progress(&name);
                 memory = step.memory;
                 line
             }
             Err(error) => {
+                // The token or the cluster may have changed.
+                reader.kept = Arc::default();
                 let cause = if let Error::Room(cause) = &error { cause.downcast_ref::<LiveError>() } else { None };
                 if cause.is_some_and(LiveError::may_pass) {
                     recovery_start = Some(Instant::now());
@@ -76,21 +135,37 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
     }
 }
 
-fn read_job(name: &str, namespace: Option<&str>) -> Result<JobReading, Error> {
-    let request = LiveRequest { purpose: LivePurpose::Diagnosis, name: Some(name), namespace };
-    let (evidence, cluster) = read_in_mode(&request, ReadMode::Polling, Box::new(|_| {}), ())?;
-    let lack = evidence.coverage().and_then(|coverage| coverage.of(TableName::Allocs).missing_right.clone());
-    if let Some(right) = lack {
-        return Err(Error::Usage(format!("the token may not read the job `{name}`; it needs the right \"{right}\"")));
+impl JobReader<'_> {
+    /// `mode` decides how much is read. No reading is stale.
+    fn read(&self, mode: ReadMode) -> Result<JobReading, Error> {
+        let name = &*self.name;
+        let request = LiveRequest { purpose: LivePurpose::Diagnosis, name: Some(name), namespace: self.namespace };
+        let mut api = NomadApi::from_environment(ReadMode::Polling, Box::new(|_| {}))?;
+        // A diagnosis can read every job, and those would only fill the memory.
+        api.kept = (mode == ReadMode::Polling).then(|| self.kept.clone());
+        let mut notes = HeldNotes::default();
+        let (evidence, cluster) = read_in_mode(&request, mode, api, &mut notes)?;
+        let lack = evidence.coverage().and_then(|coverage| coverage.of(TableName::Allocs).missing_right.clone());
+        if let Some(right) = lack {
+            return Err(Error::Usage(format!(
+                "the token may not read the job `{name}`; it needs the right \"{right}\""
+            )));
+        }
+        let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
+        let plan = ReplayPlan { purpose: Purpose::History, ..ReplayPlan::default() };
+        let (job, replay) = cluster.job.clone().zip(source.replay(&plan, ())?).ok_or(LiveError::JobChanged)?;
+        let evidence = replay.evidence.clone();
+        let moment = moment_of(&job, replay, &cluster)?;
+        let evidence = Arc::into_inner(evidence).ok_or(LiveError::JobChanged)?;
+        Ok(JobReading { job, moment, evidence, cluster, notes })
     }
-    let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
-    let plan = ReplayPlan { purpose: Purpose::History, ..ReplayPlan::default() };
-    let (job, mut replay) = cluster.job.zip(source.replay(&plan, ())?).ok_or(LiveError::JobChanged)?;
+}
+
+fn moment_of(job: &JobKey, mut replay: Replay, cluster: &LiveCluster) -> Result<DeployMoment, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
     let mut doctor = Doctor::new(&replay, &bodies);
-    doctor.know_checks(Some(cluster.checks));
+    doctor.know_checks(Some(cluster.checks.clone()));
     replay.run(&mut [&mut doctor])?;
-    let moment = doctor.deploy_moment(&job, replay.state()).ok_or(LiveError::JobChanged)?;
-    Ok(JobReading { job, moment })
+    Ok(doctor.deploy_moment(job, replay.state()).ok_or(LiveError::JobChanged)?)
 }

@@ -195,7 +195,7 @@ fn a_crash_after_a_successful_deployment_fails(pipeline: &Pipeline) {
 fn workers_that_exit_by_design_pass(pipeline: &Pipeline) {
     let mut job = restarting(service("consumers", "sleep $((16 + NOMAD_ALLOC_INDEX * 5))", json!({"MaxParallel": 3})));
     job["TaskGroups"][0]["Count"] = 3.into();
-    pipeline.deploy(&job).ends_with(0, "The deploy of prod/consumers passes.");
+    pipeline.deploy(&job).ends_with(0, "The deploy of prod/consumers passes with version 0.");
 }
 
 /// Nothing listens on the port of the check.
@@ -211,6 +211,45 @@ fn a_failing_check_fails_although_the_deployment_succeeds(pipeline: &Pipeline) {
     pipeline.submit(&with_failing_check(service("deaf", GOOD_SCRIPT, json!({}))));
     pipeline.wait_for_version("deaf", 0);
     pipeline.gate_within("deaf", "10s").ends_with(1, "check \"alive\" of service deaf has the status failure");
+}
+
+fn a_check_that_causes_a_rollback_is_named(pipeline: &Pipeline) {
+    let version = |script| service("docs", script, json!({ "AutoRevert": true }));
+    pipeline.submit(&version(GOOD_SCRIPT));
+    pipeline.wait_for_version("docs", 0);
+    let mut bad = with_failing_check(version(OTHER_GOOD_SCRIPT));
+    bad["Update"]["HealthCheck"] = "checks".into();
+    bad["Update"]["HealthyDeadline"] = (45 * SECOND).into();
+    let gate = pipeline.deploy(&bad);
+    eventually(|| gate.stderr().contains("\"alive\"").then_some(())).expect("the gate does not name the check");
+    gate.ends_with(1, "Nomad rolled it back; check \"alive\"");
+    pipeline.wait_for_version("docs", 2);
+}
+
+/// A garbage collection would take their evidence from other deploys, so this must run alone.
+fn a_rollback_fails_after_its_deployment_is_collected(pipeline: &Pipeline) {
+    let is_collected = || {
+        pipeline.nomad("system gc");
+        pipeline.list("docs", "deployments").iter().all(|row| row["JobVersion"] != 1).then_some(())
+    };
+    eventually(is_collected).expect("the deployment stays");
+    pipeline.gate("docs").ends_with(1, "with version 1: its deployment failed, and Nomad rolled it back");
+}
+
+fn a_deliberate_revert_passes(pipeline: &Pipeline) {
+    pipeline.submit(&service("blog", GOOD_SCRIPT, json!({})));
+    pipeline.wait_for_version("blog", 0);
+    pipeline.deploy(&service("blog", BAD_SCRIPT, json!({}))).ends_with(1, "exit code 42");
+    pipeline.nomad("job revert -detach blog 0");
+    pipeline.gate("blog").ends_with(0, "passes with version 2.");
+}
+
+fn a_migration_is_awaited_until_it_fails(pipeline: &Pipeline) {
+    let gate = pipeline.deploy(&job("schema", "batch", "sleep 50; exit 6", json!({})));
+    pipeline.submit(&job("backfill", "batch", GOOD_SCRIPT, json!({})));
+    pipeline.wait_for("backfill", "allocations", |row| row["ClientStatus"] == "running");
+    pipeline.gate_within("backfill", "10s").ends_with(0, "has not finished");
+    gate.ends_with(1, "exit code 6");
 }
 
 fn a_system_job_gets_its_reason_without_the_right_to_read_nodes(pipeline: &Pipeline) {
@@ -232,7 +271,7 @@ fn a_retry_passes_after_the_missing_variable_was_written(pipeline: &Pipeline) {
     let template = r#"{{ with nomadVar "nomad/jobs/mail" }}{{ .key }}{{ end }}"#;
     job["TaskGroups"][0]["Count"] = 1.into();
     job["TaskGroups"][0]["Tasks"][0]["Templates"] = json!([{ "DestPath": "local/key", "EmbeddedTmpl": template }]);
-    pipeline.deploy(&job).ends_with(1, "the deployment of version 0 failed");
+    pipeline.deploy(&job).ends_with(1, "with version 0: its deployment failed");
     pipeline.nomad("var put nomad/jobs/mail key=value");
     pipeline.deploy(&job).ends_with(0, "passes");
 }
@@ -329,9 +368,13 @@ fn it_passes_each_kind_of_good_deploy_and_fails_a_bad_one() {
         workers_that_exit_by_design_pass,
         a_failing_check_fails_although_the_deployment_succeeds,
         a_system_job_gets_its_reason_without_the_right_to_read_nodes,
+        a_check_that_causes_a_rollback_is_named,
+        a_deliberate_revert_passes,
+        a_migration_is_awaited_until_it_fails,
         the_superseded_script_still_works,
     ];
     side_by_side(&pipeline, &deploys);
+    a_rollback_fails_after_its_deployment_is_collected(&pipeline);
 }
 
 #[test]

@@ -7,7 +7,7 @@ mod follow;
 mod node_tables;
 pub(super) mod text;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -26,7 +26,7 @@ use super::ask::AskFlags;
 use super::exit::Exit;
 use super::flags::{self, Output, Query};
 use super::follow::metrics::MetricsFlags;
-use super::live::LiveFlag;
+use super::live::{self, GateOptions, LiveFlag};
 use super::terminal::Reporter;
 use text::ProblemText;
 
@@ -73,6 +73,10 @@ pub struct DoctorCommand {
     /// exit code is then that of the deploy.
     #[arg(long, value_name = "TIME", requires = "live", value_parser = time_limit)]
     wait: Option<Duration>,
+    /// Judge the submission whose result is in this file, and fail if another version replaces it. The file holds
+    /// Nomad's answer to `POST /v1/jobs`, or the output of `nomad job run -detach`.
+    #[arg(long, value_name = "FILE", requires = "wait")]
+    submitted: Option<PathBuf>,
     #[arg(skip)]
     gate: Option<GateVerdict>,
     #[command(flatten)]
@@ -94,18 +98,15 @@ impl DoctorCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         self.query.rows.filter.take_objects();
         self.query.rows.takes_ids = !self.follow;
-        if let Some(limit) = self.wait {
+        let path = if let Some(limit) = self.wait {
             if self.output.wants_metrics {
                 return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
             }
-            self.gate = Some(self.ask.wait_for_deploy(limit, &self.query, reporter)?);
-        }
-        let path = match self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter) {
-            Err(error) if self.gate.is_some() => {
-                reporter.warn(format!("there is no diagnosis: {error}"));
-                return self.print(self.without_evidence(Path::new("")), reporter);
-            }
-            other => other?,
+            let options = GateOptions { limit, submitted: self.submitted.as_deref() };
+            self.gate = Some(self.ask.wait_for_deploy(options, &mut self.query, reporter)?);
+            PathBuf::from(live::OPTION)
+        } else {
+            self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter)?
         };
         let ledger = LedgerFile::open(&path)?;
         if self.follow {
@@ -270,9 +271,7 @@ impl ProblemListing {
                 output.ready_text(&words.text)?;
             }
             Format::Table if report.at.index == Index(0) && report.problems.is_empty() => {
-                if report.gate.is_none() {
-                    output.text("There are no entries to examine, so there is no diagnosis.\n")?;
-                }
+                output.text("There are no entries to examine, so there is no diagnosis.\n")?;
             }
             Format::Table => {
                 let mut words = ProblemText::new(&report, &output.style);

@@ -2,10 +2,13 @@
 //! `docs/ci.md` and `docs/internals/gate.md` state the rules.
 //!
 //! - `moment.rs` has the facts about a job that the rules need, and `reading.rs` takes them from the record of health.
+//! - `submission.rs` finds the deploy among the versions of the job.
 //! - `rules.rs` judges one such moment, given what it remembers of the earlier ones. It reads no clock and no cluster.
-//! - `words.rs` words each state.
+//! - `symptoms.rs` keeps what was wrong with the allocations, and `words.rs` words each state.
 
 pub mod moment;
 mod reading;
 pub mod rules;
+pub mod submission;
+mod symptoms;
 mod words;

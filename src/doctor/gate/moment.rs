@@ -8,12 +8,17 @@ use crate::types::Index;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DeployMoment {
     pub now: Timestamp,
-    pub submission: JobSubmission,
+    /// The current version.
+    pub version: u64,
+    pub job_created: Index,
+    pub job_changed: Index,
+    /// The versions that Nomad still keeps, the oldest first.
+    pub versions: Vec<VersionFacts>,
+    /// The submissions and scalings whose evaluations Nomad still keeps.
+    pub requests: Vec<RequestFacts>,
     pub shape: JobShape,
     pub scheduling: SchedulingStage,
     pub deployments: Vec<DeploymentFacts>,
-    /// An automatic rollback made the current version, and nobody has submitted the job since.
-    pub is_rolled_back: bool,
     /// Somebody has to say whether an allocation is healthy.
     pub has_manual_health: bool,
     /// A group has fewer allocations, started or not, than it wants.
@@ -23,16 +28,29 @@ pub(crate) struct DeployMoment {
     pub problems: Vec<GateProblem>,
     /// The job runs on every node that fits it, and the token may not read the nodes.
     pub has_unknown_nodes: bool,
-    /// Without those nodes there is no diagnosis, so this says what is wrong with an allocation.
-    pub symptom: Option<String>,
 }
 
-/// The newest submission or scaling of a job. That of an unchanged file makes no new version.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct JobSubmission {
-    pub job_created: Index,
-    /// The current version.
-    pub version: u64,
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VersionFacts {
+    pub number: u64,
+    pub index: Index,
+    pub time: Timestamp,
+    pub origin: VersionOrigin,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum VersionOrigin {
+    /// A deliberate revert is an update too.
+    Update,
+    /// The version differs from the one before it at most in its counts.
+    Scaling,
+    /// The servers made the version, because the deployment of the one before it had failed.
+    Rollback,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct RequestFacts {
+    pub eval: Id,
     pub index: Index,
     pub time: Timestamp,
 }
@@ -90,9 +108,26 @@ pub(crate) struct AllocFacts {
     pub changed: Index,
     pub stage: AllocStage,
     pub checks: CheckFacts,
+    /// The worst check that does not pass, unless deployments ignore it.
+    pub unsound_check: Option<CheckSymptom>,
+    pub failure: Option<TaskSymptom>,
     /// Its client has called it healthy in a deployment.
     pub was_healthy: bool,
     pub tasks: Vec<TaskFacts>,
+}
+
+/// A check and its status, as a clause in each tense.
+#[derive(Clone, Debug)]
+pub(crate) struct CheckSymptom {
+    pub present: String,
+    pub past: String,
+}
+
+/// The last failure of a task in an allocation.
+#[derive(Clone, Debug)]
+pub(crate) struct TaskSymptom {
+    pub time: Timestamp,
+    pub clause: String,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -122,6 +157,8 @@ pub(crate) enum CheckFacts {
     Unread,
     /// Another attempt would not get the results either.
     Unreadable,
+    /// Consul answers, but does not list a check that the job declares.
+    Unlisted,
 }
 
 #[derive(Clone, Debug, Default)]

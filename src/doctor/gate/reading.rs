@@ -1,18 +1,18 @@
 //! Takes the facts for the gate from the record of health. None of them needs the right to read nodes.
 
-use std::cmp::Reverse;
-
 use jiff::Timestamp;
 
 use super::moment::*;
+use crate::acts::job_changes::changes;
 use crate::acts::short;
 use crate::acts::tasks::TaskWait;
 use crate::coverage::topics;
+use crate::doctor::checks::CheckId;
 use crate::doctor::checks::awaiting_promotion::awaits_promotion;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::support::unsound_check::UnsoundCheck;
-use crate::doctor::checks::{CheckId, deployment_reverted};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::view::verdict::HealthStanding;
 use crate::entry::body::details::EvalDetails;
@@ -40,49 +40,66 @@ impl DeployMoment {
                 && problem.object_kind == ProblemObject::Job
                 && (key == job.row.key || parent.as_ref() == Some(&job.row.key))
         };
-        let has_unknown_nodes = !topics::can_judge_health(job.row, job.cluster.state.untraced().coverage());
+        let requests = requests(job, now);
         DeployMoment {
             now,
-            submission: newest_submission(job, now),
+            version: job.row.version,
+            job_created: job.row.indexes.create,
+            job_changed: job.row.indexes.modify,
+            versions: job.own_history().versions().map(|own| version(job, own, &requests, now)).collect(),
+            requests,
             shape: shape(job, &standing),
             scheduling: scheduling(job),
             deployments: job.deployments().into_iter().map(deployment).collect(),
-            is_rolled_back: deployment_reverted::rolled_back(job).is_some()
-                && job.tracked.rollout.resubmitted <= job.row.job_modify_index,
             has_manual_health: job.needs().groups().is_some_and(|all| all.iter().any(|group| group.has_manual_health)),
             lacks_allocs: job.unplaced_group().is_some(),
             allocs: job.allocs().map(|one| alloc(job, one)).collect(),
             problems: problems.iter().filter(is_own).filter_map(|one| problem(one, &standing)).collect(),
-            has_unknown_nodes,
-            symptom: if has_unknown_nodes { symptom(job) } else { None },
+            has_unknown_nodes: !topics::can_judge_health(job.row, job.cluster.state.untraced().coverage()),
         }
     }
 }
 
-fn symptom(job: &CheckedJob<'_>) -> Option<String> {
-    let mut allocs = Vec::from_iter(job.allocs());
-    allocs.sort_by_key(|alloc| Reverse((alloc.version(), alloc.row.indexes.create, &alloc.row.id)));
-    allocs.iter().find_map(|alloc| {
-        let failing = alloc.failures().find(|failing| failing.task.has_failed_here);
-        let of_task = failing.map(|failing| format!("{} in allocation {}", failing.facts(), short(&alloc.row.id)));
-        of_task.or_else(|| Some(UnsoundCheck::of(job, &[*alloc])?.words(Tense::Present)))
-    })
+fn requests(job: &CheckedJob<'_>, now: Timestamp) -> Vec<RequestFacts> {
+    let evals = job.cluster.state.evals_of(&job.row.key);
+    let requested = evals.filter(|eval| ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str()));
+    Vec::from_iter(requested.map(|eval| {
+        let created = job.cluster.stored.value(eval.origin).read::<EvalDetails<'_>>().create_time;
+        let at = Mark::at(eval.indexes.create, created);
+        RequestFacts { eval: eval.id.clone(), index: at.index, time: at.time.unwrap_or(now) }
+    }))
 }
 
-fn newest_submission(job: &CheckedJob<'_>, now: Timestamp) -> JobSubmission {
-    let (row, cluster) = (job.row, job.cluster);
-    let requests = cluster.state.evals_of(&row.key).filter(|eval| {
-        ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str())
-            && eval.indexes.create >= row.job_modify_index
-    });
-    let newest = match requests.max_by_key(|eval| eval.indexes.create) {
-        Some(eval) => {
-            Mark::at(eval.indexes.create, cluster.stored.value(eval.origin).read::<EvalDetails<'_>>().create_time)
-        }
-        None => Mark::at(row.job_modify_index, job.needs().submit_time),
+fn version(job: &CheckedJob<'_>, own: JobVersion<'_>, requests: &[RequestFacts], now: Timestamp) -> VersionFacts {
+    let origin = if is_rollback(job, own, requests) {
+        VersionOrigin::Rollback
+    } else if only_scales(own) {
+        VersionOrigin::Scaling
+    } else {
+        VersionOrigin::Update
     };
-    let time = newest.time.unwrap_or(now);
-    JobSubmission { job_created: row.indexes.create, version: row.version, index: newest.index, time }
+    let time = own.at().time.unwrap_or(now);
+    VersionFacts { number: own.number(), index: own.job().job_modify_index, time, origin }
+}
+
+/// Nomad soon collects the failed deployment. But the servers copy the stable version with its time of submission, so
+/// the copy seems older than the version before it. A deliberate revert gets a new time.
+fn is_rollback(job: &CheckedJob<'_>, version: JobVersion<'_>, requests: &[RequestFacts]) -> bool {
+    let has_made_it = |failed: &Deployment| {
+        failed.job_version.checked_add(1) == Some(version.number()) && rollback_target(failed).is_some()
+    };
+    let seems_older =
+        version.before().is_some_and(|before| version.model().submit_time() < before.model().submit_time());
+    // A leader's clock can be behind that of the leader before it.
+    let was_requested = requests.iter().any(|request| request.index == version.job().job_modify_index);
+    job.deployments().into_iter().any(has_made_it) || (seems_older && !was_requested)
+}
+
+fn only_scales(version: JobVersion<'_>) -> bool {
+    version.before().is_some_and(|before| {
+        before.job().stop == version.job().stop
+            && changes(&before.model().unscaled(), &version.model().unscaled()).is_empty()
+    })
 }
 
 fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
@@ -143,9 +160,26 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
         changed: alloc.row.indexes.modify,
         stage,
         checks,
+        unsound_check: unsound_check(job, alloc),
+        failure: last_failure(alloc),
         was_healthy: alloc.is_healthy() == Some(true),
         tasks: alloc.tracked.tasks.iter().map(|own| task(own, slot(own))).collect(),
     }
+}
+
+fn unsound_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<CheckSymptom> {
+    if !job.check_results(alloc)?.unsound().any(|check| check.is_required) {
+        return None;
+    }
+    let check = UnsoundCheck::of(job, &[alloc])?;
+    Some(CheckSymptom { present: check.words(Tense::Present), past: check.words(Tense::Past) })
+}
+
+fn last_failure(alloc: CheckedAlloc<'_>) -> Option<TaskSymptom> {
+    let own = alloc.failures().filter(|failing| failing.task.has_failed_here);
+    let last = own.max_by_key(|failing| failing.run.latest.time)?;
+    let clause = format!("{} in allocation {}", last.facts(), short(&alloc.row.id));
+    Some(TaskSymptom { time: last.run.latest.time?, clause })
 }
 
 fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocStage {
@@ -205,6 +239,7 @@ fn checks<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> CheckFacts {
         (_, Some(UnreadChecks::UnseenNode | UnreadChecks::ConsulNotSet | UnreadChecks::OverBudget)) => {
             CheckFacts::Unreadable
         }
+        (_, Some(UnreadChecks::HiddenInConsul)) => CheckFacts::Unlisted,
         (_, None) if !results.reports.is_empty() => CheckFacts::Pending,
         _ => CheckFacts::Unread,
     }

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 use super::moment::*;
+use super::submission::{JobSubmission, SubmissionReceipt};
+use super::symptoms::SeenSymptoms;
 use crate::fsm::id::Id;
 use crate::health::thresholds::{CLOCK_TOLERANCE, GATE_WATCH, RARE_CRASH, TIME_TO_PASS_CHECKS};
 use crate::types::Index;
@@ -23,16 +25,38 @@ pub(crate) struct GateClock {
 /// What the gate remembers from one moment to the next.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GateMemory {
-    /// The deploy is the newest submission at the first moment.
+    /// Without a receipt, the deploy is the newest submission at the first moment.
+    receipt: Option<SubmissionReceipt>,
     deploy: Option<JobSubmission>,
-    /// The job's version at the last moment.
-    version: u64,
+    /// The newest version that counts as part of the deploy.
+    judged_through: u64,
     /// The crashes since the deploy. A client reports only the last ten events of a task.
     crashes: BTreeMap<TaskSlot, TaskCrashes>,
     checks: BTreeMap<Id, RememberedChecks>,
     watch: Option<SteadyWatch>,
     /// The last moment showed a failure that the next one must confirm.
     suspicion: Option<GateFailure>,
+    pub(super) symptoms: SeenSymptoms,
+    /// What the last moment without a failure waited for.
+    pub(super) last_wait: Option<GateWait>,
+}
+
+impl GateMemory {
+    pub(crate) fn new(receipt: Option<SubmissionReceipt>) -> Self {
+        GateMemory { receipt, ..GateMemory::default() }
+    }
+
+    /// A scaling is part of the deploy. So is an update of a job that already works, unless a receipt names the deploy.
+    fn note_versions(&mut self, moment: &DeployMoment, deploy: JobSubmission) {
+        let takes_updates = self.receipt.is_none() && self.watch.is_some();
+        let known = self.judged_through.max(deploy.version);
+        let taken = moment.versions_after(known).take_while(|own| match own.origin {
+            VersionOrigin::Scaling => true,
+            VersionOrigin::Update => takes_updates,
+            VersionOrigin::Rollback => false,
+        });
+        self.judged_through = taken.last().map_or(known, |own| own.number);
+    }
 }
 
 /// The results that count for an allocation while its checks cannot be read, or while it is between two runs.
@@ -65,7 +89,7 @@ pub(crate) enum GateState {
     Passed(GateCaveats),
     Failed(GateFailure),
     /// The job runs, but nothing shows whether it passes its health checks.
-    Unknown,
+    Unknown(CheckFacts),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,8 +107,10 @@ pub(crate) enum GateWait {
     Stop,
     Checks,
     CheckResults,
+    UnlistedCheck,
     Allocations,
     EndOfProblem,
+    EndOfBatch,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,13 +118,14 @@ pub(crate) enum GateFailure {
     Stopped,
     WithoutCount,
     Replaced,
-    /// This version was submitted before the deploy had begun to work.
+    /// The receipt fits no version of the job.
+    UnknownSubmission,
+    /// This version has taken the place of the deploy.
     Superseded(u64),
     Deployment {
         version: u64,
         stage: DeploymentStage,
     },
-    RolledBack,
     /// The deployment failed before the file was submitted again, and Nomad does not resume it.
     NotResumed,
     /// The file was submitted again after a failed deployment, and the results of its checks cannot be read.
@@ -115,11 +142,18 @@ pub(crate) enum GateFailure {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GateCaveats {
     pub is_untried: bool,
+    pub is_unfinished: bool,
     pub outdated_allocs: usize,
     pub has_unread_checks: bool,
     pub has_unknown_nodes: bool,
-    /// The version that was submitted while the deploy worked, and that has passed in its place.
-    pub successor: Option<u64>,
+    pub successor: Option<LaterVersion>,
+}
+
+/// The version that has passed in place of the deploy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LaterVersion {
+    Scaled(u64),
+    Updated(u64),
 }
 
 pub(crate) struct GateStep {
@@ -129,39 +163,66 @@ pub(crate) struct GateStep {
 }
 
 pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateClock) -> GateStep {
-    let deploy = *memory.deploy.get_or_insert(moment.submission);
-    let view = DeployView { moment, deploy, clock };
+    let found = match (memory.deploy, &memory.receipt) {
+        (Some(deploy), _) => Some(deploy),
+        (None, Some(receipt)) => moment.submission_with(receipt),
+        (None, None) => Some(moment.newest_submission()),
+    };
+    let Some(deploy) = found else {
+        let state = GateState::Failed(GateFailure::UnknownSubmission);
+        return GateStep { state, deploy: moment.newest_submission(), memory };
+    };
+    memory.deploy = Some(deploy);
+    memory.note_versions(moment, deploy);
+    let view = DeployView { moment, deploy, judged_through: memory.judged_through, clock };
+    let judged = Vec::from_iter(moment.allocs.iter().filter(|alloc| view.is_judged(alloc.version)));
+    memory.symptoms.note(&judged, deploy.time);
     view.note_crashes(&mut memory.crashes);
     view.note_checks(&mut memory.checks);
-    let (suspicion, watch, version) = (memory.suspicion.take(), memory.watch.take(), moment.submission.version);
-    let is_superseded =
-        version > std::mem::replace(&mut memory.version, version).max(deploy.version) && watch.is_none();
+    let suspicion = memory.suspicion.take();
+    let watch = memory.watch.take();
     let state = if let Some(failure) = view.certain_failure() {
         GateState::Failed(failure)
-    } else if is_superseded {
-        GateState::Failed(GateFailure::Superseded(version))
     } else if let Some(failure) = view.apparent_failure() {
         memory.suspicion = Some(failure);
         if suspicion == Some(failure) || view.is_late() { GateState::Failed(failure) } else { GateState::Confirming }
     } else if moment.shape == JobShape::SucceededBatch && moment.scheduling == SchedulingStage::Done {
-        GateState::Passed(GateCaveats::default())
+        GateState::Passed(GateCaveats { successor: view.successor(), ..GateCaveats::default() })
     } else if let Some(wait) = view.obstacle(&memory.crashes) {
         view.wait_for(wait)
     } else {
         let watch = *memory.watch.insert(view.continue_watch(watch));
+        let has_to_end = moment.shape == JobShape::UnfinishedBatch && !(view.is_late() && memory.crashes.is_empty());
         match watch.length {
+            _ if has_to_end => view.wait_for(GateWait::EndOfBatch),
             SignedDuration::ZERO if watch.is_repeated && view.is_late() => GateState::Failed(GateFailure::Unsteady),
             length if length < GATE_WATCH => GateState::Watching { is_repeated: watch.is_repeated },
             _ => view.end_of_watch(&memory.checks),
         }
     };
+    match state {
+        GateState::Waiting(wait) => memory.last_wait = Some(wait),
+        GateState::Watching { .. } => memory.last_wait = None,
+        _ => {}
+    }
     GateStep { state, deploy, memory }
+}
+
+impl GateStep {
+    /// Judges a fuller reading that follows a verdict. It returns `None` if the deploy has failed and that reading no
+    /// longer shows it, because a fault that comes and goes could otherwise keep the gate from ending.
+    pub(crate) fn judged_again(&self, moment: &DeployMoment, clock: GateClock) -> Option<GateStep> {
+        let next = judge(moment, self.memory.clone(), clock);
+        let has_failed = |step: &GateStep| matches!(step.state, GateState::Failed(_));
+        (has_failed(&next) || !has_failed(self)).then_some(next)
+    }
 }
 
 /// A moment, as it relates to the deploy.
 struct DeployView<'m> {
     moment: &'m DeployMoment,
     deploy: JobSubmission,
+    judged_through: u64,
     clock: GateClock,
 }
 
@@ -170,13 +231,25 @@ impl DeployView<'_> {
         self.clock.elapsed >= self.clock.limit
     }
 
+    fn is_judged(&self, version: u64) -> bool {
+        (self.deploy.version..=self.judged_through).contains(&version)
+    }
+
+    fn successor(&self) -> Option<LaterVersion> {
+        let current = self.moment.version;
+        if self.moment.versions_after(self.deploy.version).any(|own| own.origin != VersionOrigin::Scaling) {
+            return Some(LaterVersion::Updated(current));
+        }
+        (current > self.deploy.version).then_some(LaterVersion::Scaled(current))
+    }
+
     fn wait_for(&self, wait: GateWait) -> GateState {
         if self.is_late() { GateState::Failed(GateFailure::OutOfTime(wait)) } else { GateState::Waiting(wait) }
     }
 
     /// Returns the allocations of the current version.
     fn allocs(&self) -> impl Iterator<Item = &AllocFacts> {
-        self.moment.allocs.iter().filter(|alloc| alloc.version >= self.moment.submission.version)
+        self.moment.allocs.iter().filter(|alloc| alloc.version >= self.moment.version)
     }
 
     fn has_alloc(&self, stage: AllocStage) -> bool {
@@ -188,7 +261,7 @@ impl DeployView<'_> {
     }
 
     fn older_allocs(&self) -> impl Iterator<Item = &AllocFacts> {
-        self.moment.allocs.iter().filter(|alloc| alloc.version < self.moment.submission.version)
+        self.moment.allocs.iter().filter(|alloc| alloc.version < self.moment.version)
     }
 
     fn outdated_allocs(&self) -> usize {
@@ -197,7 +270,7 @@ impl DeployView<'_> {
 
     /// Returns the stage of the last deployment of the current version.
     fn deployment(&self) -> Option<DeploymentStage> {
-        let own = self.moment.deployments.iter().filter(|own| own.version == self.moment.submission.version);
+        let own = self.moment.deployments.iter().filter(|own| own.version == self.moment.version);
         own.max_by_key(|own| own.changed).map(|own| own.stage)
     }
 
@@ -231,7 +304,7 @@ impl DeployView<'_> {
             let own =
                 known.entry(alloc.id.clone()).or_insert(RememberedChecks { facts: alloc.checks, failing_since: None });
             match (alloc.stage, alloc.checks) {
-                (_, CheckFacts::Unread | CheckFacts::Unreadable) if own.facts == CheckFacts::Failing => {}
+                (_, facts) if facts.is_unknown() && own.facts == CheckFacts::Failing => {}
                 (AllocStage::Running, facts) => *own = RememberedChecks { facts, failing_since: None },
                 (AllocStage::BetweenRuns, CheckFacts::Failing) => {
                     let since = *own.failing_since.get_or_insert(self.moment.now);
@@ -247,18 +320,20 @@ impl DeployView<'_> {
     /// One row is enough to show each of these failures.
     fn certain_failure(&self) -> Option<GateFailure> {
         let ended = self.moment.deployments.iter().filter(|own| {
-            let is_cancelled = own.stage == DeploymentStage::Cancelled && own.version == self.deploy.version;
-            own.changed >= self.deploy.index
-                && own.version >= self.deploy.version
-                && (own.stage.is_failure() || is_cancelled)
+            // A deployment is cancelled by a stop or by a newer version, and those decide.
+            own.changed >= self.deploy.index && self.is_judged(own.version) && own.stage.is_failure()
         });
         Some(match (self.moment.shape, ended.min_by_key(|own| own.changed)) {
             (JobShape::Stopped, _) => GateFailure::Stopped,
-            _ if self.moment.submission.job_created != self.deploy.job_created => GateFailure::Replaced,
+            _ if self.moment.job_created != self.deploy.job_created => GateFailure::Replaced,
             (_, Some(&DeploymentFacts { version, stage, .. })) => GateFailure::Deployment { version, stage },
             (JobShape::WithoutCount, _) => GateFailure::WithoutCount,
-            _ if self.moment.is_rolled_back => GateFailure::RolledBack,
-            _ => return None,
+            _ => match self.moment.versions_after(self.judged_through).next()? {
+                next if next.origin == VersionOrigin::Rollback => {
+                    GateFailure::Deployment { version: next.number - 1, stage: DeploymentStage::RolledBack }
+                }
+                next => GateFailure::Superseded(next.number),
+            },
         })
     }
 
@@ -291,7 +366,8 @@ impl DeployView<'_> {
             _ if self.has_alloc(AllocStage::AwaitingTemplate) => GateWait::Template,
             _ if self.is_recovering(crashes) => GateWait::Recovery,
             Some(DeploymentStage::AwaitingPromotion) => GateWait::Promotion,
-            Some(DeploymentStage::Running) => GateWait::Deployment,
+            // The next moment will show the version that has cancelled a deployment.
+            Some(DeploymentStage::Running | DeploymentStage::Cancelled) => GateWait::Deployment,
             _ if self.moment.scheduling == SchedulingStage::Pending => GateWait::Scheduler,
             _ if self.has_alloc(AllocStage::AwaitingReplacement) => GateWait::Replacement,
             _ if self.has_alloc(AllocStage::Starting) => GateWait::Start,
@@ -365,16 +441,15 @@ impl DeployView<'_> {
 
     fn end_of_watch(&self, known: &BTreeMap<Id, RememberedChecks>) -> GateState {
         let checks_of = |alloc: &AllocFacts| known.get(&alloc.id).map_or(alloc.checks, |own| own.facts);
-        let unread = Vec::from_iter(
-            self.live_allocs().filter(|alloc| matches!(checks_of(alloc), CheckFacts::Unread | CheckFacts::Unreadable)),
-        );
+        let unread = Vec::from_iter(self.live_allocs().filter(|alloc| checks_of(alloc).is_unknown()));
         // Garbage collection removes a deployment, but leaves its verdicts on the allocations.
-        let is_judged = |alloc: &AllocFacts| match self.deployment() {
+        let is_vouched_for = |alloc: &AllocFacts| match self.deployment() {
+            _ if checks_of(alloc) == CheckFacts::Unlisted => false,
             None => alloc.was_healthy,
             Some(stage) => stage == DeploymentStage::Successful,
         };
         let (outdated_allocs, shape) = (self.outdated_allocs(), self.moment.shape);
-        match unread.iter().find(|alloc| !is_judged(alloc)) {
+        match unread.iter().find(|alloc| !is_vouched_for(alloc)) {
             _ if self.live_allocs().next().is_none() && (shape == JobShape::LongRunning || outdated_allocs > 0) => {
                 GateState::Failed(GateFailure::RunsNowhere)
             }
@@ -382,14 +457,18 @@ impl DeployView<'_> {
             Some(alloc) if checks_of(alloc) == CheckFacts::Unread && !self.is_late() => {
                 GateState::Waiting(GateWait::CheckResults)
             }
+            Some(alloc) if checks_of(alloc) == CheckFacts::Unlisted && !self.is_late() => {
+                GateState::Waiting(GateWait::UnlistedCheck)
+            }
             Some(_) if self.is_retry() => GateState::Failed(GateFailure::UncheckedRetry),
-            Some(_) => GateState::Unknown,
+            Some(alloc) => GateState::Unknown(checks_of(alloc)),
             None => GateState::Passed(GateCaveats {
                 is_untried: shape == JobShape::Parent { is_untried: true },
+                is_unfinished: shape == JobShape::UnfinishedBatch,
                 outdated_allocs,
                 has_unread_checks: !unread.is_empty(),
                 has_unknown_nodes: self.moment.has_unknown_nodes,
-                successor: Some(self.moment.submission.version).filter(|version| *version > self.deploy.version),
+                successor: self.successor(),
             }),
         }
     }
@@ -403,6 +482,10 @@ impl AllocStage {
 }
 
 impl CheckFacts {
+    fn is_unknown(self) -> bool {
+        matches!(self, CheckFacts::Unread | CheckFacts::Unreadable | CheckFacts::Unlisted)
+    }
+
     /// Returns true if the results were read, and a check does not pass.
     pub(super) fn is_unsound(self) -> bool {
         matches!(self, CheckFacts::Pending | CheckFacts::Failing)

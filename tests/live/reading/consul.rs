@@ -219,7 +219,9 @@ fn a_partial_view_is_not_taken_for_the_whole(lab: &Lab) {
     lab.consul("PUT", &format!("acl/policy?token={CONSUL_ROOT}"), &policy);
     let token =
         lab.consul("PUT", &format!("acl/token?token={CONSUL_ROOT}"), &json!({"Policies": [{"Name": "narrow"}]}));
-    lab.expect_with(&[("CONSUL_HTTP_TOKEN", text(&token, "SecretID"))], "two", 3, "its token may lack the right");
+    let narrow = [("CONSUL_HTTP_TOKEN", text(&token, "SecretID"))];
+    lab.expect_with(&narrow, "two", 3, "its token may lack the right");
+    lab.expect_with(&narrow, "--wait 0s two", 3, "Consul does not list all its health checks");
 }
 
 #[test]

@@ -53,14 +53,15 @@ fn an_output_that_ends_early_does_not_pass_a_failed_deploy() {
 }
 
 #[test]
-fn the_verdict_stands_if_the_diagnosis_cannot_be_read() {
+fn the_last_poll_gives_the_diagnosis_if_no_more_can_be_read() {
     let cluster = by_reading(|reading, answer| {
         if reading > 0 {
             answer.set(500, "the server is leaving");
         }
     });
     let output = cluster.run(1, "doctor --wait 0s --json shop/api");
-    assert!(diagnosis(&output)["gate"]["outcome"] == "failed" && output.stderr.contains("there is no diagnosis"));
+    assert!(diagnosis(&output)["gate"]["outcome"] == "failed" && output.stderr.contains("the job's own rows"));
+    assert!(text(&problem(&diagnosis(&output), "api")["text"]).contains("exit code 1"));
 }
 
 #[test]
@@ -94,7 +95,11 @@ fn it_waits_through_the_restart_of_a_server_and_says_each_state_once() {
         _ => {}
     });
     let output = cluster.run(0, "doctor --wait 10m web");
-    assert!(output.stdout.starts_with("The deploy of web passes."), "{}", output.stdout);
+    assert!(output.stdout.starts_with("The deploy of web passes with version 0."), "{}", output.stdout);
+    for path in ["job/web/versions", "acl/token/self"] {
+        let count = cluster.requests().iter().filter(|request| request.contains(path)).count();
+        assert_eq!(count, 2, "only the first poll and the diagnosis need {path}");
+    }
     for words in ["No cluster leader", "ACL token not found", "watching web for 30 seconds"] {
         assert_eq!(output.stderr.matches(words).count(), 1, "{}", output.stderr);
     }
@@ -119,6 +124,7 @@ fn wrong_arguments_are_refused_before_any_request() {
     let cluster = PlayedCluster::new(Token::Recommended);
     for (line, words) in [
         ("doctor --wait 10m", "needs the name of a job"),
+        ("doctor --wait 10m --submitted /dev/null web", "does not show one successful submission"),
         ("doctor --wait 600 web", "such as 90s or 10m"),
         ("doctor --wait=-1m web", "such as 90s or 10m"),
         ("doctor --wait 10m --format prometheus web", "cannot print metrics"),
@@ -126,4 +132,31 @@ fn wrong_arguments_are_refused_before_any_request() {
         assert!(cluster.run(2, line).stderr.contains(words), "{line}");
     }
     assert_eq!(cluster.requests(), [""; 0]);
+}
+
+#[test]
+fn a_replaced_submission_fails_with_the_diagnosis() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, r#"{"EvalCreateIndex":47,"JobModifyIndex":47}"#).unwrap();
+    let line = format!("doctor --wait 10m --submitted {} shop/api", file.path().display());
+    let printed = PlayedCluster::new(Token::Recommended).run(1, &line).stdout;
+    assert!(printed.contains("with version 0: version 1 replaced it") && printed.contains("exit code 1"), "{printed}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_fault_that_begins_after_the_last_poll_fails_the_deploy() {
+    let readings = AtomicUsize::new(0);
+    let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        // Only the reading for the diagnosis asks for the token a second time.
+        if path.starts_with("acl/token/self") {
+            readings.fetch_add(1, Ordering::SeqCst);
+        } else if path.starts_with("client/allocation/") && readings.load(Ordering::SeqCst) > 1 {
+            answer.body = answer.body.replace("\"success\"", "\"failure\"");
+        }
+    });
+    let output = cluster.run(1, "doctor --wait 0s --json web");
+    let report = diagnosis(&output);
+    assert!(output.stderr.contains("watching web") && text(&report["gate"]["text"]).contains("alive"), "{report}");
+    assert_eq!(problem(&report, "web")["check"], "check_failing");
 }

@@ -3,10 +3,12 @@
 
 use super::AllocStage::*;
 use super::GateState::{Failed, Passed, Unknown};
+use super::VersionOrigin::{Rollback, Scaling, Update};
 use super::*;
 
 const PASSED: GateState = Passed(GateCaveats {
     is_untried: false,
+    is_unfinished: false,
     outdated_allocs: 0,
     has_unread_checks: false,
     has_unknown_nodes: false,
@@ -42,26 +44,55 @@ fn crash(job: &mut DeployMoment, second: i64, lasted: i64) {
     }
 }
 
+/// Adds the next version, 50 entries after the last, and lets it run.
+fn add_version(job: &mut DeployMoment, origin: VersionOrigin) {
+    job.version += 1;
+    job.job_changed = Index(50 + 50 * job.version);
+    job.versions.push(VersionFacts { number: job.version, index: job.job_changed, time: at(0), origin });
+    job.allocs = vec![AllocFacts { placed: job.job_changed.next(), ..alloc(job.version, Running) }];
+}
+
+fn working_service(second: i64) -> DeployMoment {
+    let deployments = vec![deployment(1, DeploymentStage::Successful, 110)];
+    let mut job = DeployMoment { now: at(second), job_created: Index(10), deployments, ..DeployMoment::default() };
+    add_version(&mut job, Update);
+    job
+}
+
+fn clock(second: i64, limit: i64) -> GateClock {
+    GateClock { elapsed: SignedDuration::from_secs(second), limit: SignedDuration::from_secs(limit) }
+}
+
 /// Asks the gate every second, and returns when and how it ends. `change` gets a service that works, and the second.
-fn run_within(limit: i64, change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
-    let mut memory = GateMemory::default();
+fn last_step(
+    receipt: Option<SubmissionReceipt>,
+    limit: i64,
+    change: impl Fn(&mut DeployMoment, i64),
+) -> (i64, GateStep) {
+    let mut memory = GateMemory::new(receipt);
     for second in 0..limit + 100 {
-        let mut moment = DeployMoment {
-            now: at(second),
-            submission: JobSubmission { job_created: Index(10), version: 1, index: Index(100), time: at(0) },
-            deployments: vec![deployment(1, DeploymentStage::Successful, 110)],
-            allocs: vec![alloc(1, Running)],
-            ..DeployMoment::default()
-        };
+        let mut moment = working_service(second);
         change(&mut moment, second);
-        let clock = GateClock { elapsed: SignedDuration::from_secs(second), limit: SignedDuration::from_secs(limit) };
-        let step = judge(&moment, memory, clock);
-        if step.verdict("pay", None).is_some() {
-            return (second, step.state);
+        let step = judge(&moment, memory, clock(second, limit));
+        if step.verdict("pay").is_some() {
+            return (second, step);
         }
         memory = step.memory;
     }
     panic!("the gate does not end");
+}
+
+fn run_within(limit: i64, change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
+    let (second, step) = last_step(None, limit, change);
+    (second, step.state)
+}
+
+fn verdict(receipt: Option<SubmissionReceipt>, change: impl Fn(&mut DeployMoment, i64)) -> String {
+    last_step(receipt, LIMIT, change).1.verdict("pay").unwrap().text
+}
+
+fn indexes(job: u64, eval: u64) -> Option<SubmissionReceipt> {
+    Some(SubmissionReceipt::Indexes { job: Index(job), eval: Index(eval) })
 }
 
 fn run(change: impl Fn(&mut DeployMoment, i64)) -> (i64, GateState) {
@@ -97,16 +128,15 @@ fn a_service_waits_for_its_deployment_its_rolling_update_and_every_task() {
 }
 
 #[test]
-fn a_deployment_that_fails_is_rolled_back_or_is_cancelled_fails_at_once() {
-    for stage in [DeploymentStage::Failed, DeploymentStage::RolledBack, DeploymentStage::Cancelled] {
+fn a_deployment_that_fails_or_is_rolled_back_fails_at_once() {
+    for stage in [DeploymentStage::Failed, DeploymentStage::RolledBack] {
         let ended = run(|job, second| match second {
             ..20 => job.deployments[0].stage = DeploymentStage::Running,
-            _ => (job.deployments[0].stage, job.submission.version, job.submission.index) = (stage, 2, Index(110)),
+            _ => job.deployments[0].stage = stage,
         });
         assert_eq!(ended, (20, Failed(GateFailure::Deployment { version: 1, stage })));
     }
-    assert_eq!(run(|job, _| job.is_rolled_back = true), (0, Failed(GateFailure::RolledBack)));
-    let replaced = run(|job, second| job.submission.job_created = Index(if second < 9 { 10 } else { 200 }));
+    let replaced = run(|job, second| job.job_created = Index(if second < 9 { 10 } else { 200 }));
     assert_eq!(replaced, (9, Failed(GateFailure::Replaced)));
 }
 
@@ -226,12 +256,19 @@ fn an_older_version_may_stay_on_a_node_unless_the_new_one_runs_nowhere() {
 }
 
 #[test]
-fn a_batch_job_passes_when_it_has_succeeded_or_has_run_for_thirty_seconds() {
+fn a_batch_job_is_awaited_until_its_end_or_the_time_limit() {
     let ending =
         |end, shape| run(|job, second| job.shape = if second < end { JobShape::UnfinishedBatch } else { shape });
     assert_eq!(ending(8, JobShape::SucceededBatch), (8, PASSED));
     assert_eq!(ending(8, JobShape::FailedBatch), (9, Failed(GateFailure::Batch)));
-    assert_eq!(ending(40, JobShape::FailedBatch), (30, PASSED));
+    assert_eq!(ending(50, JobShape::FailedBatch), (51, Failed(GateFailure::Batch)));
+    let unfinished = GateCaveats { is_unfinished: true, ..GateCaveats::default() };
+    assert_eq!(ending(LIMIT + 1, JobShape::FailedBatch), (LIMIT, Passed(unfinished)));
+    let retried = run(|job, _| {
+        job.shape = JobShape::UnfinishedBatch;
+        crash(job, 400, 400);
+    });
+    assert_eq!(retried, out_of_time(GateWait::EndOfBatch));
 }
 
 #[test]
@@ -281,11 +318,14 @@ fn a_newer_version_fails_a_deploy_that_did_not_work_yet() {
     let replaced = |checks| {
         run(|job, second| match second {
             ..8 => job.allocs[0].checks = checks,
-            _ => (job.submission.version, job.allocs[0].version, job.allocs[0].placed) = (2, 2, Index(150)),
+            _ => add_version(job, Update),
         })
     };
     assert_eq!(replaced(CheckFacts::Failing), (8, Failed(GateFailure::Superseded(2))));
-    assert_eq!(replaced(CheckFacts::Fine), (38, Passed(GateCaveats { successor: Some(2), ..GateCaveats::default() })));
+    assert_eq!(
+        replaced(CheckFacts::Fine),
+        (38, Passed(GateCaveats { successor: Some(LaterVersion::Updated(2)), ..GateCaveats::default() }))
+    );
 }
 
 #[test]
@@ -298,8 +338,8 @@ fn only_a_successful_deployment_stands_in_for_checks_that_cannot_be_read() {
         })
     };
     assert_eq!(without_deployment(CheckFacts::Unreadable, true), (30, vouched));
-    assert_eq!(without_deployment(CheckFacts::Unreadable, false), (30, Unknown));
-    assert_eq!(without_deployment(CheckFacts::Unread, false), (LIMIT, Unknown));
+    assert_eq!(without_deployment(CheckFacts::Unreadable, false), (30, Unknown(CheckFacts::Unreadable)));
+    assert_eq!(without_deployment(CheckFacts::Unread, false), (LIMIT, Unknown(CheckFacts::Unread)));
 }
 
 #[test]
@@ -350,4 +390,87 @@ fn a_shortfall_always_counts_and_another_error_only_if_it_is_new() {
         assert_eq!(with(harmless), (30, PASSED));
     }
     assert_eq!(run(|job, _| job.lacks_allocs = true), out_of_time(GateWait::Allocations));
+}
+
+#[test]
+fn a_rollback_fails_without_its_deployment_until_somebody_submits_the_job() {
+    let rolled_back = |job: &mut DeployMoment, _| {
+        job.deployments.clear();
+        add_version(job, Rollback);
+    };
+    let resubmitted = |job: &mut DeployMoment, second| {
+        rolled_back(job, second);
+        job.requests.push(RequestFacts { eval: Id::new("again"), index: Index(170), time: at(0) });
+    };
+    for text in [verdict(None, rolled_back), verdict(indexes(100, 100), resubmitted)] {
+        assert_eq!(text, "The deploy of pay fails with version 1: its deployment failed, and Nomad rolled it back.");
+    }
+    let eval = Some(SubmissionReceipt::Eval(Id::new("again")));
+    for text in [verdict(None, resubmitted), verdict(eval, resubmitted), verdict(indexes(150, 170), rolled_back)] {
+        assert_eq!(text, "The deploy of pay passes with version 2.");
+    }
+}
+
+#[test]
+fn a_named_submission_outlasts_a_scaling_but_no_other_version() {
+    for start in [0, 20] {
+        let followed_by = |origin| {
+            verdict(indexes(100, 100), |job, second| {
+                if second >= start {
+                    job.deployments[0].stage = DeploymentStage::Cancelled;
+                    add_version(job, origin);
+                }
+            })
+        };
+        assert!(followed_by(Update).contains("fails with version 1: version 2 replaced it"));
+        assert!(followed_by(Scaling).contains("passes with version 1, but version 2 runs now"));
+    }
+    // The other version came between the comparison of an unchanged file and its evaluation.
+    assert!(verdict(indexes(110, 151), |job, _| add_version(job, Update)).contains("version 2 replaced it"));
+}
+
+#[test]
+fn a_submission_that_fits_no_version_fails() {
+    for receipt in [indexes(99, 99), indexes(900, 900), Some(SubmissionReceipt::Eval(Id::new("collected")))] {
+        assert_eq!(last_step(receipt, LIMIT, |_, _| {}).1.state, Failed(GateFailure::UnknownSubmission));
+    }
+}
+
+#[test]
+fn a_failing_check_is_named_at_once_and_after_the_rollback_unless_it_has_passed() {
+    let failing = |job: &mut DeployMoment| {
+        job.deployments[0].stage = DeploymentStage::Running;
+        job.allocs[0].checks = CheckFacts::Failing;
+        job.allocs[0].unsound_check = Some(CheckSymptom { present: "ready fails".into(), past: "ready failed".into() });
+    };
+    let mut job = working_service(0);
+    failing(&mut job);
+    let line = judge(&job, GateMemory::default(), clock(0, LIMIT)).progress("pay").unwrap();
+    assert_eq!(line, "pay waits for the end of its deployment; ready fails");
+    let failing_until = |end| {
+        verdict(None, |job, second| match second {
+            20.. => add_version(job, Rollback),
+            _ if second < end => failing(job),
+            _ => {}
+        })
+    };
+    assert!(failing_until(20).ends_with("rolled it back; ready failed."));
+    assert!(failing_until(10).ends_with("rolled it back."));
+}
+
+#[test]
+fn a_crash_just_before_the_diagnosis_withdraws_the_pass() {
+    let (_, passed) = last_step(None, LIMIT, |_, _| {});
+    let mut job = working_service(31);
+    assert_eq!(passed.judged_again(&job, clock(30, LIMIT)).unwrap().state, PASSED);
+    crash(&mut job, 31, 31);
+    assert_eq!(passed.judged_again(&job, clock(30, LIMIT)).unwrap().state, GateState::Waiting(GateWait::Recovery));
+    let failed = passed.judged_again(&job, clock(30, 0)).unwrap();
+    assert!(failed.judged_again(&working_service(200), clock(30, 0)).is_none());
+}
+
+#[test]
+fn no_deployment_stands_in_for_a_check_that_consul_does_not_list() {
+    assert_eq!(run(|job, _| job.allocs[0].checks = CheckFacts::Unlisted), (LIMIT, Unknown(CheckFacts::Unlisted)));
+    assert_eq!(run_changed_at_first(|job| job.allocs[0].checks = CheckFacts::Unlisted), (100, PASSED));
 }
