@@ -3,7 +3,7 @@ name: deploy
 on:
   push:
     branches: [main]
-# A second deploy would cancel the deployment that the gate waits for.
+# A second deploy would replace the version that the gate waits for, and so fail it.
 concurrency: deploy-pay
 permissions:
   contents: read
@@ -34,12 +34,13 @@ jobs:
         with:
           path: ~/.cargo/bin/raftscope
           key: ${{ steps.cache.outputs.cache-primary-key }}
+      # Nomad's answer tells the gate which version this run has submitted.
       - name: Submit the job
-        run: nomad job run -detach pay.nomad.hcl
+        run: nomad job run -output pay.nomad.hcl | nomad operator api -X POST /v1/jobs | tee submission.json
         env:
           NOMAD_TOKEN: ${{ secrets.NOMAD_TOKEN }}
       # If the job has checks in Consul, also set CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN.
       - name: Wait until it works
-        run: raftscope doctor --live --wait 10m prod/pay
+        run: raftscope doctor --live --wait 10m --submitted submission.json prod/pay
         env:
           NOMAD_TOKEN: ${{ secrets.GATE_TOKEN }} # a token with wait.policy.hcl

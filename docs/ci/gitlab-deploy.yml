@@ -4,9 +4,10 @@
 deploy:
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
-  # A second deploy would cancel the deployment that the gate waits for.
+  # A second deploy would replace the version that the gate waits for, and so fail it.
   resource_group: deploy-pay
   script:
     - cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
-    - nomad job run -detach pay.nomad.hcl
-    - NOMAD_TOKEN="$GATE_TOKEN" raftscope doctor --live --wait 10m prod/pay
+    # Nomad's answer tells the gate which version this run has submitted.
+    - nomad job run -output pay.nomad.hcl | nomad operator api -X POST /v1/jobs | tee submission.json
+    - NOMAD_TOKEN="$GATE_TOKEN" raftscope doctor --live --wait 10m --submitted submission.json prod/pay

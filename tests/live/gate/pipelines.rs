@@ -38,7 +38,7 @@ impl Runner {
     }
 
     /// Runs the steps after the installation, and returns the output of the first that fails, or else of the last.
-    fn run(&self, file: &str) -> Output {
+    fn run(&self, file: &str, checkout: &Path) -> Output {
         let source = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ci").join(file)).unwrap();
         let yaml: Value = serde_saphyr::from_str(&source).unwrap();
         let job = yaml.get("jobs").unwrap_or(&yaml).as_object().unwrap().values().next().unwrap();
@@ -47,7 +47,7 @@ impl Runner {
             let line = step.get("run").unwrap_or(step).as_str().filter(|line| !line.starts_with("cargo install"));
             let Some(line) = line else { continue };
             let mut shell = Command::new("sh");
-            shell.args(["-euc", line]).current_dir(self.pipeline.agent.path("")).env_clear().env("PATH", search_path());
+            shell.args(["-euc", line]).current_dir(checkout).env_clear().env("PATH", search_path());
             if step.is_string() {
                 // GitLab gives each step all variables that the comments of the file ask for.
                 let names = ["NOMAD_ADDR", "NOMAD_TOKEN", "GATE_TOKEN", "AUDIT_TOKEN"].into_iter();
@@ -68,7 +68,19 @@ impl Runner {
 
     #[track_caller]
     fn ends_with(&self, file: &str, code: i32, words: &str) {
-        let Output { status, stdout, stderr } = self.run(file);
+        self.ends_in(self.pipeline.agent.path("").as_ref(), file, code, words);
+    }
+
+    #[track_caller]
+    fn deploys(&self, job: &str, file: &str, code: i32, words: &str) {
+        let checkout = tempfile::tempdir().unwrap();
+        fs::write(checkout.path().join("pay.nomad.hcl"), job).unwrap();
+        self.ends_in(checkout.path(), file, code, words);
+    }
+
+    #[track_caller]
+    fn ends_in(&self, checkout: &Path, file: &str, code: i32, words: &str) {
+        let Output { status, stdout, stderr } = self.run(file, checkout);
         let printed = String::from_utf8([stderr, stdout].concat()).unwrap();
         assert!(status.code() == Some(code) && printed.contains(words), "{file}: {status}: {printed}");
     }
@@ -95,10 +107,19 @@ fn the_sample_pipelines_work_with_their_policies() {
     let audit_token = pipeline.token_with("audit", include_str!("../../../docs/ci/audit.policy.hcl"));
     let runner = Runner { pipeline, audit_token };
     let agent = &runner.pipeline.agent;
-    agent.write("pay.nomad.hcl", JOB_FILE);
+    let runner = &runner;
+    let files = ["github-deploy.yml", "gitlab-deploy.yml"];
     thread::scope(|scope| {
-        scope.spawn(|| runner.ends_with("github-deploy.yml", 0, "prod/pay passes"));
-        runner.ends_with("gitlab-deploy.yml", 0, "prod/pay passes");
+        // Each pipeline loses a race with a good file, and then both submit the same file.
+        for (version, file) in files.into_iter().enumerate() {
+            let job = JOB_FILE.replace("3600", &format!("100{version}"));
+            scope.spawn(move || runner.deploys(&job, file, 1, &format!("version {} replaced it", version + 1)));
+            let current = || agent.send("GET", "job/pay?namespace=prod", &Value::Null).ok();
+            eventually(|| current().filter(|job| job["Version"] == version)).expect("the job is not submitted");
+        }
+        for file in files {
+            scope.spawn(move || runner.deploys(JOB_FILE, file, 0, "prod/pay passes"));
+        }
     });
 
     for file in ["github.yml", "gitlab.yml"] {
