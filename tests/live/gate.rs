@@ -262,6 +262,8 @@ fn earlier_crashes_do_not_fail_a_higher_count(pipeline: &Pipeline) {
     let mut job = restarting(service("site", script, json!({})));
     pipeline.submit(&job);
     pipeline.wait_for_two_restarts("site");
+    // If the update meets a restart, Nomad may never call the allocation healthy.
+    pipeline.wait_for_version("site", 0);
     job["TaskGroups"][0]["Count"] = 3.into();
     pipeline.deploy(&job).ends_with(0, "passes");
 }
@@ -295,7 +297,7 @@ fn a_system_job_passes_when_every_node_has_the_new_version(pipeline: &Pipeline) 
     eventually(|| (pipeline.running_versions("agent") == [0, 0]).then_some(())).expect("it does not start");
     pipeline
         .deploy(&job("agent", "system", OTHER_GOOD_SCRIPT, update))
-        .ends_with(0, "passes, but the token may not read the nodes");
+        .ends_with(0, "passes with version 1, but the token may not read the nodes");
     assert_eq!(pipeline.running_versions("agent"), [1, 1]);
 }
 
