@@ -26,6 +26,8 @@ pub(super) struct RowAddress {
     pub id: String,
     #[serde(rename = "Namespace", default)]
     pub namespace: String,
+    #[serde(rename = "ModifyIndex", default)]
+    modify_index: u64,
 }
 
 #[derive(Deserialize)]
@@ -177,6 +179,16 @@ impl ReadPlan<'_> {
             &Vec::from_iter(ids.into_iter().map(path)),
             self.coverage_of_asked(&self.access.details, lists),
         )
+    }
+
+    /// Returns all nodes, and asks only for those that have changed since the last poll.
+    fn polled_nodes(&self) -> Result<ReadTable, LiveError> {
+        let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;
+        let rows = self.api.each("nodes", &listed, |node| {
+            let path = ApiPath::of("node", &node.id, "");
+            unless(self.get_once::<Box<RawValue>>(&path, node.modify_index), LiveError::is_missing)
+        })?;
+        Ok(ReadTable { rows: rows.iter().flatten().map(|row| row.get().to_owned()).collect(), coverage: whole() })
     }
 
     fn scheduler(&self) -> Result<ReadTable, LiveError> {

@@ -151,8 +151,8 @@ impl TokenRights {
     /// The caller adds the namespaces, which it reads at the same time.
     pub fn read(api: &NomadApi) -> Result<Self, LiveError> {
         let (token, policies) = together(
-            || api.get_early::<OwnToken>(&ApiPath::new("acl/token/self")),
-            || api.get_early::<Option<Vec<NamedRow>>>(&ApiPath::new("acl/policies")),
+            || api.get_of_token::<OwnToken>(&ApiPath::new("acl/token/self")),
+            || api.get_of_token::<Option<Vec<NamedRow>>>(&ApiPath::new("acl/policies")),
         );
         let power = match token {
             Ok(token) if token.accessor == "acls-disabled" => Ok(TokenPower::Unchecked),
@@ -192,7 +192,7 @@ impl TokenRights {
 }
 
 fn read_rules(api: &NomadApi, names: &[NamedRow]) -> Result<NamespaceRules, LiveError> {
-    let read = |row: &NamedRow| Ok(api.get_early::<PolicyAnswer>(&ApiPath::of("acl/policy", &row.name, ""))?.rules);
+    let read = |row: &NamedRow| Ok(api.get_of_token::<PolicyAnswer>(&ApiPath::of("acl/policy", &row.name, ""))?.rules);
     // A policy without parsed rules could deny what the others grant.
     let policies: Option<Vec<_>> = api.each("policies", names, read)?.into_iter().collect();
     let mut rules = NamespaceRules::default();

@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 
 use jiff::SignedDuration;
 
-use super::api::NomadApi;
+use super::api::{KeptAnswers, NomadApi};
 use super::failure::LiveError;
-use super::kept::KeptAnswers;
 use super::{LiveCluster, LivePurpose, LiveRequest, ReadMode, read_in_mode, receipt};
 use crate::acts::job_name;
 use crate::doctor::{DeployMoment, Doctor, GateClock, GateMemory, GateVerdict, judge_deploy};
@@ -68,14 +67,15 @@ impl Notes for HeldNotes {
 struct JobReader<'r> {
     name: String,
     namespace: Option<&'r str>,
-    kept: Arc<KeptAnswers>,
+    kept: KeptAnswers,
 }
 
 /// Notes each change of state once. It fails if the job cannot be read, and never decides from a stale read.
 pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Result<JudgedDeploy, Error> {
     let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
     let mut memory = GateMemory::new(request.submitted.map(receipt::read).transpose()?);
-    let mut reader = JobReader { name: request.name.to_owned(), namespace: request.namespace, kept: Arc::default() };
+    let mut reader =
+        JobReader { name: request.name.to_owned(), namespace: request.namespace, kept: KeptAnswers::default() };
     let start = Instant::now();
     let mut last_line = None;
     let mut is_introduced = false;
@@ -114,7 +114,7 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
             }
             Err(error) => {
                 // The token or the cluster may have changed.
-                reader.kept = Arc::default();
+                reader.kept = KeptAnswers::default();
                 let cause = if let Error::Room(cause) = &error { cause.downcast_ref::<LiveError>() } else { None };
                 if cause.is_some_and(LiveError::may_pass) {
                     recovery_start = Some(Instant::now());
@@ -142,7 +142,9 @@ impl JobReader<'_> {
         let request = LiveRequest { purpose: LivePurpose::Diagnosis, name: Some(name), namespace: self.namespace };
         let mut api = NomadApi::from_environment(ReadMode::Polling, Box::new(|_| {}))?;
         // A diagnosis can read every job, and those would only fill the memory.
-        api.kept = (mode == ReadMode::Polling).then(|| self.kept.clone());
+        if mode == ReadMode::Polling {
+            api.reuse(&self.kept);
+        }
         let mut notes = HeldNotes::default();
         let (evidence, cluster) = read_in_mode(&request, mode, api, &mut notes)?;
         let lack = evidence.coverage().and_then(|coverage| coverage.of(TableName::Allocs).missing_right.clone());

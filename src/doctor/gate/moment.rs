@@ -110,7 +110,7 @@ pub(crate) struct AllocFacts {
     pub checks: CheckFacts,
     /// The worst check that does not pass, unless deployments ignore it.
     pub unsound_check: Option<CheckSymptom>,
-    pub failure: Option<TaskSymptom>,
+    pub failure: Option<LastTaskFailure>,
     /// Its client has called it healthy in a deployment.
     pub was_healthy: bool,
     pub tasks: Vec<TaskFacts>,
@@ -125,7 +125,7 @@ pub(crate) struct CheckSymptom {
 
 /// The last failure of a task in an allocation.
 #[derive(Clone, Debug)]
-pub(crate) struct TaskSymptom {
+pub(crate) struct LastTaskFailure {
     pub time: Timestamp,
     pub clause: String,
 }

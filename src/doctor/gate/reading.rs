@@ -175,11 +175,11 @@ fn unsound_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<Ch
     Some(CheckSymptom { present: check.words(Tense::Present), past: check.words(Tense::Past) })
 }
 
-fn last_failure(alloc: CheckedAlloc<'_>) -> Option<TaskSymptom> {
+fn last_failure(alloc: CheckedAlloc<'_>) -> Option<LastTaskFailure> {
     let own = alloc.failures().filter(|failing| failing.task.has_failed_here);
     let last = own.max_by_key(|failing| failing.run.latest.time)?;
     let clause = format!("{} in allocation {}", last.facts(), short(&alloc.row.id));
-    Some(TaskSymptom { time: last.run.latest.time?, clause })
+    Some(LastTaskFailure { time: last.run.latest.time?, clause })
 }
 
 fn stage_of_ended<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocStage {

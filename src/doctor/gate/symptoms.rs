@@ -3,12 +3,12 @@
 
 use jiff::Timestamp;
 
-use super::moment::{AllocFacts, AllocStage, CheckFacts, CheckSymptom, TaskSymptom};
+use super::moment::{AllocFacts, AllocStage, CheckFacts, CheckSymptom, LastTaskFailure};
 use crate::fsm::id::Id;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
-    failure: Option<TaskSymptom>,
+    failure: Option<LastTaskFailure>,
     check: Option<LastUnsoundCheck>,
 }
 
