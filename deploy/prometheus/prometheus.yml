@@ -11,7 +11,8 @@ scrape_configs:
   - job_name: raftscope
     static_configs:
       - targets: ["server-1:9650", "server-2:9650", "server-3:9650"]
-  # Optional: the node exporter that serves the output of `doctor --live --format prometheus`, which sees failing checks.
+  # This node exporter serves the output of `doctor --live --format prometheus`, which sees failing checks.
+  # Remove the job if you do not use that timer.
   - job_name: raftscope-live
     static_configs:
       - targets: ["monitor:9100"]

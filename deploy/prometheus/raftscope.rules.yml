@@ -258,7 +258,7 @@ groups:
             or time() - raftscope_diagnosis_timestamp_seconds > 900
           )
           or (
-            absent(raftscope_following)
+            absent(raftscope_following{evidence!="live"})
             unless on () (up == 0 and on (job, instance) last_over_time(raftscope_following[1d]) or up{job="raftscope"} == 0)
           )
         for: 1m

@@ -36,7 +36,7 @@ jobs:
           key: ${{ steps.cache.outputs.cache-primary-key }}
       # Nomad's answer tells the gate which version this run has submitted.
       - name: Submit the job
-        run: nomad job run -output pay.nomad.hcl | nomad operator api -X POST /v1/jobs | tee submission.json
+        run: nomad job run -output pay.nomad.hcl | nomad operator api -X POST '/v1/jobs?namespace=prod' | tee submission.json
         env:
           NOMAD_TOKEN: ${{ secrets.NOMAD_TOKEN }}
       # If the job has checks in Consul, also set CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN.

@@ -9,5 +9,5 @@ deploy:
   script:
     - cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
     # Nomad's answer tells the gate which version this run has submitted.
-    - nomad job run -output pay.nomad.hcl | nomad operator api -X POST /v1/jobs | tee submission.json
+    - nomad job run -output pay.nomad.hcl | nomad operator api -X POST '/v1/jobs?namespace=prod' | tee submission.json
     - NOMAD_TOKEN="$GATE_TOKEN" raftscope doctor --live --wait 10m --submitted submission.json prod/pay

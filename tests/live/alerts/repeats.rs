@@ -99,4 +99,5 @@ fn a_dead_node_and_the_timer_repeat_no_page() {
     eventually(|| monitoring.has_inhibited_alert().then_some(())).expect("the node's alert is not inhibited");
     expect(["pager default, pager web", "pager shop", "chat dev, pager -"]);
     monitoring.wait_for("count(ALERTS{alertname=\"NomadIncident\"})", 6.0);
+    assert_eq!(pages(), ["pager default, pager web", "pager shop", "chat dev, pager -"]);
 }
