@@ -116,7 +116,8 @@ const REMOVE: &[&str] = &[
         AND NOT EXISTS (SELECT 1 FROM undone_event WHERE name.object IN (job, object, accessor))",
     // A job that runs quietly has no event left. This also restores the names that earlier releases have removed.
     "INSERT OR IGNORE INTO name SELECT 'job', namespace, job, '' FROM job_row
-      WHERE idx IN (SELECT idx FROM snapshot WHERE idx >= ?1) AND parent IS NULL AND status NOT NULL",
+      WHERE idx IN (SELECT idx FROM snapshot WHERE idx >= ?1) AND status NOT NULL
+        AND (parent IS NULL OR status != 'dead')",
     "DELETE FROM token WHERE until_idx <= ?1",
     "DELETE FROM unknown_token WHERE idx <= ?1",
     "DELETE FROM source WHERE last_idx < ?1",

@@ -101,7 +101,8 @@ pub fn wait_for_deploy(request: &DeployRequest<'_>, mut notes: impl Notes) -> Re
                                 reading = whole;
                             }
                         }
-                        Err(error) => notes.warn(format!("the diagnosis rests on the job's own rows: {error}")),
+                        Err(error) => notes
+                            .warn(format!("cannot read more details, so the diagnosis uses the last poll: {error}")),
                     }
                 }
                 if let Some(verdict) = step.verdict(&name) {

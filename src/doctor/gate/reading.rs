@@ -19,7 +19,7 @@ use crate::entry::body::details::EvalDetails;
 use crate::fsm::row::Deployment;
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
-use crate::health::live_checks::{CheckVerdict, UnreadChecks};
+use crate::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
 use crate::health::rollouts::rollback_target;
 use crate::health::runs::RunOutcome;
 use crate::health::tasks::TrackedTask;
@@ -27,7 +27,7 @@ use crate::health::thresholds::TIME_TO_PASS_CHECKS;
 use crate::model::TaskStage;
 use crate::model::statuses::{ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus};
 use crate::types::JobKey;
-use crate::words::Tense;
+use crate::words::{Tense, health_check};
 
 impl DeployMoment {
     /// `problems` can include those of other objects.
@@ -168,8 +168,12 @@ fn alloc<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> AllocFacts {
 }
 
 fn unsound_check<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<CheckSymptom> {
-    if !job.check_results(alloc)?.unsound().any(|check| check.is_required) {
-        return None;
+    let results = job.check_results(alloc)?;
+    if !results.unsound().any(|check| check.is_required) {
+        let pending = results.reports.iter().find(|check| check.is_required && check.status == CheckStatus::Pending)?;
+        let name = health_check(&pending.name, Some(&pending.service));
+        let words = |tense: Tense| format!("{name} {} pending in allocation {}", tense.is(), short(&alloc.row.id));
+        return Some(CheckSymptom { present: words(Tense::Present), past: words(Tense::Past) });
     }
     let check = UnsoundCheck::of(job, &[alloc])?;
     Some(CheckSymptom { present: check.words(Tense::Present), past: check.words(Tense::Past) })

@@ -48,7 +48,8 @@ impl GateMemory {
 
     /// A scaling is part of the deploy. So is an update of a job that already works, unless a receipt names the deploy.
     fn note_versions(&mut self, moment: &DeployMoment, deploy: JobSubmission) {
-        let takes_updates = self.receipt.is_none() && self.watch.is_some();
+        let takes_updates =
+            self.receipt.is_none() && self.watch.is_some() && self.last_wait != Some(GateWait::EndOfBatch);
         let known = self.judged_through.max(deploy.version);
         let taken = moment.versions_after(known).take_while(|own| match own.origin {
             VersionOrigin::Scaling => true,
@@ -210,10 +211,16 @@ pub(crate) fn judge(moment: &DeployMoment, mut memory: GateMemory, clock: GateCl
 
 impl GateStep {
     /// Judges a fuller reading that follows a verdict. It returns `None` if the deploy has failed and that reading no
-    /// longer shows it, because a fault that comes and goes could otherwise keep the gate from ending.
+    /// longer shows it, because a fault that comes and goes could otherwise keep the gate from ending. It also returns
+    /// `None` if that reading only lacks results of checks that the verdict had.
     pub(crate) fn judged_again(&self, moment: &DeployMoment, clock: GateClock) -> Option<GateStep> {
         let next = judge(moment, self.memory.clone(), clock);
         let has_failed = |step: &GateStep| matches!(step.state, GateState::Failed(_));
+        let lacks_results =
+            matches!(next.state, GateState::Waiting(GateWait::CheckResults) | GateState::Unknown(CheckFacts::Unread));
+        if lacks_results && matches!(self.state, GateState::Passed(_)) {
+            return None;
+        }
         (has_failed(&next) || !has_failed(self)).then_some(next)
     }
 }
@@ -305,6 +312,7 @@ impl DeployView<'_> {
                 known.entry(alloc.id.clone()).or_insert(RememberedChecks { facts: alloc.checks, failing_since: None });
             match (alloc.stage, alloc.checks) {
                 (_, facts) if facts.is_unknown() && own.facts == CheckFacts::Failing => {}
+                (_, CheckFacts::Unread) if own.facts == CheckFacts::Unlisted => {}
                 (AllocStage::Running, facts) => *own = RememberedChecks { facts, failing_since: None },
                 (AllocStage::BetweenRuns, CheckFacts::Failing) => {
                     let since = *own.failing_since.get_or_insert(self.moment.now);

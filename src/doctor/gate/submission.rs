@@ -48,6 +48,8 @@ impl DeployMoment {
     pub(super) fn submission_with(&self, receipt: &SubmissionReceipt) -> Option<JobSubmission> {
         match receipt {
             SubmissionReceipt::Indexes { job, .. } if *job > self.job_changed => None,
+            // A submission that makes a version writes it in the same entry as its evaluation.
+            SubmissionReceipt::Indexes { job, eval } if job == eval && self.version_at(*job)?.index != *job => None,
             SubmissionReceipt::Indexes { job, eval } => Some(self.submission_of(self.version_at(*job)?, *eval)),
             SubmissionReceipt::Eval(id) => {
                 let request = self.requests.iter().find(|request| request.eval == *id)?;

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 
 use super::moment::{AllocFacts, AllocStage, CheckFacts, CheckSymptom, LastTaskFailure};
 use crate::fsm::id::Id;
+use crate::types::Index;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
@@ -15,8 +16,11 @@ pub(super) struct SeenSymptoms {
 #[derive(Clone, Debug)]
 struct LastUnsoundCheck {
     alloc: Id,
+    placed: Index,
     symptom: CheckSymptom,
     is_present: bool,
+    /// A failure says more than a later check that is only pending.
+    has_failed: bool,
 }
 
 impl SeenSymptoms {
@@ -29,13 +33,25 @@ impl SeenSymptoms {
         self.failure = self.failure.take().into_iter().chain(failures).max_by_key(|failure| failure.time);
 
         // The oldest allocation has had the most time to pass its checks.
-        let unsound = allocs.iter().filter_map(|alloc| Some((alloc, alloc.unsound_check.as_ref()?)));
-        if let Some((alloc, symptom)) = unsound.min_by_key(|(alloc, _)| (alloc.placed, &alloc.id)) {
-            self.check = Some(LastUnsoundCheck { alloc: alloc.id.clone(), symptom: symptom.clone(), is_present: true });
+        let has_failed = self.check.as_ref().is_some_and(|last| last.has_failed);
+        let telling = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
+        let unsound = telling.filter_map(|alloc| Some((alloc, alloc.unsound_check.as_ref()?)));
+        if let Some((alloc, symptom)) =
+            unsound.min_by_key(|(alloc, _)| (alloc.checks == CheckFacts::Pending, alloc.placed, &alloc.id))
+        {
+            self.check = Some(LastUnsoundCheck {
+                alloc: alloc.id.clone(),
+                placed: alloc.placed,
+                symptom: symptom.clone(),
+                is_present: true,
+                has_failed: alloc.checks == CheckFacts::Failing,
+            });
         } else if let Some(last) = &mut self.check {
             last.is_present = false;
             let mut running = allocs.iter().filter(|alloc| alloc.stage == AllocStage::Running);
-            if running.any(|alloc| alloc.id == last.alloc && alloc.checks == CheckFacts::Fine) {
+            if running
+                .any(|alloc| (alloc.id == last.alloc || alloc.placed > last.placed) && alloc.checks == CheckFacts::Fine)
+            {
                 self.check = None;
             }
         }

@@ -474,3 +474,27 @@ fn no_deployment_stands_in_for_a_check_that_consul_does_not_list() {
     assert_eq!(run(|job, _| job.allocs[0].checks = CheckFacts::Unlisted), (LIMIT, Unknown(CheckFacts::Unlisted)));
     assert_eq!(run_changed_at_first(|job| job.allocs[0].checks = CheckFacts::Unlisted), (100, PASSED));
 }
+
+#[test]
+fn a_failed_read_does_not_excuse_a_check_that_consul_does_not_list() {
+    let checks = |second| if second == 100 { CheckFacts::Unread } else { CheckFacts::Unlisted };
+    assert_eq!(run(|job, second| job.allocs[0].checks = checks(second)), (LIMIT, Unknown(CheckFacts::Unlisted)));
+}
+
+#[test]
+fn a_batch_job_that_is_replaced_before_its_end_fails() {
+    let outcome = run(|job, second| {
+        job.shape = JobShape::UnfinishedBatch;
+        if second >= 50 {
+            add_version(job, Update);
+        }
+    });
+    assert_eq!(outcome, (50, Failed(GateFailure::Superseded(2))));
+}
+
+#[test]
+fn the_receipt_of_another_job_fails() {
+    let receipt = SubmissionReceipt::Indexes { job: Index(105), eval: Index(105) };
+    let (_, step) = last_step(Some(receipt), LIMIT, |job, _| job.job_changed = Index(110));
+    assert_eq!(step.state, Failed(GateFailure::UnknownSubmission));
+}
