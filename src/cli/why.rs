@@ -13,7 +13,6 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
-use raftscope::fsm::state::State;
 use raftscope::history::chain::ChainTracer;
 use raftscope::history::focus::JobFocus;
 use raftscope::history::panic::PanicClue;
@@ -174,7 +173,7 @@ impl WhyCommand {
             reporter.run(replay, &mut [&mut tracer])?;
             traced = match &subject {
                 Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
-                Subject::Job(job) => self.focus_of(job, replay.state(), reporter),
+                Subject::Job(job) => self.focus_of(job, replay, reporter),
                 _ => None,
             };
             replay.rewind()?;
@@ -196,8 +195,8 @@ impl WhyCommand {
         }
     }
 
-    fn focus_of(&self, job: &JobKey, state: &State, reporter: &Reporter) -> Option<Id> {
-        let JobFocus { id, role } = JobFocus::of(job, state)?;
+    fn focus_of(&self, job: &JobKey, replay: &Replay, reporter: &Reporter) -> Option<Id> {
+        let JobFocus { id, role } = JobFocus::of(job, replay.state(), &LogBodies::of(&replay.evidence))?;
         let command = if self.live.is_set { "raftscope history --live" } else { "raftscope history" };
         reporter.note(format!("this is {role}; `{command} {}` shows the whole job", shell::quote(&job.to_string())));
         Some(id)

@@ -60,6 +60,46 @@ fn why_prefers_a_crashed_allocation_to_one_that_was_stopped_later() {
     assert!(output.stderr.contains("`raftscope history --live shop/api`"), "{}", output.stderr);
 }
 
+/// Returns the notes of `why JOB` after a change to one allocation.
+fn why_after(job: &str, id: &'static str, change: fn(&mut Value)) -> String {
+    let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if path.starts_with(&format!("allocation/{id}")) {
+            answer.edit(change);
+        }
+    });
+    cluster.run(0, &format!("why {job}")).stderr
+}
+
+#[test]
+fn why_prefers_a_crashed_allocation_to_its_stopped_replacement() {
+    let notes = why_after("shop/api", "42eee0c6", |alloc| {
+        alloc["ClientStatus"] = "complete".into();
+        alloc["DesiredStatus"] = "stop".into();
+        alloc["ModifyIndex"] = 200.into();
+    });
+    assert!(notes.contains("its latest failed allocation"), "{notes}");
+}
+
+#[test]
+fn why_does_not_take_an_allocation_with_another_name_for_a_replacement() {
+    let notes = why_after("shop/api", "154b7f89", |alloc| {
+        alloc["Name"] = "api.api[1]".into();
+        alloc["ClientStatus"] = "running".into();
+        alloc["DesiredStatus"] = "run".into();
+        alloc["CreateIndex"] = 200.into();
+        alloc["ModifyIndex"] = 200.into();
+    });
+    assert!(notes.contains("its latest failed allocation"), "{notes}");
+}
+
+#[test]
+fn why_prefers_a_restarting_allocation_to_a_healthy_one() {
+    let notes = why_after("web", "73e556a4", |alloc| {
+        alloc["TaskStates"].as_object_mut().unwrap().values_mut().for_each(|task| task["Restarts"] = 2.into());
+    });
+    assert!(notes.contains("with a restarted task"), "{notes}");
+}
+
 #[test]
 fn the_id_of_an_allocation_reads_only_its_job() {
     let cluster = cluster();
