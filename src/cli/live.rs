@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
@@ -58,6 +59,7 @@ pub struct LiveFlag {
     pub is_set: bool,
     /// With --live, read the cluster at this address in place of NOMAD_ADDR.
     #[arg(id = "address", long = "address", value_name = "URL", requires = "live")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     _address: Option<String>,
     /// With --live, read this region in place of NOMAD_REGION.
     #[arg(id = "region", long = "region", value_name = "NAME", requires = "live")]
@@ -103,6 +105,8 @@ impl ClusterTarget {
 pub enum LiveNeed {
     Counts,
     Diagnosis,
+    /// The tables for the history of one object. An ID narrows them to the rows of its job.
+    History(#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))] Vec<TableName>),
     Tables(#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))] Vec<TableName>),
 }
 
@@ -203,12 +207,30 @@ impl Query {
     ) -> Result<Option<String>, Error> {
         use raftscope::live::{self, LivePurpose, LiveRequest};
 
+        let takes_id = matches!(need, LiveNeed::Diagnosis | LiveNeed::History(_));
         let purpose = match need {
             LiveNeed::Counts => LivePurpose::Counts,
             LiveNeed::Diagnosis => LivePurpose::Diagnosis,
-            LiveNeed::Tables(tables) => LivePurpose::Tables(tables),
+            LiveNeed::Tables(tables) | LiveNeed::History(tables) => LivePurpose::Tables(tables),
         };
         let namespace = namespace.or(self.rows.filter.one_namespace());
+        if takes_id
+            && let Some(id) = &name
+            && let Some(job) = live::job_behind_id(id, namespace)?
+        {
+            let job_name = format!("job:{job}");
+            let request = LiveRequest { purpose: purpose.clone(), name: Some(&job_name), namespace };
+            match live::read(&request, reporter.live_progress(), reporter) {
+                Ok((evidence, cluster)) if cluster.job.as_ref() == Some(&job) => {
+                    self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
+                    // A problem does not list every allocation that it has affected.
+                    return Ok(if purpose == LivePurpose::Diagnosis { Some(job_name) } else { name });
+                }
+                Err(error) if !is_unknown_name(&error) => return Err(error),
+                // If the job has been purged, only the lists of the whole cluster have its rows.
+                _ => {}
+            }
+        }
         let request = LiveRequest { purpose, name: name.as_deref(), namespace };
         let (evidence, cluster) = live::read(&request, reporter.live_progress(), reporter)?;
         if let (None, None, Some(namespace)) = (&name, namespace, &cluster.namespace) {
@@ -217,6 +239,14 @@ impl Query {
         let name = cluster.job.as_ref().map(|job| format!("job:{job}")).or(name);
         self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
         Ok(name)
+    }
+}
+
+#[cfg(feature = "live")]
+fn is_unknown_name(error: &Error) -> bool {
+    match error {
+        Error::Room(cause) => cause.is::<raftscope::history::subject::MisspeltName>(),
+        _ => matches!(error, Error::Usage(_) | Error::OutOfEvidence(_)),
     }
 }
 

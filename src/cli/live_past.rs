@@ -24,15 +24,17 @@ pub enum PastQuestion {
 }
 
 impl PastQuestion {
-    fn tables(self) -> Vec<TableName> {
+    fn need(self) -> LiveNeed {
         use TableName::*;
         match self {
-            PastQuestion::ClusterHistory => vec![Jobs, JobVersions, AclTokens],
+            PastQuestion::ClusterHistory => LiveNeed::Tables(vec![Jobs, JobVersions, AclTokens]),
             PastQuestion::ObjectHistory => {
                 let of_jobs = [Jobs, JobVersions, Allocs, Evals, Deployments, ServiceRegistrations];
-                [of_jobs, [Nodes, AclTokens, Variables, HostVolumes, CsiVolumes, CsiPlugins]].concat()
+                LiveNeed::History(
+                    [of_jobs, [Nodes, AclTokens, Variables, HostVolumes, CsiVolumes, CsiPlugins]].concat(),
+                )
             }
-            PastQuestion::Specification => vec![Jobs, JobVersions, JobSubmissions],
+            PastQuestion::Specification => LiveNeed::Tables(vec![Jobs, JobVersions, JobSubmissions]),
         }
     }
 }
@@ -52,17 +54,9 @@ impl ReplayFlags {
         namespace: Option<&str>,
         reporter: &Reporter,
     ) -> Result<ClusterPast, Error> {
-        #[cfg(feature = "live")]
-        if let (PastQuestion::ObjectHistory, Some(id)) = (question, operands.first().and_then(|name| name.to_str()))
-            && let Some(job) = raftscope::live::job_behind_id(id, namespace)?
-            // If the job has been purged, only the lists of the whole cluster have its rows.
-            && let Ok(past) = self.read_past(question, &[format!("job:{job}").into()], namespace, reporter)
-        {
-            return Ok(ClusterPast { name: Some(id.to_owned()), ..past });
-        }
         let rows = Selection::everything(MessageTypes::new());
         let mut query = Query { replay: self.clone(), range: RangeFlags::default(), rows, live: LiveAnswer::default() };
-        let path = query.read_cluster("--live", operands, namespace, LiveNeed::Tables(question.tables()), reporter)?;
+        let path = query.read_cluster("--live", operands, namespace, question.need(), reporter)?;
         let name = query.rows.name.take().map(|name| name.text);
         let replay = query.open(&path, Purpose::History, reporter)?;
         Ok(ClusterPast { replay: replay.ok_or_else(|| Error::OutOfEvidence("the cluster shows no job".into()))?, name })

@@ -3,9 +3,31 @@
 use super::Event;
 use super::search::Search;
 pub use crate::acts::Subject;
-use crate::error::Error;
+use crate::error::{Error, RoomError};
 use crate::replay::Replay;
 use crate::types::JobKey;
+
+/// The error for a name that a running cluster lacks, with the similar name that it has.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("{error}")]
+pub struct MisspeltName {
+    pub error: Error,
+    pub meant: String,
+}
+
+impl RoomError for MisspeltName {}
+
+#[cfg(feature = "live")]
+impl MisspeltName {
+    /// Returns the error unchanged if no name is similar.
+    pub(crate) fn wrap(error: Error, meant: Option<&str>) -> Error {
+        match meant {
+            Some(meant) => MisspeltName { error, meant: meant.to_owned() }.into(),
+            None => error,
+        }
+    }
+}
 
 /// Where names are looked up.
 #[derive(Clone, Copy)]
