@@ -220,15 +220,17 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
                 reporter = reporter.without_job_status();
             }
             target.select();
+            let suggests_commands = !matches!(cli.command, Commands::Spec(_) | Commands::State(_));
             let mut first = Some(cli);
             let result = retry::past_compactions(&reporter, || {
                 first.take().map_or_else(|| parse_again(&args), Ok)?.command.run(&reporter)
             });
+            let result = result.map_err(|error| guess::correct_name(error, &args, &command));
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
                 _ => guess::suggest_cluster(ledger::explain_refusal(error), &args, &command),
             });
-            if result.is_ok() {
+            if result.is_ok() && suggests_commands {
                 target.explain_suggestions(&reporter);
             }
             finished(&reporter, result)

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 
 use clap::{Arg, Command};
+use raftscope::replay::range::LogMoment;
 use raftscope::types::suggest;
 
 use super::words::{self, counterpart};
@@ -38,7 +39,7 @@ pub struct TypedLine {
     pub command_position: Option<usize>,
     pub options: Vec<TypedOption>,
     pub operands: Vec<String>,
-    /// The variable for a credential that was given as an option. The line keeps neither that option nor its value.
+    /// The variable for a credential that was given as an argument. The line keeps neither its name nor its value.
     pub credential: Option<&'static str>,
 }
 
@@ -48,6 +49,14 @@ impl TypedLine {
         let own = args.iter().take_while(|word| *word != "--").map(|word| word.to_string_lossy().into_owned());
         let mut words = own.enumerate().skip(1).peekable();
         while let Some((position, word)) = words.next() {
+            if let Some(TypedCredential { variable, has_value }) = TypedCredential::of(&word) {
+                line.credential = Some(variable);
+                if !has_value {
+                    while words.next_if(|(_, next)| next.trim_matches(SEPARATORS).is_empty()).is_some() {}
+                    words.next_if(|(_, next)| as_option(next).is_none());
+                }
+                continue;
+            }
             let Some(mut option) = as_option(&word) else {
                 if line.command.is_none() && line.operands.is_empty() && program.find_subcommand(&word).is_some() {
                     (line.command, line.command_position) = (Some(word), Some(position));
@@ -59,10 +68,7 @@ impl TypedLine {
             if option.value.is_none() && line.takes_value(&option.name, program) {
                 option.value = words.next_if(|(_, next)| as_option(next).is_none()).map(|(_, value)| value);
             }
-            match credential_variable(&option.name) {
-                Some(variable) => line.credential = Some(variable),
-                None => line.options.push(option),
-            }
+            line.options.push(option);
         }
         line
     }
@@ -82,6 +88,24 @@ impl TypedLine {
             || self.operands.iter().any(|operand| is_url(operand))
     }
 
+    /// Returns true for `why 1609`, which only a log can answer. Eight digits can also be a short ID.
+    pub fn asks_about_entry(&self) -> bool {
+        let is_short_id = |what: &str| what.len() == 8 && what.bytes().all(|byte| byte.is_ascii_hexdigit());
+        self.command.as_deref() == Some("why")
+            && self.operands.first().is_some_and(|what| what.parse::<LogMoment>().is_ok() && !is_short_id(what))
+    }
+
+    pub fn has_invalid_time(&self) -> bool {
+        let mut times = self.options.iter().filter(|option| ["since", "until"].contains(&option.name.as_str()));
+        times.any(|option| option.value.as_ref().is_none_or(|time| time.parse::<LogMoment>().is_err()))
+    }
+
+    /// Returns true if the operands begin with a needless word, as in `doctor live` and `doctor job web`.
+    pub fn has_needless_word(&self) -> bool {
+        let [first, names @ ..] = self.operands.as_slice() else { return false };
+        first == "live" || (!names.is_empty() && words::NOUNS.contains(&first.as_str()))
+    }
+
     fn takes_value(&self, name: &str, program: &Command) -> bool {
         let name = counterpart(&words::OPTION_SYNONYMS, name).unwrap_or(name);
         let own = self.command.as_ref().and_then(|command| program.find_subcommand(command));
@@ -89,16 +113,34 @@ impl TypedLine {
         if let Some(known) = commands.find_map(|command| declared(command, name)) {
             return known.get_action().takes_values();
         }
-        credential_variable(name).is_some()
-            || words::SELECTORS.contains(&name)
+        words::SELECTORS.contains(&name)
             || words::WITH_VALUE.contains(&name)
             || (counterpart(&words::TLS_SETTINGS, name).is_some() && name != "tls-skip-verify")
             || own.and_then(|command| misspelt(command, name)).is_some_and(|meant| meant.get_action().takes_values())
     }
 }
 
-fn credential_variable(option: &str) -> Option<&'static str> {
-    counterpart(&words::CREDENTIALS, &option.to_lowercase())
+/// The characters that people put between the name of a credential and its value.
+const SEPARATORS: [char; 3] = ['=', ':', ' '];
+
+/// A word such as `-token`, `-token:SECRET` or `NOMAD_TOKEN=SECRET`.
+struct TypedCredential {
+    variable: &'static str,
+    has_value: bool,
+}
+
+impl TypedCredential {
+    fn of(word: &str) -> Option<Self> {
+        let (name, value) = match word.strip_prefix('-') {
+            Some(option) => option.split_once(SEPARATORS).unwrap_or((option, "")),
+            // The operand `token:ci` is the name of a token.
+            None => word.split_once('=')?,
+        };
+        let is_typed = |known: &str| known.eq_ignore_ascii_case(name.trim_start_matches('-'));
+        let (_, variable) =
+            words::CREDENTIALS.into_iter().find(|(option, variable)| is_typed(option) || is_typed(variable))?;
+        Some(TypedCredential { variable, has_value: !value.trim_matches(SEPARATORS).is_empty() })
+    }
 }
 
 /// Returns `None` for an operand, including `-` and a moment such as `-3`.

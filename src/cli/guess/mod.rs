@@ -1,4 +1,4 @@
-//! Meets a command line that somebody has guessed from the habits of `nomad` and other tools.
+//! Handles a command line that somebody has guessed from the habits of `nomad` and other tools.
 //!
 //! A guess with only one meaning runs: [`in_usual_order`] rearranges it. Any other guess about a running cluster fails
 //! with the command that works. That command is never run unasked, because only `--live` allows a request.
@@ -15,6 +15,8 @@ use std::path::Path;
 use clap::Command;
 use raftscope::error::Error;
 use raftscope::evidence::EvidenceError;
+use raftscope::history::subject::MisspeltName;
+use raftscope::types::suggest;
 
 use super::{ask, live};
 use line::TypedLine;
@@ -32,6 +34,10 @@ pub fn in_usual_order(mut args: Vec<OsString>, program: &Command) -> Vec<OsStrin
             args.truncate(1);
             args.push("--version".into());
         }
+        (None, []) if line.has("live") && (line.has("version") || line.has("V")) => {
+            args.retain(|word| word != live::OPTION)
+        }
+        (None, [word, ..]) if word == "help" => args.retain(|word| word != live::OPTION),
         (None, operands) if line.has("live") && words::meant_command(operands, program).is_none() => {
             args.insert(1, "doctor".into());
         }
@@ -40,14 +46,14 @@ pub fn in_usual_order(mut args: Vec<OsString>, program: &Command) -> Vec<OsStrin
     args
 }
 
-/// Refuses a credential among the options before clap, or a suggested command, can repeat it.
+/// Refuses a credential among the arguments before clap, or a suggested command, can repeat it.
 pub fn refuse_credentials(args: &[OsString], program: &Command) -> Result<(), Error> {
     let line = TypedLine::split(args, program);
     let Some(variable) = line.credential else { return Ok(()) };
     let correction = if line.has("live") || !line.has_path() { CorrectedLine::of(line, program) } else { None };
-    let advice = correction.map_or("leave the option out".to_owned(), |correction| correction.advice());
+    let advice = correction.map_or("leave the argument out".to_owned(), |correction| correction.advice());
     Err(Error::Usage(format!(
-        "a credential cannot be an option, because other users can see a command line; set {variable}, and {advice}"
+        "a credential cannot be an argument, because other users can see a command line; set {variable}, and {advice}"
     )))
 }
 
@@ -57,11 +63,32 @@ pub fn correct_usage(args: &[OsString], program: &Command) -> Option<Error> {
     let line = TypedLine::split(args, program);
     let has_only_cluster = || has_address() && !super::is_log_or_ledger(Path::new("."));
     let is_about_cluster = line.has("live") || (!line.has_path() && (line.names_cluster() || has_only_cluster()));
-    if !is_about_cluster {
+    if !is_about_cluster || (line.has_invalid_time() && !line.has("live")) {
         return None;
+    }
+    if let Some(action) = words::nomad_action(&line.operands) {
+        return Some(Error::Usage(format!("there is no command `{action}`; use `nomad {action}`")));
     }
     let correction = CorrectedLine::of(line, program)?;
     Some(Error::Usage(format!("{}; {}", correction.reason.as_ref()?, correction.advice())))
+}
+
+/// Adds the corrected command to the error for a misspelt name, and restores the exit code of that error.
+pub fn correct_name(error: Error, args: &[OsString], program: &Command) -> Error {
+    let Error::Room(cause) = error else { return error };
+    let MisspeltName { mut error, meant } = match cause.downcast() {
+        Ok(name) => *name,
+        Err(other) => return Error::Room(other),
+    };
+    let line = TypedLine { operands: vec![meant.clone()], ..TypedLine::split(args, program) };
+    // Any further correction would change the question.
+    if let Some(correction) = CorrectedLine::of(line, program).filter(|correction| correction.reason.is_none())
+        && let Error::Usage(text) | Error::OutOfEvidence(text) = &mut error
+    {
+        let link = if text.ends_with('?') { " If so,".to_owned() } else { format!("; for `{meant}`,") };
+        *text = format!("{text}{link} {}", correction.advice());
+    }
+    error
 }
 
 /// Suggests `--live` to somebody who has no log, and who gave an address or a name, or has set NOMAD_ADDR.
@@ -77,9 +104,11 @@ pub fn suggest_cluster(error: Error, args: &[OsString], program: &Command) -> Er
     }
     let Error::Room(cause) = &error else { return error };
     let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref() else { return error };
-    let is_name = line.operands.contains(path) && !line.has("backup") && !line.has_path();
+    // In `doctor web data`, the second operand is meant as PATH.
+    let has_one_operand = line.operands.len() == 1 || line.has_needless_word();
+    let is_name = has_one_operand && line.operands.contains(path) && !line.has("backup") && !line.has_path();
     let is_lone_name = is_name && line.operands.len() == 1;
-    if !is_lone_name && !has_address() {
+    if line.asks_about_entry() || (!is_lone_name && !has_address()) {
         return error;
     }
     line.operands.retain(|operand| is_name || operand != path);
@@ -97,6 +126,10 @@ fn has_address() -> bool {
 
 /// Returns true if an operand is more likely a name than a path, even a mistyped one.
 fn can_be_name(operand: &str) -> bool {
+    const EXTENSIONS: [&str; 13] =
+        ["snap", "db", "sqlite", "json", "tar", "gz", "tgz", "xz", "zst", "zip", "bin", "bak", "wal"];
     let path = Path::new(operand);
-    !path.exists() && !operand.contains('.') && !ask::is_spelled_as_path(path) && !operand.ends_with("raft")
+    let is_like_file =
+        operand.rsplit_once('.').is_some_and(|(_, extension)| suggest::nearest(extension, EXTENSIONS).is_some());
+    !path.exists() && !is_like_file && !ask::is_spelled_as_path(path) && !path.ends_with("raft")
 }

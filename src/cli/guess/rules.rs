@@ -31,6 +31,9 @@ pub struct CorrectedLine {
 impl CorrectedLine {
     /// Returns `None` unless raftscope accepts the corrected line.
     pub fn of(line: TypedLine, program: &Command) -> Option<Self> {
+        if line.asks_about_entry() || words::nomad_action(&line.operands).is_some() {
+            return None;
+        }
         let mut correction = CorrectedLine { reason: None, variables: Vec::new(), line };
         correction.move_addresses();
         let command = correction.choose_command(program)?;
@@ -107,19 +110,17 @@ impl CorrectedLine {
             }
             (None, None) => return None,
         };
-        // These are the first words of `doctor live` and `doctor job web`.
-        if let [first, names @ ..] = self.line.operands.as_slice()
-            && (first == "live" || (!names.is_empty() && words::NOUNS.contains(&first.as_str())))
-        {
+        if self.line.has_needless_word() {
             let word = self.line.operands.remove(0);
             self.note(format!("the word `{word}` is not needed"));
         }
         let has_name = !self.line.operands.is_empty() || words::SELECTORS.iter().any(|option| self.line.has(option));
         if name == "logs" && has_name {
             self.note("`logs` prints the entries of a raft log, and `doctor` quotes the output of failing tasks");
-            // In `nomad alloc logs`, a task follows the allocation, and -n counts lines.
+            // In `nomad alloc logs`, a task follows the allocation, and -n with a number counts lines.
             self.line.operands.truncate(1);
-            self.line.options.retain(|option| option.name != "n");
+            let is_name = |value: &String| value.parse::<i64>().is_err();
+            self.line.options.retain(|option| option.name != "n" || option.value.as_ref().is_some_and(is_name));
             self.add("task-logs", None);
             name = "doctor".to_owned();
         } else if let Some(substitute) = counterpart(&SUBSTITUTES, &name) {

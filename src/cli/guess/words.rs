@@ -23,6 +23,37 @@ const SYNONYMS: [(&str, &[&str]); 5] = [
 /// Nomad puts these before a verb, as in `nomad job status`.
 pub const NOUNS: [&str; 7] = ["server", "job", "alloc", "node", "eval", "deployment", "volume"];
 
+/// Nomad's verbs for which raftscope has no counterpart. Most of them change the cluster.
+const ACTIONS: [&str; 27] = [
+    "run",
+    "start",
+    "stop",
+    "restart",
+    "plan",
+    "validate",
+    "revert",
+    "scale",
+    "dispatch",
+    "promote",
+    "drain",
+    "eligibility",
+    "exec",
+    "signal",
+    "fail",
+    "pause",
+    "resume",
+    "unblock",
+    "create",
+    "delete",
+    "register",
+    "deregister",
+    "detach",
+    "join",
+    "force-leave",
+    "init",
+    "fs",
+];
+
 /// The options whose values are secret, each with the variable that replaces it.
 pub const CREDENTIALS: [(&str, &str); 4] = [
     ("token", "NOMAD_TOKEN"),
@@ -71,6 +102,13 @@ pub fn counterpart(pairs: &[(&str, &'static str)], word: &str) -> Option<&'stati
 
 pub fn synonym(word: &str) -> Option<&'static str> {
     SYNONYMS.iter().find(|(_, words)| words.contains(&word)).map(|(command, _)| *command)
+}
+
+/// Returns the first two operands if they are a command that only `nomad` has, such as `job stop`.
+pub(super) fn nomad_action(operands: &[String]) -> Option<String> {
+    let [noun, verb, ..] = operands else { return None };
+    let noun = noun.trim_end_matches('s');
+    (NOUNS.contains(&noun) && ACTIONS.contains(&verb.as_str())).then(|| format!("{noun} {verb}"))
 }
 
 /// The command that the first operands stand for.

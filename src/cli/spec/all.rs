@@ -23,7 +23,8 @@ impl SpecCommand {
         let usage = |text: &str| Err(Error::Usage(format!("spec --all {text}")));
         let path = match &self.operands[..] {
             [] => Path::new("."),
-            [path] if !self.live.is_set => path,
+            _ if self.live.is_set => return usage("writes every job; leave out JOB or --all"),
+            [path] => path,
             _ => return usage("takes one PATH and no JOB"),
         };
         if self.hcl || self.format == Some(SpecFormat::Hcl) {

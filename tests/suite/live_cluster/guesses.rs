@@ -51,6 +51,9 @@ fn a_guess_with_one_meaning_is_answered() {
         ("doctor --live api", crash),
         ("doctor --live rank", "cannot be placed"),
         ("doctor --live 42eee0c6", crash),
+        ("doctor --live 87b4f799", crash),
+        ("--live help", "Examples:"),
+        ("--live --version", env!("CARGO_PKG_VERSION")),
         ("doctor --live node-1", crash),
         ("doctor --live -address=URL", crash),
         ("doctor --live -namespace=default -json", "\"problems\""),
@@ -88,6 +91,8 @@ fn any_other_guess_gets_a_command_that_answers() {
         ("-token SECRET status -job api", "doctor --live api"),
         ("logs --live api", "doctor --live --task-logs api"),
         ("alloc logs -stderr -f -job api", "doctor --live --task-logs api"),
+        ("logs --live -n shop api", "doctor --live --namespace shop --task-logs api"),
+        ("doctor --live rankr", "doctor --live ranker"),
         ("doctor live", "doctor --live"),
         ("doctor --live job api", "doctor --live api"),
         ("doctor --live --task-logs=api", "doctor --live --task-logs api"),
@@ -111,6 +116,26 @@ fn any_other_guess_gets_a_command_that_answers() {
 }
 
 #[test]
+fn an_error_is_about_the_mistake_that_was_made() {
+    let user = NewUser::new();
+    for (line, wanted, unwanted) in [
+        ("doctor api.v2", "`raftscope doctor --live api.v2`", "--live`"),
+        ("doctor minecraft", "`raftscope doctor --live minecraft`", "--live`"),
+        ("doctor web data", "`raftscope doctor --live web`", "--live data"),
+        ("why 1609", "raft", "--live 1609"),
+        ("job stop", "`nomad job stop`", "doctor"),
+        ("--live node drain", "`nomad node drain`", "doctor"),
+        ("doctor --since 1hx", "1hx", "--live"),
+        ("spec --live --all -o out web", "leave out JOB", "PATH"),
+        ("doctor --live --address=", "--address needs a value", "URL"),
+    ] {
+        let Reply { code, text } = user.types(line);
+        assert!(code == 2 && text.contains(wanted) && !text.contains(unwanted), "{line}: {text}");
+    }
+    assert_eq!(user.cluster.requests(), [""; 0]);
+}
+
+#[test]
 fn no_mistake_repeats_a_token() {
     let user = NewUser::new();
     for line in [
@@ -118,6 +143,10 @@ fn no_mistake_repeats_a_token() {
         "doctor --since -token=SECRET",
         "doctor --live -tokne SECRET",
         "-token=SECRET",
+        "doctor -token= SECRET",
+        "doctor -token = SECRET",
+        "doctor -token:SECRET",
+        "doctor --live web NOMAD_TOKEN=SECRET",
     ] {
         assert_eq!(user.types(line).code, 2, "{line}");
     }
