@@ -112,11 +112,13 @@ pub enum UnreadChecks {
     /// A critical result is [`CheckKind::Ambiguous`].
     Ambiguous,
     Refused,
+    /// The client was not asked, because too many others were silent.
+    SkippedClient,
     SilentClient,
 }
 
 impl UnreadChecks {
-    /// Returns true if somebody was asked for the results, and did not give them.
+    /// Returns true if the results are missing because a request has failed or has left them out.
     pub fn is_silence(self) -> bool {
         self >= UnreadChecks::SilentConsul
     }
@@ -141,6 +143,7 @@ impl UnreadChecks {
             }
             UnreadChecks::Refused => "Nomad answers the request for them with an error".to_owned(),
             UnreadChecks::SilentConsul => "Consul does not answer".to_owned(),
+            UnreadChecks::SkippedClient => "no more clients were asked after several had failed to answer".to_owned(),
             UnreadChecks::SilentClient => silence_in_words(silent_nodes),
         };
         format!("The health checks of {} are unknown, because {reason}.", counted(allocs, "allocation"))
@@ -266,6 +269,12 @@ mod tests {
         assert_eq!(verdict(&[(Critical, true)], None, true), CheckVerdict::Starting);
         assert_eq!(verdict(&[(Pending, true)], None, false), CheckVerdict::Starting);
         assert_eq!(verdict(&[(Warning, true), (Failure, false), (Pending, false)], None, false), CheckVerdict::Passing);
+    }
+
+    #[test]
+    fn a_client_that_was_not_asked_is_not_confused_with_a_silent_one() {
+        let sentence = UnreadChecks::SkippedClient.sentence(2, &BTreeSet::from(["birch".to_owned()]));
+        assert!(!sentence.contains("birch") && UnreadChecks::SkippedClient.is_silence(), "{sentence}");
     }
 
     #[test]

@@ -155,7 +155,8 @@ fn of_clients<'a>(
     let asked = queue.into_iter().map(|(_, alloc)| alloc);
     let answers = api.ask_clients("checks of clients", asked, |alloc| alloc.node.clone(), ask)?;
     let reason = |failure| match failure {
-        ClientFailure::Silent | ClientFailure::Skipped => UnreadChecks::SilentClient,
+        ClientFailure::Silent => UnreadChecks::SilentClient,
+        ClientFailure::Skipped => UnreadChecks::SkippedClient,
         ClientFailure::OutOfTime => UnreadChecks::OverBudget,
         ClientFailure::Denied | ClientFailure::Gone | ClientFailure::Refused => UnreadChecks::Refused,
     };
