@@ -60,7 +60,7 @@ impl JobChoice<'_> {
         Ok(self.take(self.jobs_where(|job| open.iter().any(|need| can_provide(job, need)))))
     }
 
-    /// Returns those that have not been chosen yet. A run is judged together with its parent.
+    /// Returns the wanted jobs that have not been chosen yet. A run is judged together with its parent.
     fn take(&mut self, mut wanted: Jobs) -> Jobs {
         let runs = self.lists.jobs.iter().filter(|job| wanted.contains(&job.key()));
         wanted.extend(Vec::from_iter(runs.filter_map(|job| job.parent())));

@@ -39,9 +39,17 @@ pub(super) struct ReadDependencies {
 impl ReadDependencies {
     pub fn add(&mut self, key: JobKey, job: JobModel<'_>) {
         self.graph.declare(&key, &job.offers(), Mark::default());
-        self.needs.insert(key, services_needed(job.tasks()));
+        self.add_needs(key, job);
         self.static_ports.extend(job.groups().flat_map(|group| group.static_ports()));
         self.mounts_volumes |= job.groups().any(|group| !group.volume_sources().is_empty());
+    }
+
+    /// Adds the services that one version of the job needs.
+    pub fn add_needs(&mut self, key: JobKey, version: JobModel<'_>) {
+        let needs = self.needs.entry(key).or_default();
+        needs.extend(services_needed(version.tasks()));
+        needs.sort();
+        needs.dedup();
     }
 
     pub fn providers_of(&self, need: &FacilityNeed) -> Vec<&Provider> {

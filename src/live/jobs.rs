@@ -77,7 +77,7 @@ impl VersionSpec {
 pub(super) struct JobSpecs {
     /// The versions that some allocation has, for each job whose versions were asked for.
     pub in_use: HashMap<JobKey, BTreeMap<u64, VersionSpec>>,
-    /// The versions that can have a file, which those of runs cannot.
+    /// The versions that can have a submitted file. A run has no such file.
     pub submitted: Vec<VersionKey>,
     /// The current version of each periodic job.
     pub periodic: HashMap<JobKey, Row>,
@@ -239,6 +239,12 @@ impl JobSpecs {
         self.csi.extend(CsiUse::of(&row).map(|csi| (job.key(), csi)));
         if let Some(dependencies) = &mut self.dependencies {
             dependencies.add(job.key(), JobModel::of(&Row::from(row.clone())));
+            for other in
+                versions.iter().filter(|own| own.version != newest.version && in_use.contains_key(&own.version))
+            {
+                let spec: Value = serde_json::from_str(other.text())?;
+                dependencies.add_needs(job.key(), JobModel::of(&Row::from(spec)));
+            }
         }
         if job.periodic {
             self.periodic.insert(job.key(), Row::from(row));

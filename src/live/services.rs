@@ -78,7 +78,7 @@ impl ReadPlan<'_> {
         Ok(ReadServices { rows: answers.into_iter().flatten().flatten().flatten().flatten().collect(), are_all })
     }
 
-    /// Reads those of the named job, or else all.
+    /// Reads the registrations of the named job, or all registrations if no job is named.
     pub(super) fn services(&self) -> Result<ReadServices, LiveError> {
         let paths = match &self.extent.root {
             _ if !self.purpose.needs(TableName::ServiceRegistrations) || self.access.details.is_missing() => Vec::new(),

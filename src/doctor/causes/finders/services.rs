@@ -11,6 +11,9 @@ use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::ClusterView;
+use crate::entry::body::details::ServiceDetails;
+use crate::fsm::row::Job;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::graph::ProviderOutage;
@@ -67,7 +70,7 @@ fn of_outage(
 ) -> Option<Candidate> {
     let cluster = job.cluster;
     let outage @ ProviderOutage { provider, since } = cluster.outage_at(need, symptom.since)?;
-    if !could_miss(symptom, since) || has_worked_since(job, symptom, since) {
+    if !could_miss(symptom, since) || has_worked_since(job, symptom, since) || may_have_unread_provider(job, need) {
         return None;
     }
     let cause = search.cause_of(outage, Some(&job.row.key), cluster)?;
@@ -93,6 +96,30 @@ fn of_outage(
         provider: (!is_named).then(|| job_name(&provider.job)),
     };
     Some(cause.with(CauseEvidence::ServiceDown).linked(link).with_if(has_restarted, CauseEvidence::TemplateRestart))
+}
+
+/// Returns true, and notes the gap, if a job that could not be read may keep the service up.
+///
+/// Jobs that were skipped on purpose do not count. The reader of a cluster asks for each job that has registered a
+/// needed Nomad service, and for every possible provider while a Consul service is down.
+fn may_have_unread_provider(job: &CheckedJob<'_>, need: &FacilityNeed) -> bool {
+    let cluster = job.cluster;
+    let could_provide = |other: &Job| match &need.facility {
+        _ if other.stop || !other.job_type().is_long_running() => false,
+        Facility::NomadService { namespace, name } => {
+            *other.key.namespace == **namespace && has_registered(cluster, other, name)
+        }
+        _ => cluster.state.as_far_as_known(|| cluster.outage_at(need, cluster.now)).is_some(),
+    };
+    cluster.state.depend_on_unread(could_provide);
+    cluster.state.known(|| cluster.state.depend_on_unread(could_provide)).is_none()
+}
+
+fn has_registered(cluster: &ClusterView<'_>, job: &Job, service: &str) -> bool {
+    let state = cluster.state.untraced();
+    let keys = state.allocs_of(&job.key).flat_map(|alloc| state.services_of(&alloc.id));
+    keys.filter_map(|key| state.row(TableName::ServiceRegistrations, key))
+        .any(|row| &*cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().name == service)
 }
 
 fn of_updates(job: &CheckedJob<'_>, need: &FacilityNeed, symptom: &TaskSymptom<'_>) -> Vec<Candidate> {
