@@ -6,7 +6,7 @@ use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufReader, Read};
 use std::ops::{Deref, Range};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -114,6 +114,7 @@ pub(super) struct ApiEndpoint {
     client: ReadOnlyClient,
     owner: ApiOwner,
     throttle: Throttle,
+    has_answered: AtomicBool,
     budget: Arc<Mutex<RetryBudget>>,
 }
 
@@ -124,7 +125,13 @@ impl ApiEndpoint {
             ApiOwner::Consul => ReadOnlyClient::of_consul(),
         };
         let client = client.map_err(|error| LiveError::Settings(error.to_string()))?;
-        Ok(ApiEndpoint { client, owner, throttle: Throttle::default(), budget: Arc::default() })
+        Ok(ApiEndpoint {
+            client,
+            owner,
+            throttle: Throttle::default(),
+            has_answered: false.into(),
+            budget: Arc::default(),
+        })
     }
 
     pub fn sharing_budget_of(self, other: &ApiEndpoint) -> Self {
@@ -142,7 +149,7 @@ impl ApiEndpoint {
             address: self.client.address().into(),
             path,
             failure,
-            was_reached: self.owner == ApiOwner::Nomad && locked(&self.budget).has_had_answer(),
+            was_reached: self.owner == ApiOwner::Nomad && self.has_answered.load(Ordering::Relaxed),
         }))
     }
 
@@ -166,6 +173,7 @@ impl ApiEndpoint {
             let error = match self.open(path, limits).and_then(&read) {
                 Ok(answer) => {
                     permit.note_success();
+                    self.has_answered.store(true, Ordering::Relaxed);
                     locked(&self.budget).note_success();
                     return Ok(answer);
                 }
@@ -182,8 +190,8 @@ impl ApiEndpoint {
             if is_of_server && error.may_pass() {
                 budget.note_failure(error.is_timeout(), Instant::now());
             }
-            let is_address_wrong =
-                !budget.has_had_answer() && matches!(error.failure(), Some(RequestFailure::Unreachable(_)));
+            let is_address_wrong = !self.has_answered.load(Ordering::Relaxed)
+                && matches!(error.failure(), Some(RequestFailure::Unreachable { .. }));
             let Some(pause) = policy.pause_after(&error, retries) else { return Err(error) };
             // The time allows for a second attempt after a timeout, but not for a third.
             if is_address_wrong || spent > limits.head * 3 / 2 || !budget.take_retry() {
@@ -402,9 +410,9 @@ impl NomadApi {
         self.endpoint.fetch(&self.complete(path, self.may_be_stale), SMALL, self.policy, object_of)
     }
 
-    /// Reads what only adds to a message, and so is not worth a long wait.
+    /// Reads what only adds to a message, and so is not worth a second attempt after a timeout.
     pub fn get_aside<T: DeserializeOwned>(&self, path: &ApiPath) -> Option<T> {
-        self.endpoint.fetch(&self.complete(path, self.may_be_stale), OF_CLIENT, RetryPolicy::Forwarded, object_of).ok()
+        self.endpoint.fetch(&self.complete(path, self.may_be_stale), SMALL, RetryPolicy::Forwarded, object_of).ok()
     }
 
     fn complete(&self, path: &ApiPath, is_stale: bool) -> ApiPath {

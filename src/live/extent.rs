@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use raftscope_client::connect::variable;
 use serde::de::IgnoredAny;
 
+use super::ReadPlan;
 use super::api::{ApiPath, NomadApi};
 use super::dependencies::{ProviderReach, ProviderSearch, ReadDependencies};
 use super::failure::{LiveError, unless};
@@ -171,22 +172,31 @@ pub(super) struct JobAccess {
     pub jobs: TableCoverage,
     /// The coverage of specifications, allocations, evaluations, deployments and services.
     pub details: TableCoverage,
+    /// A failed request has left it unknown whether the token may list the jobs of some namespace.
+    pub has_unknown_namespace: bool,
 }
 
 impl JobAccess {
-    pub fn learn(api: &NomadApi, rights: &TokenRights, extent: &ReadExtent) -> Result<Self, LiveError> {
-        let asked = extent.listed_namespace();
-        let mut details = coverage_with(NamespaceRight::ReadJob, "evaluations", api, rights, asked)?;
+    pub const NONE: Self = JobAccess {
+        jobs: TableCoverage::of(CoveredRows::Missing),
+        details: TableCoverage::of(CoveredRows::Missing),
+        has_unknown_namespace: false,
+    };
+
+    pub fn learn(plan: &ReadPlan<'_>) -> Result<Self, LiveError> {
+        let ReadPlan { rights, extent, .. } = plan;
+        let mut details = coverage_with(NamespaceRight::ReadJob, "evaluations", plan)?.coverage;
         if extent.is_unlisted {
-            return Ok(JobAccess { jobs: details.clone(), details });
+            return Ok(JobAccess { jobs: details.clone(), details, has_unknown_namespace: false });
         }
-        let jobs = coverage_with(NamespaceRight::ListJobs, "jobs", api, rights, asked)?;
+        let ProbedRight { coverage: jobs, has_unknown_namespace } =
+            coverage_with(NamespaceRight::ListJobs, "jobs", plan)?;
         // The rows of a job are of no use without the job.
         if !jobs.has_all_rows() {
             let both = rights.namespaces.iter().filter(|namespace| jobs.covers(namespace) && details.covers(namespace));
             details.rows = in_namespaces(both.cloned().collect());
         }
-        Ok(JobAccess { jobs, details })
+        Ok(JobAccess { jobs, details, has_unknown_namespace })
     }
 }
 
@@ -194,25 +204,34 @@ pub(super) fn in_namespaces(namespaces: BTreeSet<String>) -> CoveredRows {
     if namespaces.is_empty() { CoveredRows::Missing } else { CoveredRows::Namespaces(namespaces) }
 }
 
-/// Where the rules do not show the right, a short request for a `list` that needs it does.
-fn coverage_with(
-    right: NamespaceRight,
-    list: &'static str,
-    api: &NomadApi,
-    rights: &TokenRights,
-    asked: Option<&str>,
-) -> Result<TableCoverage, LiveError> {
+struct ProbedRight {
+    coverage: TableCoverage,
+    has_unknown_namespace: bool,
+}
+
+/// Where the rules do not show the right, a short request for a `list` that needs it does. If that request fails for
+/// an unrelated namespace, a diagnosis leaves the namespace uncovered.
+fn coverage_with(right: NamespaceRight, list: &'static str, plan: &ReadPlan<'_>) -> Result<ProbedRight, LiveError> {
+    let ReadPlan { api, rights, extent, .. } = plan;
+    let asked = extent.listed_namespace();
     if asked.is_none() && rights.has_everywhere(right) {
-        return Ok(TableCoverage::of(CoveredRows::All));
+        return Ok(ProbedRight { coverage: TableCoverage::of(CoveredRows::All), has_unknown_namespace: false });
     }
     let wanted = Vec::from_iter(rights.namespaces.iter().filter(|name| asked.is_none_or(|asked| asked == *name)));
-    let readable = api.each("namespaces", &wanted, |namespace| {
+    let answers = api.each("namespaces", &wanted, |namespace| {
+        if rights.has_in(namespace, right) {
+            return Ok(Some(true));
+        }
         let path = ApiPath::new(list).in_namespace(namespace.as_str()).with("per_page", "1");
-        let may_read =
-            rights.has_in(namespace, right) || unless(api.get::<IgnoredAny>(&path), LiveError::is_denied)?.is_some();
-        Ok(may_read.then(|| (*namespace).clone()))
+        let may_read = unless(api.get::<IgnoredAny>(&path), LiveError::is_denied).map(|page| page.is_some());
+        let is_needed =
+            wanted.len() == 1 || extent.job.as_ref().is_some_and(|job| &*job.namespace == namespace.as_str());
+        if is_needed { may_read.map(Some) } else { plan.tolerate(may_read) }
     })?;
-    let readable = BTreeSet::from_iter(readable.into_iter().flatten());
-    let missing_right = (readable.len() < wanted.len().max(1)).then(|| right.name().to_owned());
-    Ok(TableCoverage { missing_right, ..TableCoverage::of(in_namespaces(readable)) })
+    let missing_right = (wanted.is_empty() || answers.contains(&Some(false))).then(|| right.name().to_owned());
+    let has_unknown_namespace = answers.contains(&None);
+    let granted = wanted.into_iter().zip(answers).filter(|(_, may_read)| *may_read == Some(true));
+    let readable = granted.map(|(namespace, _)| namespace.clone()).collect();
+    let coverage = TableCoverage { missing_right, ..TableCoverage::of(in_namespaces(readable)) };
+    Ok(ProbedRight { coverage, has_unknown_namespace })
 }

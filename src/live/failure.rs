@@ -4,6 +4,7 @@ use std::fmt;
 use std::io::{self, ErrorKind};
 
 use raftscope_client::certificates::advice_on;
+use raftscope_client::connect::variable;
 use raftscope_client::read_only::{is_connect_timeout, is_timeout};
 
 use crate::error::RoomError;
@@ -12,8 +13,11 @@ use crate::types::text::cut;
 /// What went wrong with one request.
 #[derive(Debug)]
 pub(super) enum RequestFailure {
-    /// No connection was made. The text is the system's reason.
-    Unreachable(String),
+    /// No connection was made. The reason is the system's.
+    Unreachable {
+        reason: String,
+        is_timeout: bool,
+    },
     /// The connection was closed before the answer began.
     Dropped(String),
     TimedOut,
@@ -40,7 +44,7 @@ impl RequestFailure {
             BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof => {
                 RequestFailure::Dropped(error.to_string())
             }
-            _ => RequestFailure::Unreachable(error.to_string()),
+            _ => RequestFailure::Unreachable { reason: error.to_string(), is_timeout: is_timeout(error) },
         }
     }
 
@@ -89,7 +93,9 @@ pub(super) enum LiveError {
     Settings(String),
     #[error("the cluster has no leader")]
     NoLeader,
-    #[error("the cluster has no leader, and without one it may refuse even a valid token, as it does now{servers}")]
+    #[error(
+        "the cluster has no leader and has refused the token; without a leader it may refuse even a valid token{servers}"
+    )]
     UnverifiedToken { servers: String },
     #[error("the rest was not read, because too many requests had failed")]
     GivenUp,
@@ -139,7 +145,13 @@ impl LiveError {
     }
 
     pub fn is_overload(&self) -> bool {
-        matches!(self.failure(), Some(RequestFailure::Refused { status: 429 | 503, .. }))
+        matches!(
+            self.failure(),
+            Some(
+                RequestFailure::Refused { status: 429 | 503, .. }
+                    | RequestFailure::Unreachable { is_timeout: true, .. }
+            )
+        )
     }
 
     pub fn is_lack_of_leader(&self) -> bool {
@@ -167,39 +179,46 @@ pub(super) fn unless<T>(
     }
 }
 
+/// Returns the option if it has overridden the environment variable, and otherwise the variable's name.
+fn source_of(name: &'static str, option: &'static str) -> &'static str {
+    if variable(name).is_some_and(|value| std::env::var(name) != Ok(value)) { option } else { name }
+}
+
 impl fmt::Display for FailedRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let FailedRequest { owner, address, path, failure, was_reached } = self;
-        let (name, prefix, address_variable, token_variable) = match owner {
-            ApiOwner::Nomad => ("Nomad", "NOMAD", "NOMAD_ADDR", "NOMAD_TOKEN"),
+        let (name, prefix, address_setting, token_variable) = match owner {
+            ApiOwner::Nomad => ("Nomad", "NOMAD", source_of("NOMAD_ADDR", "--address"), "NOMAD_TOKEN"),
             ApiOwner::Consul => ("Consul", "CONSUL", "CONSUL_HTTP_ADDR", "CONSUL_HTTP_TOKEN"),
         };
-        let wrong_address = format!("{address_variable} must lead straight to {name}'s API");
-        if let RequestFailure::Unreachable(reason) = failure
+        let wrong_address = format!("{address_setting} must lead straight to {name}'s API");
+        if let RequestFailure::Unreachable { reason, .. } = failure
             && let Some(advice) = advice_on(reason, prefix)
         {
             let reason = reason.split(" {").next().unwrap_or_default();
             return write!(f, "cannot connect to {address}: {advice} ({})", cut(reason, 200));
         }
         match failure {
-            RequestFailure::Unreachable(reason) | RequestFailure::Dropped(reason) if *was_reached => {
+            RequestFailure::Unreachable { reason, .. } | RequestFailure::Dropped(reason) if *was_reached => {
                 write!(f, "the connection to {address} failed for /v1/{path}: {reason}; try again")
             }
             RequestFailure::TimedOut if *was_reached => {
                 write!(f, "{address} did not answer /v1/{path} in time; its servers may be busy or electing a leader")
             }
-            RequestFailure::Unreachable(reason) | RequestFailure::Dropped(reason) if address.starts_with("https:") => {
+            RequestFailure::Unreachable { reason, .. } | RequestFailure::Dropped(reason)
+                if address.starts_with("https:") =>
+            {
                 write!(
                     f,
-                    "cannot connect to {address}: {reason}; check {address_variable}, and the certificates in \
+                    "cannot connect to {address}: {reason}; check {address_setting}, and the certificates in \
                  {prefix}_CACERT, {prefix}_CLIENT_CERT and {prefix}_CLIENT_KEY"
                 )
             }
-            RequestFailure::Unreachable(reason) | RequestFailure::Dropped(reason) => {
-                write!(f, "cannot connect to {address}: {reason}; check {address_variable}")
+            RequestFailure::Unreachable { reason, .. } | RequestFailure::Dropped(reason) => {
+                write!(f, "cannot connect to {address}: {reason}; check {address_setting}")
             }
             RequestFailure::TimedOut => {
-                write!(f, "{address} did not answer /v1/{path} in time; check {address_variable}, or try again")
+                write!(f, "{address} did not answer /v1/{path} in time; check {address_setting}, or try again")
             }
             RequestFailure::Refused { status: status @ 502..=504, text } => write!(
                 f,
@@ -216,10 +235,10 @@ impl fmt::Display for FailedRequest {
                 write!(f, "{address} denies access: {text} (HTTP {status}); check {token_variable}")
             }
             RequestFailure::Refused { status: 400, text } if text.contains("HTTPS") => {
-                write!(f, "{address} expects TLS; begin {address_variable} with https://")
+                write!(f, "{address} expects TLS; begin {address_setting} with https://")
             }
             RequestFailure::Refused { text, .. } if text.contains("region") => {
-                write!(f, "{address} cannot reach the region: {text}; check NOMAD_REGION")
+                write!(f, "{address} cannot reach the region: {text}; check {}", source_of("NOMAD_REGION", "--region"))
             }
             RequestFailure::Refused { status: 429, .. } => {
                 write!(f, "{address} has too many requests or connections (HTTP 429); try again later")

@@ -170,7 +170,26 @@ fn read_in_mode(
     let asked = request.namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
     let asked = asked.filter(|namespace| namespace != "*");
     let name = request.name.map(|text| TypedName { text, namespace: asked.as_deref() });
-    let Opening { first, rights, mut named, mut regions } = Opening::read(&api, name, mode)?;
+    let Opening { first, rights, mut named, regions } = Opening::read(&api, name, mode)?;
+    let failures = &Mutex::new(BTreeSet::from_iter(rights.warning.clone()));
+    let mut regions = regions.unwrap_or_else(|error| {
+        locked(failures).insert(format!("the cluster may have other regions, which were not read: {error}"));
+        None
+    });
+    let mut plan = ReadPlan {
+        api: &api,
+        purpose: &request.purpose,
+        mode,
+        rights: &rights,
+        extent: ReadExtent::default(),
+        access: JobAccess::NONE,
+        failures,
+    };
+    if let Some(name) = name
+        && named.jobs.is_empty()
+    {
+        named = name.among_unlisted(&plan)?;
+    }
     let extent = ReadExtent::find(&api, &rights, request.name, &named, asked.clone())?;
     if let (ReadMode::Polling, Some(name), None) = (mode, request.name, &extent.job) {
         let (doubt, advice) = if rights.sees_all_namespaces() {
@@ -180,7 +199,8 @@ fn read_in_mode(
         };
         let place = extent.namespace.map(|namespace| format!(" in the namespace {namespace}")).unwrap_or_default();
         let name = name.strip_prefix("job:").unwrap_or(name);
-        let regions = servers::regions(&api).map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
+        let regions = servers::regions(&api).ok().flatten();
+        let regions = regions.map(|all| format!("; {}", regions_in_words(&all))).unwrap_or_default();
         return Err(Error::Usage(format!(
             "the cluster has no job `{name}`{place}{doubt}; give the whole ID of one{advice}{regions}"
         )));
@@ -190,9 +210,7 @@ fn read_in_mode(
     {
         return Err(Error::Usage(format!("the job {job} is not in the namespace `{namespace}`")));
     }
-    let access = JobAccess::learn(&api, &rights, &extent)?;
-    let failures = &Mutex::new(BTreeSet::from_iter(rights.warning.clone()));
-    let mut plan = ReadPlan { api: &api, purpose: &request.purpose, mode, rights: &rights, extent, access, failures };
+    plan = plan.with_extent(extent)?;
     if let (Some(name), None) = (request.name, &plan.extent.job) {
         match plan.meaning_of(name) {
             NameMeaning::Job(job) => {
@@ -202,7 +220,7 @@ fn read_in_mode(
             NameMeaning::Nothing(error) => {
                 api.report(LiveProgress::Done);
                 let doubts = [api.stale_read().map(stale_read_in_words), regions.as_ref().map(regions_in_words)];
-                doubts.into_iter().flatten().for_each(|doubt| notes.warn(doubt));
+                doubts.into_iter().flatten().chain(plan.failures_in_words()).for_each(|doubt| notes.warn(doubt));
                 return Err(error);
             }
             NameMeaning::Undecided => {}
@@ -237,7 +255,7 @@ struct Opening {
     first: FirstAnswer,
     rights: TokenRights,
     named: NamedJobs,
-    regions: Option<FederatedRegions>,
+    regions: Result<Option<FederatedRegions>, LiveError>,
 }
 
 impl Opening {
@@ -250,23 +268,19 @@ impl Opening {
             let named = name.map(|name| name.among_listed(api, &namespaces)).transpose()?;
             Ok::<_, LiveError>((first, namespaces, named.unwrap_or_default()))
         };
-        let regions = || if is_once { servers::regions(api) } else { None };
+        let regions = || if is_once { servers::regions(api) } else { Ok(None) };
         let (found, (rights, regions)) = together(look_up, || together(|| TokenRights::read(api), regions));
-        let (first, namespaces, mut named) = found?;
+        let (first, namespaces, named) = found?;
         let mut rights = rights?;
         rights.namespaces = namespaces;
-        if let Some(name) = name
-            && named.jobs.is_empty()
-        {
-            named = name.among_unlisted(api, &rights)?;
-        }
         Ok(Opening { first, rights, named, regions })
     }
 }
 
 impl ReadPlan<'_> {
     fn with_extent(&self, extent: ReadExtent) -> Result<Self, LiveError> {
-        Ok(ReadPlan { access: JobAccess::learn(self.api, self.rights, &extent)?, extent, ..self.clone() })
+        let plan = ReadPlan { extent, ..self.clone() };
+        Ok(ReadPlan { access: JobAccess::learn(&plan)?, ..plan })
     }
 
     /// Returns true if an answer with a gap is better than none.
@@ -319,7 +333,8 @@ impl ReadPlan<'_> {
             plan.read_details(lists, first)
         });
         if let Err(error) = &wider {
-            locked(self.failures).insert(format!("cannot read the jobs that this one may depend on: {error}"));
+            locked(self.failures)
+                .insert(format!("cannot read the other jobs, which may explain this job's problems: {error}"));
         }
         wider.ok()
     }

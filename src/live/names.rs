@@ -9,7 +9,7 @@ use super::ReadPlan;
 use super::api::{ApiPath, ListedRow, NomadApi};
 use super::failure::{LiveError, RequestFailure, unless};
 use super::lists::ListedJob;
-use super::rights::{NamespaceRight, TokenRights};
+use super::rights::NamespaceRight;
 use super::traffic::together;
 use crate::acts::object::ObjectKind;
 use crate::acts::{Subject, Target, TargetKind};
@@ -19,6 +19,7 @@ use crate::evidence::answers::AnsweredState;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
 use crate::history::search::Search;
+use crate::history::subject::MisspeltName;
 use crate::types::{JobKey, suggest};
 
 /// A name as it was typed: `web`, `shop/web`, `web@shop` or `job:web`.
@@ -62,12 +63,16 @@ impl<'n> TypedName<'n> {
     }
 
     /// Asks for the job itself in each namespace whose jobs the token is not known to list.
-    pub fn among_unlisted(self, api: &NomadApi, rights: &TokenRights) -> Result<NamedJobs, LiveError> {
+    pub fn among_unlisted(self, plan: &ReadPlan<'_>) -> Result<NamedJobs, LiveError> {
+        let ReadPlan { api, rights, .. } = plan;
         for TypedName { text, namespace } in self.readings(&rights.namespaces) {
             let places = rights.namespaces.iter().filter(|own| namespace.is_none_or(|asked| asked == *own));
             let places = places.filter(|own| !rights.has_in(own, NamespaceRight::ListJobs));
             let keys = Vec::from_iter(places.map(|own| JobKey::new(&**own, text)));
-            let found = api.each("jobs", &keys, |key| unless(unlisted_job(api, key), LiveError::is_denied))?;
+            let found = api.each("jobs", &keys, |key| {
+                let job = unless(unlisted_job(api, key), LiveError::is_denied);
+                if namespace.is_some() { job } else { plan.tolerate(job).map(Option::flatten) }
+            })?;
             let answer = Vec::from_iter(found.into_iter().flatten().flatten());
             if !answer.is_empty() {
                 let jobs = answer.iter().map(|job| ListedJob::clone(job)).collect();
@@ -144,7 +149,8 @@ impl ReadPlan<'_> {
         }));
         let hint = suggest::hint(text, names.iter().map(String::as_str));
         let complaint = format!("nothing has the name or ID `{text}`{hint}");
-        NameMeaning::Nothing(of_unknown_name(complaint, &search.likely_tables(), &coverage))
+        let error = of_unknown_name(complaint, &search.likely_tables(), &coverage);
+        NameMeaning::Nothing(MisspeltName::wrap(error, suggest::nearest(text, names.iter().map(String::as_str))))
     }
 
     fn all_names(&self) -> Result<ClusterNames, LiveError> {

@@ -47,6 +47,12 @@ impl ReadTable {
         ReadTable { rows: rows.iter().map(|row| row.text().to_owned()).collect(), coverage }
     }
 
+    fn has_each<'i>(&self, mut ids: impl Iterator<Item = &'i String>) -> bool {
+        let rows = self.rows.iter().filter_map(|row| serde_json::from_str::<RowAddress>(row).ok());
+        let read = BTreeSet::from_iter(rows.map(|row| row.id));
+        ids.all(|id| read.contains(id))
+    }
+
     fn into_stubs(mut self) -> Self {
         self.coverage.stubs = !self.rows.is_empty();
         self
@@ -131,6 +137,10 @@ impl ReadPlan<'_> {
     }
 
     fn namespaces(&self, listed: &[ListedRow<NamedRow>]) -> ReadTable {
+        // An answer about the cluster must not pass for one about all the jobs that the token may list.
+        if self.access.has_unknown_namespace && self.extent.job.is_none() {
+            return ReadTable { rows: Vec::new(), coverage: TableCoverage::of(CoveredRows::Missing) };
+        }
         let rows = if self.rights.sees_all_namespaces() { CoveredRows::All } else { CoveredRows::Filtered };
         ReadTable::of(listed, TableCoverage::of(rows))
     }
@@ -163,17 +173,24 @@ impl ReadPlan<'_> {
         let unplaced = if self.is_tolerant() { lists.jobs_without_room() } else { BTreeSet::new() };
         let needs_all = self.extent.job.is_none()
             || everywhere.chain(unplaced).any(|job| is_alone || self.extent.is_asked_about(&job));
-        if needs_all || !is_alone {
-            let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;
-            if needs_all || listed.len() <= FEW_NODES {
-                return self.each_whole("nodes", &Vec::from_iter(listed.iter().map(|node| path(&node.id))), whole());
-            }
-        }
         let allocs = lists
             .allocs
             .iter()
             .filter(|alloc| is_alone || alloc.shows_trouble() || self.extent.is_asked_about(&alloc.job()));
         let ids = BTreeSet::from_iter(allocs.map(|alloc| &alloc.node_id));
+        if needs_all || !is_alone {
+            let listed = self.api.list::<RowAddress>("nodes", &ApiPath::new("nodes"))?;
+            if needs_all || listed.len() <= FEW_NODES {
+                let paths = Vec::from_iter(listed.iter().map(|node| path(&node.id)));
+                let mut table = self.each_whole("nodes", &paths, whole())?;
+                // If only unrelated nodes have failed, as much is known as would be read of a larger cluster.
+                let needed = listed.iter().map(|node| &node.id).filter(|id| ids.contains(id));
+                if !needs_all && !table.coverage.has_all_rows() && table.has_each(needed) {
+                    table.coverage = self.coverage_of_asked(&self.access.details, lists);
+                }
+                return Ok(table);
+            }
+        }
         self.each_whole(
             "nodes",
             &Vec::from_iter(ids.into_iter().map(path)),
@@ -206,7 +223,9 @@ impl ReadPlan<'_> {
             }
             _ => {
                 let rows = if has_rows { CoveredRows::Filtered } else { CoveredRows::Missing };
-                TableCoverage { missing_right: Some(right.name().to_owned()), ..TableCoverage::of(rows) }
+                // If the request for its rules has failed, the token may well have the right.
+                let missing_right = self.rights.warning.is_none().then(|| right.name().to_owned());
+                TableCoverage { missing_right, ..TableCoverage::of(rows) }
             }
         }
     }

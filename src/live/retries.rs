@@ -39,7 +39,7 @@ impl RetryPolicy {
             (RetryPolicy::Forwarded, RequestFailure::Refused { status: 500 | 504, .. }) => 0,
             (RetryPolicy::Forwarded, _) if error.is_timeout() => 0,
             (RetryPolicy::Polling, _) => 2,
-            (RetryPolicy::Forwarded, RequestFailure::Unreachable(_)) => 1,
+            (RetryPolicy::Forwarded, RequestFailure::Unreachable { .. }) => 1,
             (_, RequestFailure::Truncated | RequestFailure::Dropped(_)) => 3,
             (_, RequestFailure::Refused { status: 500, .. }) => 4,
             _ => PAUSES.len(),
@@ -68,10 +68,6 @@ impl RetryBudget {
         self.timeouts += usize::from(is_timeout);
         let outage = now.saturating_duration_since(*self.failing_since.get_or_insert(now));
         self.is_given_up |= outage >= LONGEST_OUTAGE || self.timeouts >= MOST_TIMEOUTS;
-    }
-
-    pub fn has_had_answer(&self) -> bool {
-        self.successes > 0
     }
 
     pub fn is_given_up(&self) -> bool {

@@ -1,5 +1,5 @@
-//! Says which regions were not read, and which servers are alive if they have no leader. A request that fails here only
-//! shortens the words.
+//! Says which regions were not read, and which servers are alive if they have no leader. A request that fails here ends no
+//! reading.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use serde::Deserialize;
 
 use super::api::{ApiPath, NomadApi};
-use super::failure::LiveError;
+use super::failure::{LiveError, unless};
 use super::traffic::together;
 use crate::evidence::coverage::FederatedRegions;
 use crate::words::first_few;
@@ -29,6 +29,10 @@ struct Member {
 }
 
 impl Member {
+    fn is_alive(&self) -> bool {
+        self.status == "alive"
+    }
+
     /// Raft has the port for RPC, with the address for either gossip or RPC.
     fn is_at(&self, peer: &SocketAddr) -> bool {
         self.tags.get("port") == Some(&peer.port().to_string())
@@ -40,11 +44,13 @@ fn gossip(api: &NomadApi) -> Option<Gossip> {
     api.get_aside(&ApiPath::new("agent/members"))
 }
 
-/// Returns `None` unless there are several regions.
-pub(super) fn regions(api: &NomadApi) -> Option<FederatedRegions> {
-    let all = api.get_aside::<Vec<String>>(&ApiPath::new("regions")).filter(|all| all.len() > 1)?;
+/// Returns `None` unless there are several regions. Only a temporary failure is an error, because a proxy may hide the
+/// endpoint for good.
+pub(super) fn regions(api: &NomadApi) -> Result<Option<FederatedRegions>, LiveError> {
+    let all = unless(api.get_early::<Vec<String>>(&ApiPath::new("regions")), |error| !error.may_pass())?;
+    let Some(all) = all.filter(|all| all.len() > 1) else { return Ok(None) };
     let read = api.region().map(str::to_owned).or_else(|| Some(gossip(api)?.server_region));
-    Some(FederatedRegions { all, read })
+    Ok(Some(FederatedRegions { all, read }))
 }
 
 /// A server that has restarted without a leader knows only the tokens in its snapshot.
@@ -68,18 +74,19 @@ pub(super) fn in_words(api: &NomadApi) -> Option<String> {
     };
     let region = api.region().unwrap_or(&server_region);
     members.retain(|member| member.tags.get("region").is_some_and(|own| own == region));
-    members.sort_by(|a, b| a.name.cmp(&b.name));
+    members.sort_by_key(|member| (!member.is_alive(), member.name.clone()));
     let listed = Vec::from_iter(members.iter().map(|one| format!("{} at {} ({})", one.name, one.addr, one.status)));
-    let alive = Vec::from_iter(members.iter().filter(|member| member.status == "alive"));
+    let alive = Vec::from_iter(members.iter().filter(|member| member.is_alive()));
     let mut words = format!("the last known states of the servers are {}", first_few(&listed));
     let present = peers.iter().filter(|peer| alive.iter().any(|member| member.is_at(peer))).count();
     if !peers.is_empty() && present <= peers.len() / 2 {
         let advice = if alive.len() > peers.len() / 2 {
-            "so give them those addresses again, or recover with a peers.json that has the new ones"
+            "if the alive servers are the same ones with their data, give them those addresses again, or recover with \
+             a peers.json that has the new addresses"
         } else {
-            "and needs most of them, so start those again, or recover with a peers.json that has the rest"
+            "start the failed servers, or recover with a peers.json that lists only the servers that still have their data"
         };
-        words += &format!("; {expected}, {advice}");
+        words += &format!("; {expected}, and needs a majority; {advice}");
     } else {
         words += "; a server that has just failed can still be listed as alive";
     }

@@ -122,3 +122,11 @@ fn a_request_is_sent_again_after_the_status_429() {
     cluster.run(1, "audit");
     assert_eq!(cluster.requests().iter().filter(|request| request.contains("/allocations")).count(), 2);
 }
+
+#[test]
+fn an_error_names_the_option_that_has_overridden_a_variable() {
+    let refusing = |status, text| PlayedCluster::changed(Token::Recommended, move |_, answer| answer.set(status, text));
+    let (cluster, other) = (refusing(500, "No path to region"), refusing(404, "no such page"));
+    assert!(cluster.run(2, "doctor --region mars").stderr.contains("check --region"));
+    assert!(cluster.run(2, &format!("doctor --address {}", other.address)).stderr.contains("--address must lead"));
+}

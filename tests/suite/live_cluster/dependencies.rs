@@ -93,7 +93,7 @@ fn the_answer_stands_if_the_providers_cannot_be_read() {
         }
     });
     let output = cluster.run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor accounts").expect_code(1);
-    assert!(output.stderr.contains("cannot read the jobs that this one may depend on"), "{}", output.stderr);
+    assert!(output.stderr.contains("cannot read the other jobs"), "{}", output.stderr);
     assert!(output.stdout.contains("shop/accounts"), "{}", output.stdout);
 }
 
@@ -112,4 +112,32 @@ fn a_missing_registration_may_be_a_restart_that_waits_for_its_shutdown_delay() {
         let printed = cluster.run(0, "doctor web").stdout;
         assert_eq!(printed.contains("lacks a registration"), is_reported, "{printed}");
     }
+}
+
+#[test]
+fn a_service_is_not_called_down_while_a_possible_provider_is_unread() {
+    let cluster = cluster_with(|path, answer| {
+        if path.starts_with("job/pg-spare/versions") {
+            answer.set(200, "");
+        }
+    });
+    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    assert!(problem(&report, "reader").is_object());
+    assert_eq!([root_of(&report, "reader"), root_of(&report, "cart-api")], ["", "cart-redis"]);
+}
+
+#[test]
+fn providers_are_sought_for_an_older_version_that_still_runs() {
+    let cluster = cluster_with(|path, answer| {
+        if path.starts_with("job/basket-web/versions") {
+            answer.edit(|job| {
+                let mut newer = job["Versions"][0].clone();
+                newer["Version"] = json!(1);
+                newer["TaskGroups"][0]["Tasks"][0]["Templates"] = Value::Null;
+                job["Versions"].as_array_mut().unwrap().insert(0, newer);
+            });
+        }
+    });
+    cluster.run_with(&[], "doctor basket-web");
+    assert_eq!(cluster.count("job/cart-api/versions"), 1);
 }

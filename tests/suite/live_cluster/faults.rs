@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::server::{Answer, Delivery, PlayedCluster, Token};
 use super::{diagnosis, problem};
@@ -14,6 +14,7 @@ use super::{diagnosis, problem};
 type Fault = fn(&mut Answer);
 
 const DROP: Fault = |answer| answer.delivery = Delivery::Dropped;
+const EMPTY: Fault = |answer| answer.set(200, "");
 const TRUNCATE: Fault = |answer| answer.delivery = Delivery::Half;
 const BAD_GATEWAY: Fault = |answer| answer.set(502, "<html>Bad Gateway</html>");
 const OVERLOAD: Fault = |answer| answer.set(503, "<html>Unavailable</html>");
@@ -52,6 +53,7 @@ fn one_failed_request_changes_nothing() {
     assert_recovery(&[
         ("namespaces", |answer| answer.set(500, "rpc error: failed to get conn: connection refused")),
         ("job/web/versions", DROP),
+        ("regions", |answer| answer.set(500, "rpc error: EOF")),
         ("deployments", BAD_GATEWAY),
         ("evaluations", OVERLOAD),
         ("allocations", TRUNCATE),
@@ -79,7 +81,7 @@ fn a_denial_or_an_unknown_object_is_not_asked_for_again() {
 fn a_part_that_cannot_be_read_is_unknown_and_the_rest_is_answered() {
     let whole = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
     for start in ["job/web/versions", "evaluations", "deployments", "allocations", "service", "node/", "acl/"] {
-        let output = failing(start, |answer| answer.set(200, "")).run(1, "doctor --json");
+        let output = failing(start, EMPTY).run(1, "doctor --json");
         let report = diagnosis(&output);
         assert!(report["complete"] == false && output.stderr.contains(start), "{start}: {}", output.stderr);
         for own in report["problems"].as_array().unwrap() {
@@ -96,6 +98,49 @@ fn a_gateway_or_an_election_is_not_taken_for_a_wrong_setting() {
         let told = failing("jobs", fault).run(2, "doctor --wait 0s web").stderr;
         assert!(told.contains(words) && !told.contains("login") && !told.contains("NOMAD_"), "{told}");
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_lasting_502_leaves_only_its_part_unknown() {
+    let cluster = failing("job/web/versions", BAD_GATEWAY);
+    let output = cluster.run(1, "doctor --json");
+    let report = diagnosis(&output);
+    assert!(output.stderr.contains("HTTP 502") && !output.stderr.contains("login"), "{}", output.stderr);
+    assert!(report["complete"] == false && problem(&report, "cart").is_object());
+    assert_eq!(cluster.count("job/web/versions"), 6);
+}
+
+#[test]
+fn unknown_regions_get_a_warning() {
+    let told = failing("regions", EMPTY).run(0, "doctor web").stderr;
+    assert!(told.contains("may have other regions"), "{told}");
+}
+
+#[test]
+fn a_failed_request_about_rights_ends_no_diagnosis_and_is_not_a_missing_right() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("acl/") || path == "jobs?namespace=default&per_page=1" {
+            EMPTY(answer);
+        } else if path.ends_with("per_page=1") {
+            answer.set(200, "[]");
+        }
+    });
+    let report = diagnosis(&cluster.run(1, "doctor --json"));
+    assert!(report["complete"] == false && problem(&report, "cart").is_object());
+    assert_eq!(report["coverage"]["missing_rights"], Value::Null);
+    assert_eq!(report["coverage"]["answered"], false);
+}
+
+#[test]
+fn an_unread_node_leaves_the_nodes_of_an_unrelated_job_known() {
+    // The recording refuses the request for the added node.
+    let cluster = failing("nodes", |answer| {
+        answer.edit(|nodes| nodes.as_array_mut().unwrap().push(json!({"ID": "other"})));
+    });
+    let report = diagnosis(&cluster.run(1, "doctor --json shop/api"));
+    assert_eq!(cluster.count("node/other"), 1);
+    assert!(!report["coverage"]["unchecked"].as_array().unwrap().contains(&json!("nodes")), "{report}");
 }
 
 /// Disturbs one request in twenty. Its path and its attempt decide, so that the order of the requests does not.

@@ -73,7 +73,9 @@ fn the_regions_that_were_not_read_are_named() {
 #[test]
 fn without_a_leader_the_servers_are_compared_with_the_peers() {
     let printed = case("no-leader-new-addresses").run(3, "doctor").stdout;
-    for words in ["s1.global at 127.0.0.21 (alive)", "expects servers at 127.0.0.11:23047", "peers.json"] {
+    for words in
+        ["s1.global at 127.0.0.21 (alive)", "expects servers at 127.0.0.11:23047", "if the alive servers", "peers.json"]
+    {
         assert_has(&printed, words);
     }
     let told = case("no-leader-new-token").run(2, "doctor").stderr;
