@@ -300,7 +300,9 @@ impl Question {
         let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
         let entry = match partial::name_without_log(&replay.evidence) {
             Some(evidence) if replay.evidence.coverage().is_some() => {
-                Err(Error::OutOfEvidence(format!("{evidence} has no log entries; to explain one, give a server's log")))
+                let text = format!("{evidence} has no log entries; to explain one, give a server's log");
+                let is_misuse = entry.is_err_and(|error| Exit::from(&error) == Exit::Failure);
+                Err(if is_misuse { Error::Usage(text) } else { Error::OutOfEvidence(text) })
             }
             _ => entry.map(Question::Entry),
         };
