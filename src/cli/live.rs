@@ -214,9 +214,10 @@ impl Query {
             LiveNeed::Tables(tables) | LiveNeed::History(tables) => LivePurpose::Tables(tables),
         };
         let namespace = namespace.or(self.rows.filter.one_namespace());
+        // If the lookup fails, the usual reading gives an answer or a better error.
         if takes_id
             && let Some(id) = &name
-            && let Some(job) = live::job_behind_id(id, namespace)?
+            && let Ok(Some(job)) = live::job_behind_id(id, namespace)
         {
             let job_name = format!("job:{job}");
             let request = LiveRequest { purpose: purpose.clone(), name: Some(&job_name), namespace };

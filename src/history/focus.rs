@@ -53,6 +53,8 @@ impl JobFocus {
         let role = match relevance {
             Relevance::Restarted => "its latest allocation with a restarted task",
             _ if alloc.client_status() == ClientStatus::Failed => "its latest failed allocation",
+            _ if !alloc.is_terminal() => "its latest live allocation",
+            _ if !alloc.is_server_terminal() => "its latest finished allocation",
             _ => "its latest allocation",
         };
         Some(JobFocus { id: alloc.id.clone(), role })

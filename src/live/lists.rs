@@ -376,7 +376,7 @@ impl JobLists {
         refused.chain(preempted.map(|alloc| alloc.job())).chain(nowhere).collect()
     }
 
-    /// Returns true if a parent counts other live runs than the list has. The repair for that affects every job.
+    /// Returns true if a parent's count of live runs differs from the list. The repair for that affects every job.
     pub fn show_wrong_child_count(&self) -> bool {
         self.jobs.iter().filter(|job| job.is_parent()).any(|parent| {
             [("/Children/Pending", JobStatus::Pending), ("/Children/Running", JobStatus::Running)].into_iter().any(

@@ -16,6 +16,8 @@ const SHORT_ID: usize = 8;
 
 #[derive(Deserialize)]
 struct RowOwner {
+    #[serde(rename = "ID")]
+    id: String,
     #[serde(rename = "Namespace")]
     namespace: String,
     #[serde(rename = "JobID")]
@@ -34,7 +36,7 @@ pub fn job_behind_id(text: &str, namespace: Option<&str>) -> Result<Option<JobKe
         let path = ApiPath::new(list).in_namespace(namespace.as_deref()).with("prefix", &prefix.to_lowercase());
         unless(api.list::<RowOwner>(list, &path), is_refused)
     })?;
-    let mut jobs =
-        BTreeSet::from_iter(lists.iter().flatten().flatten().map(|row| JobKey::new(&*row.namespace, &*row.job)));
+    let rows = lists.iter().flatten().flatten().filter(|row| row.id.starts_with(&text.to_lowercase()));
+    let mut jobs = BTreeSet::from_iter(rows.map(|row| JobKey::new(&*row.namespace, &*row.job)));
     Ok(if jobs.len() == 1 { jobs.pop_first() } else { None })
 }

@@ -66,7 +66,9 @@ impl TypedLine {
                 continue;
             };
             if option.value.is_none() && line.takes_value(&option.name, program) {
-                option.value = words.next_if(|(_, next)| as_option(next).is_none()).map(|(_, value)| value);
+                option.value = words
+                    .next_if(|(_, next)| as_option(next).is_none() && TypedCredential::of(next).is_none())
+                    .map(|(_, value)| value);
             }
             line.options.push(option);
         }

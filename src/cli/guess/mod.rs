@@ -66,7 +66,9 @@ pub fn correct_usage(args: &[OsString], program: &Command) -> Option<Error> {
     if !is_about_cluster || (line.has_invalid_time() && !line.has("live")) {
         return None;
     }
-    if let Some(action) = words::nomad_action(&line.operands) {
+    if line.command.is_none()
+        && let Some(action) = words::nomad_action(&line.operands)
+    {
         return Some(Error::Usage(format!("there is no command `{action}`; use `nomad {action}`")));
     }
     let correction = CorrectedLine::of(line, program)?;

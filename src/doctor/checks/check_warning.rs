@@ -60,9 +60,9 @@ impl Check for CheckWarning {
 
     fn words(&self, tense: Tense) -> String {
         let state = format!("{} not pass a health check", tense.pick("does", "did"));
-        let group = self.group.as_ref().map(|name| format!(" of group {name}")).unwrap_or_default();
+        let group = self.group.as_ref().map(|name| format!("group {name} in ")).unwrap_or_default();
         match self.new_version {
-            Some(version) => format!("{state} in any allocation of version {version}{group} yet"),
+            Some(version) => format!("{state} in any allocation of {group}version {version} yet"),
             None => state,
         }
     }

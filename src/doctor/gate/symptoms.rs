@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 
-use super::moment::{AllocFacts, AllocStage, CheckFacts, CheckSymptom, LastTaskFailure};
+use super::moment::{AllocFacts, AllocStage, CheckFacts, CheckSymptom, LastTaskFailure, TaskSlot};
 use crate::fsm::id::Id;
 use crate::types::Index;
 
@@ -17,10 +17,18 @@ pub(super) struct SeenSymptoms {
 struct LastUnsoundCheck {
     alloc: Id,
     placed: Index,
+    /// A replacement has the same slot.
+    slot: Option<TaskSlot>,
     symptom: CheckSymptom,
     is_present: bool,
     /// A failure says more than a later check that is only pending.
     has_failed: bool,
+}
+
+impl LastUnsoundCheck {
+    fn is_replaced_by(&self, alloc: &AllocFacts) -> bool {
+        alloc.placed > self.placed && alloc.tasks.iter().any(|task| self.slot.as_ref() == Some(&task.slot))
+    }
 }
 
 impl SeenSymptoms {
@@ -41,6 +49,7 @@ impl SeenSymptoms {
         {
             self.check = Some(LastUnsoundCheck {
                 alloc: alloc.id.clone(),
+                slot: alloc.tasks.first().map(|task| task.slot.clone()),
                 placed: alloc.placed,
                 symptom: symptom.clone(),
                 is_present: true,
@@ -50,7 +59,7 @@ impl SeenSymptoms {
             last.is_present = false;
             let mut running = allocs.iter().filter(|alloc| alloc.stage == AllocStage::Running);
             if running
-                .any(|alloc| (alloc.id == last.alloc || alloc.placed > last.placed) && alloc.checks == CheckFacts::Fine)
+                .any(|alloc| (alloc.id == last.alloc || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine)
             {
                 self.check = None;
             }

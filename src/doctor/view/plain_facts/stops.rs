@@ -67,7 +67,7 @@ impl StopReason {
                 let update = act.what.words(act.label.as_deref().or(act.by.as_deref()));
                 format!("Nomad stopped {alloc}, because {update}.")
             }
-            StopReason::Drain => format!("Nomad stopped {alloc}, for a drain of that node."),
+            StopReason::Drain => format!("Nomad stopped {alloc}, because that node was drained."),
             StopReason::Migration => format!("Nomad stopped {alloc}, because a request or a drain asked to move it."),
             StopReason::Quoted(description) => format!("Nomad stopped {alloc}: \"{description}\"."),
         }

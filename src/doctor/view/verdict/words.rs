@@ -187,7 +187,7 @@ impl NoLaunch {
     fn words(self) -> &'static str {
         match self {
             NoLaunch::Disabled => "will not launch, because it is disabled (periodic.enabled = false)",
-            NoLaunch::NeverDue => "will never launch, because it is never due again",
+            NoLaunch::NeverDue => "will never launch, because no future date matches",
             NoLaunch::NotDispatched => "will not launch until it is dispatched, because it is also parameterized",
         }
     }
