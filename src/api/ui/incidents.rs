@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use crate::diagnosis::ClusterDiagnosis;
 use crate::doctor::{
-    CauseAttribution, Incident, JobCondition, Mark, Problem, ProblemObject, ProblemSeverity, ProblemView, ViewClock,
+    CauseAttribution, DoctorReport, Incident, JobCondition, Mark, Problem, ProblemObject, ProblemSeverity, ProblemView,
+    ViewClock,
 };
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
@@ -126,7 +127,7 @@ impl PageDiagnosis {
             summary: report.summary.as_ref().map(|summary| format!("{}.", visible(summary))),
             totals: totals(diagnosis),
             open_incidents: incidents.len(),
-            incidents: incidents.iter().take(MAX_INCIDENTS).map(|incident| layout.incident(incident)).collect(),
+            incidents: incidents.iter().take(MAX_INCIDENTS).map(|incident| layout.incident(incident, report)).collect(),
             worst_problems: worst_problems(&report.problems),
         }
     }
@@ -164,8 +165,9 @@ struct PageLayout<'r> {
 }
 
 impl PageLayout<'_> {
-    fn incident(&self, incident: &Incident<'_>) -> PageIncident {
-        let view = incident.view(self.clock);
+    fn incident(&self, incident: &Incident<'_>, report: &DoctorReport) -> PageIncident {
+        let mut view = incident.view(self.clock);
+        view.shorten(report);
         let since = view.period.since;
         let attributions = if view.cause_in_headline.is_some() { &[][..] } else { &view.attributions };
         let account = PageAccount {
