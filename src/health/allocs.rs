@@ -180,11 +180,12 @@ impl TrackedAlloc {
     }
 
     /// If `at` is inexact, each event keeps its own time.
-    fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, stored: &StoredValues<'_>) {
+    fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, was_never_healthy: bool, stored: &StoredValues<'_>) {
         let origin = self.job;
         let (job, name) = (&|| stored.job(origin?), self.name.clone());
         let restart_window = &|| stored.needs(origin?).restart_window(&name);
-        let context = EventContext { at, placed: self.placed, version: self.version, job, restart_window };
+        let context =
+            EventContext { at, placed: self.placed, was_never_healthy, version: self.version, job, restart_window };
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         if !tasks.tasks.0.is_empty() {
             // A new version can lack a task that was handed down.
@@ -387,7 +388,7 @@ impl HealthRecord {
         tracked.set_status(&body.client_status, at);
         let is_healthy = body.deployment_status.is_some_and(|health| health.healthy == Some(true));
         tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
-        tracked.read(read_at(request.data, body.at), at, request.stored);
+        tracked.read(read_at(request.data, body.at), at, false, request.stored);
         if let Some(row) = row {
             tracked.note_verdict(row, at, request.stored);
         }
@@ -457,7 +458,8 @@ impl HealthRecord {
             let health = alloc.health.filter(|health| health.healthy == Some(true) && !health.timestamp.is_zero());
             let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
             tracked.healthy = tracked.healthy.or(healthy);
-            tracked.read(value.read(), changed, stored);
+            let was_never_healthy = !alloc.deployment_id.is_empty() && tracked.healthy.is_none();
+            tracked.read(value.read(), changed, was_never_healthy, stored);
             let verdict = alloc.health.map(|health| Mark::of_go_time(health.modify_index, health.timestamp));
             tracked.note_verdict(alloc, verdict.unwrap_or(changed), stored);
             if tracked.failed_checks.is_some() && tracked.updated.is_none() {

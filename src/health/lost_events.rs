@@ -22,7 +22,9 @@ pub enum LostRuns {
 
 impl LostRuns {
     /// `silence` is the time from the placement to the oldest event, and `steady` is the length of a steady run.
-    pub fn of(task: &TaskState<'_>, silence: SignedDuration, steady: SignedDuration) -> Self {
+    /// `is_suspect` says that the task had failed before, or that its allocation has never been healthy. Any other task
+    /// gets the benefit of all the time that its restart delays leave over.
+    pub fn of(task: &TaskState<'_>, silence: SignedDuration, steady: SignedDuration, is_suspect: bool) -> Self {
         if task.events.first().is_none_or(|oldest| oldest.kind == "Received") {
             // A client that has lost its state receives an allocation again.
             return if silence > steady { LostRuns::MaybeSteady } else { LostRuns::None };
@@ -34,13 +36,18 @@ impl LostRuns {
         if lost_restarts == 0 && matches!(first_turn, Some("Started" | "Driver Failure")) {
             return LostRuns::None;
         }
-        let explained = time_of_restarts(lost_restarts.try_into().unwrap_or(0), &restarts, steady);
+        let explained = time_of_restarts(lost_restarts.try_into().unwrap_or(0), &restarts, steady, is_suspect);
         if silence.saturating_sub(explained) < steady { LostRuns::Brief } else { LostRuns::MaybeSteady }
     }
 }
 
 /// Returns the time of `count` restarts like the known ones, or zero unless their attempts are brief.
-fn time_of_restarts(count: i32, restarts: &[&TaskEvent<'_>], steady: SignedDuration) -> SignedDuration {
+fn time_of_restarts(
+    count: i32,
+    restarts: &[&TaskEvent<'_>],
+    steady: SignedDuration,
+    is_suspect: bool,
+) -> SignedDuration {
     let attempts = restarts.iter().zip(restarts.iter().skip(1)).map(|(restart, next)| {
         SignedDuration::from_nanos(next.time.saturating_sub(restart.time).saturating_sub(restart.start_delay))
     });
@@ -50,6 +57,9 @@ fn time_of_restarts(count: i32, restarts: &[&TaskEvent<'_>], steady: SignedDurat
         return SignedDuration::ZERO;
     }
     // A client adds up to a quarter to each delay.
+    if !is_suspect {
+        return delay.saturating_sub(delay / 5).saturating_mul(count);
+    }
     let estimate = attempt.saturating_add(delay / 4).saturating_mul(count);
     delay.saturating_mul(count).saturating_add(estimate.min(LONGEST_ESTIMATE))
 }
@@ -59,7 +69,7 @@ mod tests {
     use super::*;
 
     /// The events show `crashes` attempts that each failed at once, with a delay of 15 seconds after each.
-    fn lost_runs(crashes: i64, restarts: u64, silence: i64) -> LostRuns {
+    fn lost_runs(crashes: i64, restarts: u64, silence: i64, is_suspect: bool) -> LostRuns {
         const DELAY: i64 = 15_000_000_000;
         let attempt = |number: i64| {
             ["Started", "Terminated", "Restarting"].map(|kind| TaskEvent {
@@ -70,18 +80,19 @@ mod tests {
             })
         };
         let task = TaskState { restarts, events: (0..crashes).flat_map(attempt).collect(), ..TaskState::default() };
-        LostRuns::of(&task, SignedDuration::from_secs(silence), SignedDuration::from_secs(15))
+        LostRuns::of(&task, SignedDuration::from_secs(silence), SignedDuration::from_secs(15), is_suspect)
     }
 
     #[test]
     fn a_slow_start_is_not_a_run() {
-        assert_eq!(lost_runs(3, 3, 600), LostRuns::None);
+        assert_eq!(lost_runs(3, 3, 600, false), LostRuns::None);
     }
 
     #[test]
     fn only_time_that_the_restarts_leave_over_can_hide_a_steady_run() {
-        assert_eq!(lost_runs(3, 13, 170), LostRuns::Brief);
-        assert_eq!(lost_runs(3, 13, 230), LostRuns::MaybeSteady);
-        assert_eq!(lost_runs(3, 203, 3600), LostRuns::MaybeSteady);
+        assert_eq!(lost_runs(3, 13, 170, true), LostRuns::Brief);
+        assert_eq!(lost_runs(3, 13, 170, false), LostRuns::MaybeSteady);
+        assert_eq!(lost_runs(3, 13, 230, true), LostRuns::MaybeSteady);
+        assert_eq!(lost_runs(3, 203, 3600, true), LostRuns::MaybeSteady);
     }
 }

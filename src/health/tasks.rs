@@ -12,7 +12,7 @@ use super::client_clock::ClientClock;
 use super::lost_events::LostRuns;
 use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
 use super::runs::FailedTaskFacts;
-use super::thresholds::{SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, TIME_TO_START, UNRELATED_FAILURES};
+use super::thresholds::{FIRST_ATTEMPT, SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, TIME_TO_START, UNRELATED_FAILURES};
 use crate::acts::tasks::{
     ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
 };
@@ -192,6 +192,8 @@ pub struct EventContext<'c> {
     /// If it is inexact, each event keeps its own time.
     pub at: Mark,
     pub placed: Mark,
+    /// A snapshot shows that the allocation has not become healthy in its deployment.
+    pub was_never_healthy: bool,
     pub version: u64,
     pub job: &'c dyn Fn() -> Option<Rc<Row>>,
     pub restart_window: &'c dyn Fn() -> Option<SignedDuration>,
@@ -212,9 +214,10 @@ impl TrackedTask {
             self.clock.observe(oldest.time, newest.time, context.placed, context.at);
             if self.started == 0 && !self.has_failed_here {
                 let oldest = Mark::at(context.at.index, self.clock.server_time(oldest.time));
+                let is_suspect = context.was_never_healthy || self.run.is_some();
                 lost_runs = oldest
                     .elapsed(context.placed)
-                    .map(|silence| LostRuns::of(state, silence, self.time_to_work_unseen()));
+                    .map(|silence| LostRuns::of(state, silence, self.time_to_work_unseen(), is_suspect));
             }
             if context.at.or_earlier && lost_runs == Some(LostRuns::MaybeSteady) {
                 self.down_since = None;
@@ -261,8 +264,12 @@ impl TrackedTask {
             return;
         }
         let attempt = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
-        run.first = run.first.earliest(Mark { time: placed.after(attempt.unsigned_abs()).time, ..run.first });
-        self.down_since = Some(self.down_since.map_or(run.first, |since| since.earliest(run.first)));
+        let after = |time: SignedDuration| {
+            run.first.earliest(Mark { time: placed.after(time.unsigned_abs()).time, ..run.first })
+        };
+        self.down_since = self.down_since.into_iter().chain([after(attempt)]).reduce(Mark::earliest);
+        // The search for a cause needs a time by which the task had started and failed.
+        run.first = after(attempt.max(FIRST_ATTEMPT));
     }
 
     /// Gives each message the form without the secrets of the job.

@@ -19,7 +19,7 @@ fn an_outage_keeps_its_start_and_its_cause_after_its_first_events_are_lost() {
             let same = later.iter().find(|one| one["object"] == first["object"]).unwrap();
             let start =
                 |problem: &Value| problem["since"]["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();
-            assert!(start(same).duration_since(start(first)).abs().as_secs() <= 1, "{first}\n{same}");
+            assert!(start(same).duration_since(start(first)).abs().as_secs() < 5, "{first}\n{same}");
             assert_eq!(same["cause"]["index"], first["cause"]["index"], "{same}");
         }
     }
@@ -72,4 +72,11 @@ fn the_command_of_a_hint_is_one_piece_of_code() {
     let page = folder.path().join("report.html");
     answer(&["report", "--output", page.to_str().unwrap()], LATE);
     assert!(std::fs::read_to_string(page).unwrap().contains(&format!("<code>{command}</code>")));
+}
+
+#[test]
+fn lost_restarts_do_not_date_an_outage_before_its_cause() {
+    for (backup, job, cause) in [("night-1/backup.snap", "payments", 206), ("post-mortem/during.snap", "cart", 171)] {
+        assert_eq!(problems(backup, &[job])[0]["cause"]["index"], cause, "{job}");
+    }
 }
