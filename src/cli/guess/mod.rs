@@ -98,9 +98,7 @@ pub fn suggest_cluster(error: Error, args: &[OsString], program: &Command) -> Er
     let mut line = TypedLine::split(args, program);
     let text = error.to_string();
     // The error is not repeated, because an address can have a password.
-    if args.iter().filter_map(|word| word.to_str()).any(|word| live::is_url(word) && text.contains(word))
-        && !line.has("live")
-    {
+    if line.operands.iter().any(|word| live::is_url(word) && text.contains(word)) && !line.has("live") {
         let plain = "PATH cannot be an address; set NOMAD_ADDR, and run `raftscope doctor --live`";
         return correct_usage(args, program).unwrap_or_else(|| Error::Usage(plain.into()));
     }
