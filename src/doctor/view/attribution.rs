@@ -81,7 +81,7 @@ impl<'p> CauseAttribution<'p> {
     }
 
     /// Returns true if the attribution names a default that explains nothing beyond the problem's reason.
-    pub(super) fn is_routine(&self) -> bool {
+    pub(crate) fn is_routine(&self) -> bool {
         matches!(self.finding, CauseFinding::Setting(worded) if worded.setting.is_routine())
     }
 

@@ -18,6 +18,8 @@ const INCIDENTS: usize = 40;
 const PROBLEMS: usize = 5;
 const NAMES: usize = 30;
 const REPAIRS: usize = 3;
+/// The hints for the jobs of one incident are much alike.
+const HINTS: usize = 2;
 
 /// The only incident of a report does not repeat its headline if that is the `report_title`.
 pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, parts: usize) -> String {
@@ -83,7 +85,7 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     items.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
     items.push(format!("**When:** {}{}", period(view.period, clock), earlier.unwrap_or_default()));
-    items.extend(view.attributions.iter().map(|attribution| cause(attribution, clock)));
+    items.extend(view.attributions.iter().filter(|one| !one.is_routine()).map(|attribution| cause(attribution, clock)));
     items.extend(view.ending.map(|ending| format!("**End:** {}", plain(&ending.sentence(clock.today.time)))));
     // The restarts within a crash loop would only be counted a second time.
     let is_repeated = |problem: &Problem| view.lead.is_some_and(|lead| problem.is_covered_by(lead));
@@ -99,7 +101,7 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     items.extend(view.part_of.iter().map(|whole| format!("**Part of:** {}", plain(whole))));
     items.extend(view.next.map(|next| format!("**Next:** {}", command(next))));
     items.extend(repairs(view));
-    items.extend(view.hints.iter().take(REPAIRS).map(hint));
+    items.extend(view.hints.iter().take(HINTS).map(hint));
     format!("\n### {}\n\n{}", title(one), String::from_iter(items.iter().map(|item| format!("- {item}\n"))))
 }
 

@@ -109,7 +109,7 @@ fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
                    nomad job run -json -preserve-counts -check-index=165 -region=eu -";
     let note = "It keeps the current counts, and undoes what has changed since version 0: config args changed.";
     assert_eq!([&repair["command"], &repair["note"]], [command, note]);
-    for output in [&["doctor"][..], &["doctor", "--format", "prometheus"], &["report", "--format", "markdown"]] {
+    for output in [&["doctor", "-v"][..], &["doctor", "--format", "prometheus"], &["report", "--format", "markdown"]] {
         let text = run(&[output, &["--until", "274", "feed", &fixture(HARMFUL)]].concat()).stdout;
         assert!(text.contains(command) && text.contains(note), "{text}");
     }

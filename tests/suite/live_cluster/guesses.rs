@@ -49,7 +49,7 @@ fn a_guess_with_one_meaning_is_answered() {
         ("doctor --live", crash),
         ("doctor -live", crash),
         ("doctor --live api", crash),
-        ("doctor --live rank", "cannot be placed"),
+        ("doctor --live ap", crash),
         ("doctor --live 42eee0c6", crash),
         ("doctor --live 87b4f799", crash),
         ("--live help", "Examples:"),

@@ -60,7 +60,7 @@ fn the_last_poll_gives_the_diagnosis_if_no_more_can_be_read() {
         }
     });
     let output = cluster.run(1, "doctor --wait 0s --json shop/api");
-    assert!(diagnosis(&output)["gate"]["outcome"] == "failed" && output.stderr.contains("the job's own rows"));
+    assert!(diagnosis(&output)["gate"]["outcome"] == "failed" && output.stderr.contains("uses the last poll"));
     assert!(text(&problem(&diagnosis(&output), "api")["text"]).contains("exit code 1"));
 }
 

@@ -185,7 +185,7 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
         "namespace" | "group" => &["default", "x"],
         "tz" => &["Europe/Berlin", "local", "x"],
         "cluster" | "server" => &["c1", "a/b"],
-        "output" => &["OUT/other", "PATH/log.ndjson"],
+        "output" | "submitted" => &["OUT/other", "PATH/log.ndjson"],
         other => panic!("say what --{other} is tried with, so that it is looked at too"),
     };
     all.iter().map(|value| value.replace("PATH", scene.dir.path().to_str().unwrap())).collect()

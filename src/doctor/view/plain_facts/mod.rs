@@ -16,7 +16,7 @@ use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus
 use crate::types::JobKey;
 use crate::words::times;
 use stops::StopReason;
-use tasks::TaskFacts;
+use tasks::TaskOverview;
 
 /// A fact about one allocation of a job or of its runs.
 pub(super) struct PlainFact {
@@ -26,7 +26,7 @@ pub(super) struct PlainFact {
 }
 
 enum PlainFactKind {
-    Tasks(TaskFacts),
+    Tasks(TaskOverview),
     Stopped {
         at: Mark,
         reason: StopReason,
@@ -57,7 +57,10 @@ impl PlainFact {
 
     /// Returns true if the fact says what Nomad waits for.
     pub fn shows_wait(&self) -> bool {
-        matches!(self.kind, PlainFactKind::Delayed { .. } | PlainFactKind::Tasks(TaskFacts { is_held_open: true, .. }))
+        matches!(
+            self.kind,
+            PlainFactKind::Delayed { .. } | PlainFactKind::Tasks(TaskOverview { is_held_open: true, .. })
+        )
     }
 
     /// Returns one or two sentences.
@@ -95,7 +98,7 @@ fn of_tasks<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
     let mut allocs = Vec::from_iter(job.allocs().filter(is_current));
     allocs.sort_by_key(|alloc| (!alloc.row.is_client_terminal(), alloc.row.indexes.create, &alloc.row.id));
     let mut newest_first = allocs.into_iter().rev();
-    newest_first.find_map(|alloc| Some(PlainFact::new(job, alloc, PlainFactKind::Tasks(TaskFacts::of(job, alloc)?))))
+    newest_first.find_map(|alloc| Some(PlainFact::new(job, alloc, PlainFactKind::Tasks(TaskOverview::of(job, alloc)?))))
 }
 
 /// Describes the last allocation that Nomad has stopped or replaced, if that is recent or still matters.

@@ -16,7 +16,7 @@ use crate::words::counted;
 
 const MOST_TASKS: usize = 4;
 
-pub struct TaskFacts {
+pub struct TaskOverview {
     /// The unusual ones are first.
     tasks: Vec<TaskFact>,
     /// A main task of a batch job has succeeded, and the run waits for another.
@@ -52,7 +52,7 @@ enum TaskCourse {
     },
 }
 
-impl TaskFacts {
+impl TaskOverview {
     /// Returns `None` if the allocation's status says all that there is to say of its tasks.
     pub fn of(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<Self> {
         let spec = job.spec_of(alloc)?;
@@ -75,7 +75,7 @@ impl TaskFacts {
         let has_unwatched_template =
             should_run_on && ended.any(|task| !task.variables_that_restart(&job.row.key).is_empty());
         tasks.sort_by_key(|task| task.is_usual);
-        (!tasks.first()?.is_usual).then_some(TaskFacts { tasks, is_held_open, has_unwatched_template })
+        (!tasks.first()?.is_usual).then_some(TaskOverview { tasks, is_held_open, has_unwatched_template })
     }
 
     pub fn words(&self, clock: ViewClock) -> String {

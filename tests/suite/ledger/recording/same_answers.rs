@@ -84,9 +84,13 @@ fn assert_same_verdicts(log: &str, dice: &mut Dice) {
         let at = (change + dice.below(reach.min(last - change + 1))).to_string();
         let [of_log, of_ledger] = [log, &ledger.path].map(|path| {
             let answer = run(&["doctor", "--all", "--json", "--until", &at, job, path]);
-            (answer.code, serde_json::from_str::<Value>(&comparable(&answer.stdout, path)).unwrap())
+            let mut report = serde_json::from_str::<Value>(&comparable(&answer.stdout, path)).unwrap();
+            let facts = report.as_object_mut().unwrap().remove("facts").and_then(|facts| facts.as_array().cloned());
+            ((answer.code, report), facts.unwrap_or_default())
         });
-        assert_eq!(of_log, of_ledger, "{log} at {at}, {job}");
+        assert_eq!(of_log.0, of_ledger.0, "{log} at {at}, {job}");
+        // A ledger keeps no events of tasks, so it has only some of the plain facts.
+        assert!(of_ledger.1.iter().all(|fact| of_log.1.contains(fact)), "{log} at {at}, {job}");
     }
 }
 
