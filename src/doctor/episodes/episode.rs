@@ -94,8 +94,16 @@ impl Stage {
 fn start_of(outage: &Outage, symptom: Mark) -> Mark {
     match !outage.began_with_loss && symptom.is_within(FIRST_ATTEMPT, outage.since) {
         true => symptom,
-        false => symptom.earliest(outage.since),
+        false => earlier_start(symptom, outage.since),
     }
+}
+
+/// A snapshot can lack the time of a symptom, such as a failed deployment. A bound that has a time then supplies it.
+fn earlier_start(start: Mark, other: Mark) -> Mark {
+    if start.time.is_none() && other.time.is_some() && other.or_earlier {
+        return Mark { index: start.index.min(other.index), ..other };
+    }
+    start.earliest(other)
 }
 
 impl Episode {
@@ -109,9 +117,7 @@ impl Episode {
         let first = found.iter().min_by_key(|one| (one.since.index, one.symptom.check()))?;
         // A snapshot shows only the last entry that changed an allocation, so its failures are compared by their times.
         let bounds = found.iter().map(|one| one.since).filter(|since| since.or_earlier && since.time.is_some());
-        let start =
-            bounds.fold(first.since, |start, bound| if start.time.is_some() { start.earliest(bound) } else { bound });
-        let start = Mark { index: first.since.index, ..start };
+        let start = Mark { index: first.since.index, ..bounds.fold(first.since, earlier_start) };
         let since = outage.map_or(start, |outage| start_of(outage, start));
         let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
         episode.update(found, since);
