@@ -80,3 +80,9 @@ fn lost_restarts_do_not_date_an_outage_before_its_cause() {
         assert_eq!(problems(backup, &[job])[0]["cause"]["index"], cause, "{job}");
     }
 }
+
+#[test]
+fn a_fact_does_not_repeat_the_cause() {
+    let text = answer(&["doctor", "--until", "692", "shop-08"], "incidents/serving/raft.tar.xz");
+    assert_eq!(text.matches(" updated ").count(), 1, "{text}");
+}

@@ -9,6 +9,7 @@ use super::incident::ViewClock;
 use crate::acts::short;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::recount::belongs_to;
 use crate::health::thresholds::RECENT_CHANGE;
@@ -53,6 +54,12 @@ impl PlainFact {
 
     fn new(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, kind: PlainFactKind) -> Self {
         PlainFact { alloc: format!("allocation {} on {}", short(&alloc.row.id), job.cluster.host_of(alloc.row)), kind }
+    }
+
+    /// Returns true if the fact is an update that the problem already gives as its cause.
+    pub fn repeats(&self, problem: &Problem) -> bool {
+        let PlainFactKind::Stopped { reason: StopReason::Update(act), .. } = &self.kind else { return false };
+        problem.all_causes().any(|cause| cause.index == act.index)
     }
 
     /// Returns true if the fact says what Nomad waits for.

@@ -500,7 +500,8 @@ impl Verdict {
             .iter()
             .find(|problem| problem.open && problem.is_of_job() && problem.check != Problem::WRONG_COUNT);
         if !first.is_some_and(Problem::is_explained) {
-            report.facts = self.facts.iter().map(|fact| fact.words(report.clock())).collect();
+            let news = self.facts.iter().filter(|fact| !first.is_some_and(|problem| fact.repeats(problem)));
+            report.facts = news.map(|fact| fact.words(report.clock())).collect();
             report.do_facts_answer = self.facts.iter().any(PlainFact::shows_wait);
         }
         if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing()) {
