@@ -38,6 +38,7 @@ pub fn in_usual_order(mut args: Vec<OsString>, program: &Command) -> Vec<OsStrin
             args.retain(|word| word != live::OPTION)
         }
         (None, [word, ..]) if word == "help" => args.retain(|word| word != live::OPTION),
+        (None, operands) if words::NomadAction::of(operands).is_some() => {}
         (None, operands) if line.has("live") && words::meant_command(operands, program).is_none() => {
             args.insert(1, "doctor".into());
         }
@@ -52,8 +53,9 @@ pub fn refuse_credentials(args: &[OsString], program: &Command) -> Result<(), Er
     let Some(variable) = line.credential else { return Ok(()) };
     let correction = if line.has("live") || !line.has_path() { CorrectedLine::of(line, program) } else { None };
     let advice = correction.map_or("leave the argument out".to_owned(), |correction| correction.advice());
+    let advice = if variable == words::UNUSED_CREDENTIAL { advice } else { format!("set {variable}, and {advice}") };
     Err(Error::Usage(format!(
-        "a credential cannot be an argument, because other users can see a command line; set {variable}, and {advice}"
+        "a credential cannot be an argument, because other users can see a command line; {advice}"
     )))
 }
 
@@ -67,9 +69,9 @@ pub fn correct_usage(args: &[OsString], program: &Command) -> Option<Error> {
         return None;
     }
     if line.command.is_none()
-        && let Some(action) = words::nomad_action(&line.operands)
+        && let Some(action) = words::NomadAction::of(&line.operands)
     {
-        return Some(Error::Usage(format!("there is no command `{action}`; use `nomad {action}`")));
+        return Some(Error::Usage(action.complaint()));
     }
     let correction = CorrectedLine::of(line, program)?;
     Some(Error::Usage(format!("{}; {}", correction.reason.as_ref()?, correction.advice())))
@@ -98,7 +100,9 @@ pub fn suggest_cluster(error: Error, args: &[OsString], program: &Command) -> Er
     let mut line = TypedLine::split(args, program);
     let text = error.to_string();
     // The error is not repeated, because an address can have a password.
-    if line.operands.iter().any(|word| live::is_url(word) && text.contains(word)) && !line.has("live") {
+    let with_user = args.iter().filter_map(|word| word.to_str()).filter(|word| word.contains('@'));
+    let mut addresses = line.operands.iter().map(String::as_str).chain(with_user.map(without_option_name));
+    if addresses.any(|word| live::is_url(word) && text.contains(word)) && !line.has("live") {
         let plain = "PATH cannot be an address; set NOMAD_ADDR, and run `raftscope doctor --live`";
         return correct_usage(args, program).unwrap_or_else(|| Error::Usage(plain.into()));
     }
@@ -118,6 +122,10 @@ pub fn suggest_cluster(error: Error, args: &[OsString], program: &Command) -> Er
         None if has_address() => Error::Usage(format!("{text}; {}", live::BACKUP_ADVICE)),
         None => error,
     }
+}
+
+fn without_option_name(word: &str) -> &str {
+    word.split_once('=').filter(|(name, _)| name.starts_with('-')).map_or(word, |(_, value)| value)
 }
 
 fn has_address() -> bool {

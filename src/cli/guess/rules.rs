@@ -31,7 +31,7 @@ pub struct CorrectedLine {
 impl CorrectedLine {
     /// Returns `None` unless raftscope accepts the corrected line.
     pub fn of(line: TypedLine, program: &Command) -> Option<Self> {
-        if line.asks_about_entry() || (line.command.is_none() && words::nomad_action(&line.operands).is_some()) {
+        if line.asks_about_entry() || (line.command.is_none() && words::NomadAction::of(&line.operands).is_some()) {
             return None;
         }
         let mut correction = CorrectedLine { reason: None, variables: Vec::new(), line };

@@ -23,43 +23,27 @@ const SYNONYMS: [(&str, &[&str]); 5] = [
 /// Nomad puts these before a verb, as in `nomad job status`.
 pub const NOUNS: [&str; 7] = ["server", "job", "alloc", "node", "eval", "deployment", "volume"];
 
-/// Nomad's verbs for which raftscope has no counterpart. Most of them change the cluster.
-const ACTIONS: [&str; 27] = [
-    "run",
-    "start",
-    "stop",
-    "restart",
-    "plan",
-    "validate",
-    "revert",
-    "scale",
-    "dispatch",
-    "promote",
-    "drain",
-    "eligibility",
-    "exec",
-    "signal",
-    "fail",
-    "pause",
-    "resume",
-    "unblock",
-    "create",
-    "delete",
-    "register",
-    "deregister",
-    "detach",
-    "join",
-    "force-leave",
-    "init",
-    "fs",
+/// The verbs of each noun for which raftscope has no counterpart. Most of them change the cluster.
+const ACTIONS: [(&str, &[&str]); 7] = [
+    ("server", &["join", "force-leave"]),
+    ("job", &["run", "start", "stop", "restart", "plan", "validate", "revert", "scale", "dispatch", "promote", "init"]),
+    ("alloc", &["stop", "restart", "exec", "signal", "fs"]),
+    ("node", &["drain", "eligibility"]),
+    ("eval", &["delete"]),
+    ("deployment", &["promote", "fail", "pause", "resume", "unblock"]),
+    ("volume", &["create", "delete", "register", "deregister", "detach", "init"]),
 ];
 
+/// Users of Nomad have this variable, but raftscope never contacts Vault.
+pub const UNUSED_CREDENTIAL: &str = "VAULT_TOKEN";
+
 /// The options whose values are secret, each with the variable that replaces it.
-pub const CREDENTIALS: [(&str, &str); 4] = [
+pub const CREDENTIALS: [(&str, &str); 5] = [
     ("token", "NOMAD_TOKEN"),
     ("nomad-token", "NOMAD_TOKEN"),
     ("http-auth", "NOMAD_HTTP_AUTH"),
     ("consul-token", "CONSUL_HTTP_TOKEN"),
+    ("vault-token", UNUSED_CREDENTIAL),
 ];
 
 /// Nomad's options for TLS, each with the variable that replaces it.
@@ -104,11 +88,28 @@ pub fn synonym(word: &str) -> Option<&'static str> {
     SYNONYMS.iter().find(|(_, words)| words.contains(&word)).map(|(command, _)| *command)
 }
 
-/// Returns the first two operands if they are a command that only `nomad` has, such as `job stop`.
-pub(super) fn nomad_action(operands: &[String]) -> Option<String> {
-    let [noun, verb, ..] = operands else { return None };
-    let noun = noun.trim_end_matches('s');
-    (NOUNS.contains(&noun) && ACTIONS.contains(&verb.as_str())).then(|| format!("{noun} {verb}"))
+/// A request for something that only `nomad` does, such as `job stop`.
+pub(super) struct NomadAction<'w> {
+    noun: &'w str,
+    verb: &'w str,
+}
+
+impl<'w> NomadAction<'w> {
+    pub fn of(operands: &'w [String]) -> Option<Self> {
+        let [noun, verb, ..] = operands else { return None };
+        let (noun, verb) = (noun.trim_end_matches('s'), verb.as_str());
+        let is_action = ACTIONS.iter().any(|(_, verbs)| verbs.contains(&verb));
+        (NOUNS.contains(&noun) && is_action).then_some(NomadAction { noun, verb })
+    }
+
+    pub fn complaint(&self) -> String {
+        let NomadAction { noun, verb } = self;
+        if ACTIONS.iter().any(|(own, verbs)| own == noun && verbs.contains(verb)) {
+            format!("there is no command `{noun} {verb}`; use `nomad {noun} {verb}`")
+        } else {
+            format!("there is no command `{noun} {verb}`; see `nomad {noun} -help`")
+        }
+    }
 }
 
 /// The command that the first operands stand for.

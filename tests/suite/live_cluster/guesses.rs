@@ -124,6 +124,7 @@ fn an_error_is_about_the_mistake_that_was_made() {
         ("doctor web data", "`raftscope doctor --live web`", "--live data"),
         ("why 1609", "raft", "--live 1609"),
         ("job stop", "`nomad job stop`", "doctor"),
+        ("--live job delete web", "`nomad job -help`", "nomad job delete"),
         ("--live node drain", "`nomad node drain`", "doctor"),
         ("doctor --since 1hx", "1hx", "--live"),
         ("spec --live --all -o out web", "leave out JOB", "PATH"),
@@ -147,6 +148,9 @@ fn no_mistake_repeats_a_token() {
         "doctor -token = SECRET",
         "doctor -token:SECRET",
         "doctor --live web NOMAD_TOKEN=SECRET",
+        "doctor --live web VAULT_TOKEN=SECRET",
+        "doctor -- https://ops:SECRET@127.0.0.1",
+        "audit --backup=https://ops:SECRET@127.0.0.1/backup",
     ] {
         assert_eq!(user.types(line).code, 2, "{line}");
     }
