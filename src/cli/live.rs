@@ -214,15 +214,13 @@ impl Query {
             LiveNeed::Tables(tables) | LiveNeed::History(tables) => LivePurpose::Tables(tables),
         };
         let namespace = namespace.or(self.rows.filter.one_namespace());
+        let owner = name.as_ref().filter(|_| takes_id).map_or(Ok(None), |id| live::job_behind_id(id, namespace));
         // If the lookup fails, the usual reading gives an answer or a better error.
-        if takes_id
-            && let Some(id) = &name
-            && let Ok(Some(job)) = live::job_behind_id(id, namespace)
-        {
+        if let Ok(Some(job)) = &owner {
             let job_name = format!("job:{job}");
             let request = LiveRequest { purpose: purpose.clone(), name: Some(&job_name), namespace };
             match live::read(&request, reporter.live_progress(), reporter) {
-                Ok((evidence, cluster)) if cluster.job.as_ref() == Some(&job) => {
+                Ok((evidence, cluster)) if cluster.job.as_ref() == Some(job) => {
                     self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
                     // A problem does not list every allocation that it has affected.
                     return Ok(if purpose == LivePurpose::Diagnosis { Some(job_name) } else { name });
@@ -234,6 +232,11 @@ impl Query {
         }
         let request = LiveRequest { purpose, name: name.as_deref(), namespace };
         let (evidence, cluster) = live::read(&request, reporter.live_progress(), reporter)?;
+        if let (Err(error), None, LivePurpose::Diagnosis) = (owner, &cluster.job, &request.purpose) {
+            reporter.warn(format!(
+                "the ID could not be looked up, so the answer may lack the problems of its job: {error}"
+            ));
+        }
         if let (None, None, Some(namespace)) = (&name, namespace, &cluster.namespace) {
             self.rows.filter.require_namespace(namespace);
         }

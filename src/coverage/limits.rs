@@ -330,7 +330,7 @@ impl<'c> NamespaceGap<'c> {
         };
         let advice = match source {
             PartialSource::Bundle => "; to include all, take it with `-namespace='*'` and a token that may read them",
-            PartialSource::Live if !self.list.has_all_rows() => {
+            PartialSource::Live if !self.list.has_all_rows() && !self.list.is_missing() => {
                 "; to see all, the token needs a rule for the namespace \"*\""
             }
             PartialSource::Print | PartialSource::Live => "",

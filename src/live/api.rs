@@ -406,8 +406,14 @@ impl NomadApi {
     }
 
     /// Reads an object before the first answer has shown whether there is a leader.
-    pub fn get_early<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
+    fn get_early<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
         self.endpoint.fetch(&self.complete(path, self.may_be_stale), SMALL, self.policy, object_of)
+    }
+
+    /// Reads what every answer waits for, although it can do without it.
+    pub fn get_promptly<T: DeserializeOwned>(&self, path: &ApiPath) -> Result<T, LiveError> {
+        let limits = ReplyLimits { time: seconds(4), head: seconds(4), ..SMALL };
+        self.endpoint.fetch(&self.complete(path, self.may_be_stale), limits, RetryPolicy::Polling, object_of)
     }
 
     /// Reads what only adds to a message, and so is not worth a second attempt after a timeout.

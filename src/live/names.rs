@@ -62,17 +62,15 @@ impl<'n> TypedName<'n> {
         Ok(NamedJobs::default())
     }
 
-    /// Asks for the job itself in each namespace whose jobs the token is not known to list.
+    /// Asks for the job itself in each namespace whose jobs the token is not known to list. A failed request is an
+    /// error, because the name could otherwise be taken for another job.
     pub fn among_unlisted(self, plan: &ReadPlan<'_>) -> Result<NamedJobs, LiveError> {
         let ReadPlan { api, rights, .. } = plan;
         for TypedName { text, namespace } in self.readings(&rights.namespaces) {
             let places = rights.namespaces.iter().filter(|own| namespace.is_none_or(|asked| asked == *own));
             let places = places.filter(|own| !rights.has_in(own, NamespaceRight::ListJobs));
             let keys = Vec::from_iter(places.map(|own| JobKey::new(&**own, text)));
-            let found = api.each("jobs", &keys, |key| {
-                let job = unless(unlisted_job(api, key), LiveError::is_denied);
-                if namespace.is_some() { job } else { plan.tolerate(job).map(Option::flatten) }
-            })?;
+            let found = api.each("jobs", &keys, |key| unless(unlisted_job(api, key), LiveError::is_denied))?;
             let answer = Vec::from_iter(found.into_iter().flatten().flatten());
             if !answer.is_empty() {
                 let jobs = answer.iter().map(|job| ListedJob::clone(job)).collect();

@@ -7,7 +7,6 @@ use serde::Deserialize;
 
 use super::ReadMode;
 use super::api::{ApiPath, NomadApi};
-use super::failure::{LiveError, RequestFailure, unless};
 use crate::error::Error;
 use crate::types::JobKey;
 
@@ -31,12 +30,15 @@ pub fn job_behind_id(text: &str, namespace: Option<&str>) -> Result<Option<JobKe
     let namespace = namespace.map(str::to_owned).or_else(|| variable("NOMAD_NAMESPACE"));
     let api = NomadApi::from_environment(ReadMode::Once, Box::new(|_| {}))?;
     api.greet()?;
-    let is_refused = |error: &LiveError| matches!(error.failure(), Some(RequestFailure::Refused { .. }));
     let lists = api.each("IDs", &["allocations", "evaluations", "deployments"], |list| {
         let path = ApiPath::new(list).in_namespace(namespace.as_deref()).with("prefix", &prefix.to_lowercase());
-        unless(api.list::<RowOwner>(list, &path), is_refused)
+        Ok(api.list::<RowOwner>(list, &path))
     })?;
     let rows = lists.iter().flatten().flatten().filter(|row| row.id.starts_with(&text.to_lowercase()));
     let mut jobs = BTreeSet::from_iter(rows.map(|row| JobKey::new(&*row.namespace, &*row.job)));
-    Ok(if jobs.len() == 1 { jobs.pop_first() } else { None })
+    if jobs.len() == 1 {
+        return Ok(jobs.pop_first());
+    }
+    let failure = lists.into_iter().filter_map(Result::err).find(|error| error.may_pass());
+    failure.map_or(Ok(None), |error| Err(error.into()))
 }

@@ -23,7 +23,7 @@ const fn millis(count: u64) -> Duration {
 pub(super) enum RetryPolicy {
     /// The pauses outlast an election.
     Patient,
-    /// Another reading will follow, so only a brief fault is worth waiting for.
+    /// Another reading will follow, or the answer is optional, so only a brief fault is worth waiting for.
     Polling,
     /// For clients and for Consul. Only a fault on the way to them is retried, and never their silence or their error.
     Forwarded,

@@ -47,7 +47,7 @@ fn gossip(api: &NomadApi) -> Option<Gossip> {
 /// Returns `None` unless there are several regions. Only a temporary failure is an error, because a proxy may hide the
 /// endpoint for good.
 pub(super) fn regions(api: &NomadApi) -> Result<Option<FederatedRegions>, LiveError> {
-    let all = unless(api.get_early::<Vec<String>>(&ApiPath::new("regions")), |error| !error.may_pass())?;
+    let all = unless(api.get_promptly::<Vec<String>>(&ApiPath::new("regions")), |error| !error.may_pass())?;
     let Some(all) = all.filter(|all| all.len() > 1) else { return Ok(None) };
     let read = api.region().map(str::to_owned).or_else(|| Some(gossip(api)?.server_region));
     Ok(Some(FederatedRegions { all, read }))

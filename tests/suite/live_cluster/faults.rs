@@ -113,8 +113,23 @@ fn a_lasting_502_leaves_only_its_part_unknown() {
 
 #[test]
 fn unknown_regions_get_a_warning() {
-    let told = failing("regions", EMPTY).run(0, "doctor web").stderr;
+    let cluster = failing("regions", BAD_GATEWAY);
+    let told = cluster.run(0, "doctor web").stderr;
     assert!(told.contains("may have other regions"), "{told}");
+    assert_eq!(cluster.count("regions"), 3);
+}
+
+#[test]
+fn a_failed_lookup_of_an_id_gets_a_warning() {
+    let cluster = PlayedCluster::changed(Token::Recommended, |path, answer| {
+        if path.starts_with("allocations") && path.contains("prefix=") {
+            EMPTY(answer);
+        } else if path.contains("prefix=87b4f799") {
+            answer.set(200, "[]");
+        }
+    });
+    let told = cluster.run_with(&[], "doctor 87b4f799").stderr;
+    assert!(told.contains("may lack the problems of its job"), "{told}");
 }
 
 #[test]
@@ -130,6 +145,7 @@ fn a_failed_request_about_rights_ends_no_diagnosis_and_is_not_a_missing_right() 
     assert!(report["complete"] == false && problem(&report, "cart").is_object());
     assert_eq!(report["coverage"]["missing_rights"], Value::Null);
     assert_eq!(report["coverage"]["answered"], false);
+    assert!(!report["coverage"].to_string().contains("needs a rule"), "{report}");
 }
 
 #[test]

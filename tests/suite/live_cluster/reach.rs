@@ -11,8 +11,15 @@ use crate::support::commands::fixture;
 static CASES: LazyLock<Value> = LazyLock::new(|| unpacked(&fixture("servers/live-limits/answers.json.xz")));
 
 fn case(name: &'static str) -> PlayedCluster {
+    case_failing(name, |_| false)
+}
+
+fn case_failing(name: &'static str, fails: fn(&str) -> bool) -> PlayedCluster {
     let answers = CASES[name].as_object().unwrap();
     PlayedCluster::changed(Token::Recommended, move |path, answer| {
+        if fails(path) {
+            return answer.set(200, "");
+        }
         let Some((_, own)) = answers.iter().find(|(known, _)| plain(known) == plain(path)) else {
             return answer.set(501, &format!("{path} was not recorded"));
         };
@@ -46,6 +53,13 @@ fn the_whole_id_of_a_job_needs_no_right_to_list_jobs() {
     let parent = diagnosis(&cluster.run(3, "doctor --json sweep"));
     assert!(problem(&parent, "sweep").is_null());
     assert_has(text(&parent["coverage"]["text"]), "list-jobs");
+}
+
+#[test]
+fn a_failed_request_for_a_job_does_not_mean_that_there_is_none() {
+    let told =
+        case_failing("token-without-list-jobs", |path| path.starts_with("job/crash")).run(2, "doctor crash").stderr;
+    assert!(told.contains("job/crash") && !told.contains("nothing has the name"), "{told}");
 }
 
 #[test]
