@@ -216,8 +216,12 @@ impl GateStep {
     pub(crate) fn judged_again(&self, moment: &DeployMoment, clock: GateClock) -> Option<GateStep> {
         let next = judge(moment, self.memory.clone(), clock);
         let has_failed = |step: &GateStep| matches!(step.state, GateState::Failed(_));
-        let lacks_results =
-            matches!(next.state, GateState::Waiting(GateWait::CheckResults) | GateState::Unknown(CheckFacts::Unread));
+        let lacks_results = matches!(
+            next.state,
+            GateState::Waiting(GateWait::CheckResults)
+                | GateState::Unknown(CheckFacts::Unread | CheckFacts::Unreadable)
+                | GateState::Failed(GateFailure::UncheckedRetry)
+        );
         if lacks_results && matches!(self.state, GateState::Passed(_)) {
             return None;
         }

@@ -470,6 +470,18 @@ fn a_crash_just_before_the_diagnosis_withdraws_the_pass() {
 }
 
 #[test]
+fn a_pass_stands_if_the_diagnosis_only_lacks_the_results_of_checks() {
+    let (_, passed) = last_step(None, LIMIT, |job, _| job.deployments.clear());
+    assert_eq!(passed.state, PASSED);
+    for checks in [CheckFacts::Unread, CheckFacts::Unreadable] {
+        let mut job = working_service(31);
+        job.deployments.clear();
+        job.allocs[0].checks = checks;
+        assert!(passed.judged_again(&job, clock(30, LIMIT)).is_none(), "{checks:?}");
+    }
+}
+
+#[test]
 fn no_deployment_stands_in_for_a_check_that_consul_does_not_list() {
     assert_eq!(run(|job, _| job.allocs[0].checks = CheckFacts::Unlisted), (LIMIT, Unknown(CheckFacts::Unlisted)));
     assert_eq!(run_changed_at_first(|job| job.allocs[0].checks = CheckFacts::Unlisted), (100, PASSED));
