@@ -86,3 +86,9 @@ fn a_fact_does_not_repeat_the_cause() {
     let text = answer(&["doctor", "--until", "692", "shop-08"], "incidents/serving/raft.tar.xz");
     assert_eq!(text.matches(" updated ").count(), 1, "{text}");
 }
+
+#[test]
+fn a_job_that_has_skipped_launches_gets_the_next_one() {
+    let text = answer(&["doctor", "compact", "--last-index", "1000"], NIGHT_2);
+    assert!(text.contains("skipped") && text.contains("The next launch is due at"), "{text}");
+}

@@ -253,6 +253,8 @@ pub(crate) struct Verdict {
     subject: Subject,
     finding: VerdictFinding,
     facts: Vec<PlainFact>,
+    /// The next time in the job's schedule. The standing has the first launch that was not made, which can be long past.
+    scheduled: Option<Timestamp>,
 }
 
 enum VerdictFinding {
@@ -435,7 +437,7 @@ impl Verdict {
             (Subject::Object(object), None) if !super::report::is_examined(object.kind) => VerdictFinding::NotExamined,
             _ => return None,
         };
-        Some(Verdict { subject, finding, facts: Vec::new() })
+        Some(Verdict { subject, finding, facts: Vec::new(), scheduled: None })
     }
 
     /// Adds what only a replay knows: the holders of a volume, and the allocations of a node or a job.
@@ -455,11 +457,12 @@ impl Verdict {
             },
             (Subject::Job(key), standing) => {
                 let facts = cluster.state.as_far_as_known(|| PlainFact::of_job(key, cluster));
-                return Some(Verdict { facts, ..Verdict::new(subject, standing)? });
+                let scheduled = cluster.state.as_far_as_known(|| standing::next_in_schedule(key, cluster));
+                return Some(Verdict { facts, scheduled, ..Verdict::new(subject, standing)? });
             }
             (_, standing) => return Verdict::new(subject, standing),
         };
-        Some(Verdict { subject, finding, facts: Vec::new() })
+        Some(Verdict { subject, finding, facts: Vec::new(), scheduled: None })
     }
 
     fn standing(&self) -> Option<&HealthStanding> {
@@ -505,7 +508,7 @@ impl Verdict {
             report.do_facts_answer = self.facts.iter().any(PlainFact::shows_wait);
         }
         if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing()) {
-            report.facts.extend(parent.outlook(report.clock()));
+            report.facts.extend(parent.outlook(self.scheduled, report.clock()));
         }
     }
 

@@ -145,6 +145,11 @@ fn next_launch(job: &CheckedJob<'_>, periodic: PeriodicModel<'_>) -> Option<Time
     }
 }
 
+pub(super) fn next_in_schedule(key: &JobKey, cluster: &ClusterView<'_>) -> Option<Timestamp> {
+    let job = Some(CheckedJob::new(cluster, cluster.state.job(key)?)).filter(CheckedJob::is_scheduled)?;
+    job.model()?.periodic().launches_after(cluster.now.time?).next()
+}
+
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
     let tracked = cluster.health.job(&row.key);
     let supply = tracked.timeline.supply();

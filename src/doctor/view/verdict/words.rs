@@ -1,5 +1,7 @@
 //! The sentence of a verdict.
 
+use jiff::Timestamp;
+
 use super::{
     DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Verdict,
     VerdictFinding, Working, WorkingChecks,
@@ -46,7 +48,8 @@ impl Verdict {
                 format!("is held by {}", first_few(&Vec::from_iter(holders.iter().map(ToString::to_string))))
             }
             VerdictFinding::Token => "has no problem; --by shows the problems that it caused".to_owned(),
-            VerdictFinding::Absent => format!("does not exist at entry {}", clock.now.index),
+            VerdictFinding::Absent if clock.cites_entries => format!("does not exist at entry {}", clock.now.index),
+            VerdictFinding::Absent => "does not exist".to_owned(),
             VerdictFinding::NotExamined => {
                 "was not examined, because no check looks at such objects; `raftscope history` shows what happened to it"
                     .to_owned()
@@ -83,7 +86,9 @@ fn remarks_on(end: &RunEnd, clock: ViewClock) -> String {
         );
     }
     if let Some(entry) = end.resubmitted {
-        text += &format!("; the request in entry {entry} did not change the job, so Nomad did not run it again");
+        let request =
+            if clock.cites_entries { format!("the request in entry {entry}") } else { "a later request".into() };
+        text += &format!("; {request} did not change the job, so Nomad did not run it again");
     }
     text
 }
@@ -195,11 +200,11 @@ impl NoLaunch {
 
 impl ParentStanding {
     /// Returns a sentence about the next launch, for an answer that has no verdict.
-    pub(super) fn outlook(&self, clock: ViewClock) -> Option<String> {
+    pub(super) fn outlook(&self, scheduled: Option<Timestamp>, clock: ViewClock) -> Option<String> {
         if let Some(reason) = self.no_launch {
             return Some(format!("The job {}.", reason.words()));
         }
-        let due = self.next_launch.filter(|due| clock.now.time.is_some_and(|now| now < *due))?;
+        let due = self.next_launch.filter(|due| clock.now.time.is_some_and(|now| now < *due)).or(scheduled)?;
         Some(format!("The next launch is due at {}.", times::beside(due, clock.today)))
     }
 
