@@ -95,7 +95,7 @@ rules! {
         "so Nomad waits that long before it updates more nodes, unless it has another reason to evaluate the job";
 
     RestartAfterGrace: RestartsForCheck if job.number(CheckLimit) > 0 => [CheckLimit, CheckGrace],
-        "so the client restarts the task after that many failed checks; the grace period can begin before it starts";
+        "so that many failed checks restart the task; the grace period can begin before the task starts";
     OldRestartPolicy: KeepsRestartPolicy => [RestartAttempts, RestartMode],
         "as when the allocation started; an update in place does not change the restart policy of a running task";
     RestartsAfterInterval: Restarts { failures, .. }
