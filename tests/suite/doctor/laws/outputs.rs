@@ -190,11 +190,15 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
 }
 
 fn name_in_report(job: &Subject) -> String {
-    let mut name = match job.namespace.as_deref() {
-        None | Some("default") => String::new(),
-        Some(namespace) => format!("{namespace}/"),
-    };
-    for letter in job.object.chars() {
+    match job.namespace.as_deref() {
+        None | Some("default") => escaped(&job.object),
+        Some(namespace) => format!("{namespace}/{}", escaped(&job.object)),
+    }
+}
+
+fn escaped(id: &str) -> String {
+    let mut name = String::new();
+    for letter in id.chars() {
         if letter.is_control() || ('\u{202a}'..='\u{202e}').contains(&letter) {
             name.extend(letter.escape_default());
         } else {

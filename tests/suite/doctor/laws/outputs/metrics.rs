@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::violation;
+use super::{escaped, violation};
 use crate::doctor::laws::support::answer::{Subject, ask};
 use crate::doctor::laws::support::ledger_tables::{JobCounts, LedgerTables};
 use crate::doctor::laws::support::recording::Recording;
@@ -28,10 +28,14 @@ fn counts_by_job(metrics: &Metrics) -> BTreeMap<Subject, JobCounts> {
     jobs.collect()
 }
 
+fn as_labelled(job: &Subject) -> Subject {
+    Subject { object: escaped(&job.object), ..job.clone() }
+}
+
 pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
     let options = ["doctor", "--format=prometheus", "--metrics-limit=1000000"];
     let measured = counts_by_job(&Metrics::parse(&ask(&options, recording.path)));
-    let last = BTreeMap::from_iter(ledger.health.iter().map(|row| (row.job.clone(), row.counts)));
+    let last = BTreeMap::from_iter(ledger.health.iter().map(|row| (as_labelled(&row.job), row.counts)));
     let stored = BTreeMap::from_iter(last.into_iter().filter_map(|(job, counts)| Some((job, counts?))));
     score.check(COUNTS, measured == stored, || {
         let is_different = |job: &&Subject| measured.get(job) != stored.get(job);
@@ -40,7 +44,8 @@ pub fn check(recording: &Recording, ledger: &LedgerTables, score: &mut Score) {
         violation(recording, &String::from_iter(lines))
     });
     for (job, _) in measured.iter().filter(|(_, counts)| counts.is_down) {
-        let open = recording.answer.problems_of(job).filter(|problem| problem.lead.until.is_none());
+        let own = recording.answer.problems.iter().filter(|problem| as_labelled(&problem.subject) == *job);
+        let open = own.filter(|problem| problem.lead.until.is_none());
         for problem in open.filter(|problem| problem.shortfall.is_some()) {
             score.check(OUTAGE, problem.outage, || violation(recording, &job.to_string()));
         }
