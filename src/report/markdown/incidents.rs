@@ -102,8 +102,8 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     items.extend(view.next.map(|next| format!("**Next:** {}", command(next))));
     items.extend(repairs(view));
     items.extend(view.hints.iter().take(HINTS).map(hint));
-    if let more @ 1.. = view.hints.len().saturating_sub(HINTS) {
-        items.push(format!("`raftscope doctor --all` lists {}.", counted(more, "more hint")));
+    if let (more @ 1.., Some(last)) = (view.hints.len().saturating_sub(HINTS), items.last_mut()) {
+        *last += &format!(" `raftscope doctor --all` lists {}.", counted(more, "more hint"));
     }
     format!("\n### {}\n\n{}", title(one), String::from_iter(items.iter().map(|item| format!("- {item}\n"))))
 }
