@@ -1,14 +1,13 @@
 //! An answer has one start for an outage, the plain facts of a named job, and no line that does not help.
 
-use super::*;
+use serde_json::Value;
+
+use super::{NIGHT_2, SERVING, answer, problems, report};
+use crate::support::commands::{fixture, run};
 
 const EARLY: &str = "reports/long-outages/after-40s.snap";
 const MIDWAY: &str = "reports/long-outages/after-5m.snap";
 const LATE: &str = "reports/long-outages/after-12m.snap";
-
-fn answer(arguments: &[&str], evidence: &str) -> String {
-    run(&[arguments, &[&fixture(evidence)]].concat()).stdout
-}
 
 #[test]
 fn an_outage_keeps_its_start_and_its_cause_after_its_first_events_are_lost() {
@@ -27,7 +26,7 @@ fn an_outage_keeps_its_start_and_its_cause_after_its_first_events_are_lost() {
 
 #[test]
 fn an_outage_has_one_duration() {
-    let text = answer(&["doctor", "billing"], LATE);
+    let text = &answer(&["doctor", "billing"], LATE).stdout;
     assert_eq!(text.matches("for at least").count(), 1, "{text}");
 }
 
@@ -44,7 +43,7 @@ fn a_named_job_gets_the_facts_that_no_rule_gives() {
         ("reports/purged-allocation-delays-job/raft.tar.xz", "app", "left over from before the job was purged"),
         ("reports/two-copies-after-drain/raft.tar.xz", "ledger", "ops started a drain of node alder"),
     ] {
-        let text = answer(&["doctor", job], evidence);
+        let text = &answer(&["doctor", job], evidence).stdout;
         assert!(text.contains(words) && !text.contains("cause is unknown"), "{text}");
     }
     assert!(report(EARLY, &["etl"])["facts"].is_array());
@@ -58,19 +57,19 @@ fn only_a_verbose_answer_has_defaults_and_repetitions() {
         (LATE, "payments", "It undoes"),
         ("reports/unmet-needs/backup.snap", "typo", "Next: raftscope history"),
     ] {
-        assert!(!answer(&["doctor", job], evidence).contains(words), "{job}");
-        assert!(answer(&["doctor", "-v", job], evidence).contains(words), "{job}");
+        assert!(!answer(&["doctor", job], evidence).stdout.contains(words), "{job}");
+        assert!(answer(&["doctor", "-v", job], evidence).stdout.contains(words), "{job}");
     }
 }
 
 #[test]
 fn the_command_of_a_hint_is_one_piece_of_code() {
     let command = "nomad job eval -force-reschedule billing";
-    let markdown = answer(&["report", "--format", "markdown", "billing"], LATE);
+    let markdown = &answer(&["report", "--format", "markdown", "billing"], LATE).stdout;
     assert!(markdown.contains(&format!(", `{command}` retries")), "{markdown}");
     let folder = tempfile::tempdir().unwrap();
     let page = folder.path().join("report.html");
-    answer(&["report", "--output", page.to_str().unwrap()], LATE);
+    run(&["report", "--output", page.to_str().unwrap(), &fixture(LATE)]);
     assert!(std::fs::read_to_string(page).unwrap().contains(&format!("<code>{command}</code>")));
 }
 
@@ -83,12 +82,12 @@ fn lost_restarts_do_not_date_an_outage_before_its_cause() {
 
 #[test]
 fn a_fact_does_not_repeat_the_cause() {
-    let text = answer(&["doctor", "--until", "692", "shop-08"], "incidents/serving/raft.tar.xz");
+    let text = &answer(&["doctor", "--until", "692", "shop-08"], SERVING).stdout;
     assert_eq!(text.matches(" updated ").count(), 1, "{text}");
 }
 
 #[test]
 fn a_job_that_has_skipped_launches_gets_the_next_one() {
-    let text = answer(&["doctor", "compact", "--last-index", "1000"], NIGHT_2);
+    let text = &answer(&["doctor", "compact", "--last-index", "1000"], NIGHT_2).stdout;
     assert!(text.contains("skipped") && text.contains("The next launch is due at"), "{text}");
 }

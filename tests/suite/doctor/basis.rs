@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{LONG_NIGHT, VAULT_NIGHT, problem, problems, says};
+use super::{
+    CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, problem, says, still_open,
+};
 use crate::support::cases::{self, read_text};
-
-const FLEET: &str = "incidents/fleet-operations/raft.tar.zst";
 
 fn of_object<'p>(problems: &'p [Value], object: &str) -> &'p Value {
     problems.iter().find(|problem| problem["object"] == object).unwrap_or_else(|| panic!("no problem of {object}"))
@@ -20,7 +20,7 @@ fn blame(cause: &Value) -> Value {
 
 #[test]
 fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
-    let all = problems(VAULT_NIGHT, &[]);
+    let all = still_open(all_problems(VAULT_NIGHT));
     for (object, expected) in [
         // The error names the role, the variable, the resource or the constraint.
         ("settlement", json!([968, "priya", "proven"])),
@@ -51,7 +51,7 @@ fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
 
 #[test]
 fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
-    let all = problems(VAULT_NIGHT, &["--all"]);
+    let all = all_problems(VAULT_NIGHT);
     for (object, never_worked, outside_log) in [
         ("encoder", json!(true), Value::Null),
         ("invoices", json!(true), json!("vault")),
@@ -77,7 +77,7 @@ fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
 
 #[test]
 fn a_version_that_was_healthy_and_crashed_soon_afterwards_is_a_suspect() {
-    let found = problem("incidents/long-night/early.tar.gz", "crash_loop ledger-sync");
+    let found = problem(EARLY_NIGHT, "crash_loop ledger-sync");
     assert_eq!(blame(&found["cause"]), json!([460, "ci-deploy", "suspected"]));
 }
 
@@ -90,7 +90,7 @@ fn a_deployment_whose_canaries_were_drained_is_not_the_fault_of_its_version() {
 #[test]
 #[ignore = "slow"]
 fn what_took_the_memory_is_followed_through_preemption() {
-    let all = problems(FLEET, &["--all"]);
+    let all = all_problems(FLEET_OPERATIONS);
     let stages =
         all.iter().filter(|problem| problem["namespace"] != "dev").flat_map(|one| one["stages"].as_array().unwrap());
     let shortages =
@@ -109,7 +109,7 @@ fn what_took_the_memory_is_followed_through_preemption() {
 
 #[test]
 fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
-    let all = problems("incidents/client-upgrade/raft.tar.zst", &["--all"]);
+    let all = all_problems(CLIENT_UPGRADE);
     let failures = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "cannot_start"));
     assert!(failures.len() >= 8, "{}", failures.len());
     for failure in failures {
@@ -138,7 +138,7 @@ fn causes_in<'p>(problems: &'p [Value], situation: &Value) -> Vec<&'p Value> {
 #[ignore = "slow"]
 fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
     for evidence in ["incidents/blame/raft.tar.zst", "incidents/blame/backup.snap"] {
-        let (all, mut blamed) = (problems(evidence, &["--all"]), BTreeSet::new());
+        let (all, mut blamed) = (all_problems(evidence), BTreeSet::new());
         for (name, situation) in situations() {
             let is_innocent = |cause: &&Value| situation["innocent"].as_array().unwrap().contains(&cause["index"]);
             let innocent = causes_in(&all, &situation).into_iter().filter(is_innocent);
@@ -152,7 +152,7 @@ fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
 #[test]
 #[ignore = "slow"]
 fn the_log_names_the_guilty_act_or_none() {
-    let (all, mut missed) = (problems("incidents/blame/raft.tar.zst", &["--all"]), Vec::new());
+    let (all, mut missed) = (all_problems("incidents/blame/raft.tar.zst"), Vec::new());
     for (name, situation) in situations() {
         let guilty = Vec::from_iter(situation["cause"].as_array().into_iter().flatten().map(|act| &act["index"]));
         let named = causes_in(&all, &situation);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{DEPENDENCIES, POST_MORTEM, problem, problems, says};
+use super::{DEPENDENCIES, DRAIN, POST_MORTEM, all_problems, open_of, problem, says};
 
 fn cause(problem: &Value) -> &Value {
     &problem["cause"]
@@ -13,7 +13,7 @@ fn a_drain_takes_down_a_service_and_so_the_job_that_reads_it() {
     let cart = problem(POST_MORTEM, "crash_loop cart");
     assert_eq!((&cause(&cart)["index"], &cause(&cart)["through"]), (&171.into(), &"shop/orders-db".into()));
     assert_eq!(cart["incident"], problem(POST_MORTEM, "drain_unfinished worker-b")["incident"]);
-    let waiting = problems("post-mortem/acl.tar.xz", &["--filter", "job=cart"]);
+    let waiting = open_of("cart", all_problems(DRAIN));
     says(&waiting[0], "the next attempt is at 2026-12-25 18:45:46 UTC");
 }
 
@@ -26,7 +26,7 @@ fn a_chain_passes_through_several_jobs() {
 
 #[test]
 fn the_change_of_the_last_node_that_fitted_comes_before_the_deploy() {
-    let all = problems(POST_MORTEM, &["--all"]);
+    let all = all_problems(POST_MORTEM);
     let checkout = all.iter().find(|problem| problem["since"]["index"] == 554).unwrap();
     assert_eq!(
         cause(checkout)["text"],

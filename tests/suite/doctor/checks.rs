@@ -2,8 +2,9 @@
 //! readable story for each.
 
 use super::{
-    CHECKS_A, DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, SILENT_OUTAGES,
-    VAULT_NIGHT, VERDICTS, names, problem, problems, says,
+    CHECKS_A, DEPENDENCIES, DRAIN, EARLY_NIGHT, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP,
+    SILENT_OUTAGES, VAULT_NIGHT, VERDICTS, all_of, all_problems, names, open_of, problem, problems, problems_at, says,
+    still_open,
 };
 use crate::support::commands::{fixture, run_to};
 
@@ -11,7 +12,6 @@ const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
 const CLAIM: &str = "incidents/night-2/claim/server.tar.gz";
 const CLONED: &str = "reports/cloned-node/raft.tar.gz";
 const DUPLICATE: &str = "incidents/night-2/duplicate-name/server.tar.gz";
-const EARLY: &str = "incidents/long-night/early.tar.gz";
 const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
 const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
@@ -25,17 +25,27 @@ struct At(&'static str, u64);
 
 /// Whether the check finds its symptom, in a problem of its own or in a stage of an outage.
 fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
-    problems(log, &["--until", &entry.to_string()]).iter().filter(|problem| problem["object"] == object).any(
-        |problem| {
-            let mut stages = problem["stages"].as_array().into_iter().flatten();
-            problem["check"] == check || stages.any(|stage| stage["check"] == check && stage["until"].is_null())
-        },
-    )
+    // Wrong counts come from the audit, which a shared replay does not run.
+    let found =
+        if check == "wrong_count" { problems(log, &["--until", &entry.to_string()]) } else { problems_at(log, entry) };
+    still_open(all_of(object, found)).iter().any(|problem| {
+        let mut stages = problem["stages"].as_array().into_iter().flatten();
+        problem["check"] == check || stages.any(|stage| stage["check"] == check && stage["until"].is_null())
+    })
 }
 
 macro_rules! checks {
     ($($(#[$attribute:meta])* $check:ident in $log:ident: $sick:literal at $fires:literal $(until $ends:literal)?, not $well:literal at $calm:literal,)*) => {
         pub const RECORDED: &[&str] = &[$(stringify!($check)),*];
+
+        /// Returns the entries of a log that the rows ask about.
+        pub fn entries_in(log: &str) -> Vec<u64> {
+            let mut entries = Vec::new();
+            $(if log == $log {
+                entries.extend([$fires, $($ends,)? $calm]);
+            })*
+            entries
+        }
 
         $(
             $(const _: () = assert!($ends > $fires, "a problem cannot end before it begins");)?
@@ -120,7 +130,7 @@ checks! {
     #[ignore = "slow"]
     driver_unhealthy in LONG_NIGHT: "dogwood" at 3432, not "ash" at 3432,
     #[ignore = "slow"]
-    token_expired in EARLY: "ci-legacy" at 1196, not "ci-deploy" at 1196,
+    token_expired in EARLY_NIGHT: "ci-legacy" at 1196, not "ci-deploy" at 1196,
     #[ignore = "slow"]
     launches_missed in DEPENDENCIES: "tick" at 221 until 223, not "tick" at 100,
     #[ignore = "slow"]
@@ -131,7 +141,7 @@ checks! {
     frequent_rollbacks in VAULT_NIGHT: "recommend" at 1600, not "catalog" at 1600,
     #[ignore = "slow"]
     voter_lost in VAULT_NIGHT: "servers" at 1479, not "servers" at 900,
-    run_unfinished in KILLED: "reindex" at 45, not "export" at 45,
+    run_unfinished in KILLED: "reindex" at 39, not "export" at 39,
     node_id_shared in CLONED: "f35b44ea" at 87, not "f35b44ea" at 61,
     #[ignore = "slow"]
     still_running in VERDICTS: "stubborn" at 339, not "once-stopped" at 339,
@@ -151,7 +161,7 @@ checks! {
 #[test]
 #[ignore = "slow"]
 fn the_end_of_an_outage_is_not_a_stalled_deployment() {
-    assert!(!is_open("deployment_stalled", EARLY, At("mailer", 1019)));
+    assert!(!is_open("deployment_stalled", EARLY_NIGHT, At("mailer", 1019)));
 }
 
 #[test]
@@ -169,10 +179,9 @@ fn the_broken_references_that_people_reported() {
 #[test]
 #[ignore = "slow"]
 fn garbage_collection_ends_no_outage() {
-    let only = ["--filter", "job=invoicer"];
-    let logged = problems(NIGHT_2, &[&only[..], &["--until", "1098"]].concat());
+    let logged = open_of("invoicer", problems_at(NIGHT_2, 1098));
     assert_eq!(names(&logged), ["reschedules_exhausted invoicer"]);
-    let saved = problems("incidents/night-2/backup.snap", &only);
+    let saved = problems("incidents/night-2/backup.snap", &["--filter", "job=invoicer"]);
     assert_eq!(names(&saved), ["too_few_running invoicer"]);
     // It ran until 61. Without its allocations, the backup shows only that it was down by then.
     assert_eq!((&saved[0]["since"]["index"], &saved[0]["since"]["or_earlier"]), (&1098.into(), &true.into()));
@@ -185,13 +194,13 @@ fn a_revert_is_not_dated_by_the_version_that_it_brings_back() {
 
 #[test]
 fn a_first_failure_that_became_a_crash_loop_is_not_listed_as_ended() {
-    assert_eq!(names(&problems(NIGHT_1, &["--all", "--filter", "job=payments"])), ["crash_loop payments"]);
+    assert_eq!(names(&all_of("payments", all_problems(NIGHT_1))), ["crash_loop payments"]);
 }
 
 /// By the server's API, entry 1012 created the 1,000th of 1,010 evaluations, and entry 1045 completed the eleventh.
 #[test]
 fn a_backlog_of_evaluations_is_a_flood_until_it_shrinks() {
-    let found = problems("incidents/night-2/backlog/server.tar.xz", &["--all"]);
+    let found = all_problems("incidents/night-2/backlog/server.tar.xz");
     let flood = found.iter().find(|problem| problem["check"] == "eval_flood").unwrap();
     assert_eq!(["since", "until", "cause"].map(|key| &flood[key]["index"]), [1012, 1045, 11]);
     assert_eq!([&flood["object"], &flood["cause"]["by"]], ["scheduler", "oncall"]);
@@ -228,11 +237,10 @@ fn a_node_that_joined_after_the_evaluation_is_compared_too() {
 
 #[test]
 fn a_problem_lasts_until_its_job_runs_again() {
-    let log = "post-mortem/acl.tar.xz";
     // The scheduler places the allocation at 269.
-    let placed = problems(log, &["--until", "269", "--filter", "job=orders-db"]);
+    let placed = open_of("orders-db", problems_at(DRAIN, 269));
     says(&placed[0], "has not started");
-    let ended = problem(log, "unplaceable orders-db");
+    let ended = problem(DRAIN, "unplaceable orders-db");
     assert_eq!((&ended["id"], &ended["until"]["index"]), (&placed[0]["id"], &281.into()));
 }
 

@@ -1,10 +1,10 @@
 //! The numbers of working allocations, of failures and of seconds are those that the task events give.
 
-use super::*;
+use super::{DOCKER, HARMFUL, open_of, problem, problems, problems_at, says};
+use crate::support::commands::{fixture, run};
 
-const DOCKER: &str = "incidents/docker-deploys/later.tar.xz";
 /// Nothing has been repaired yet. The two instances of `thumbs` have run out of memory four and three times.
-const BEFORE_REPAIRS: &str = "--until=1067";
+const BEFORE_REPAIRS: u64 = 1067;
 
 #[test]
 fn a_prestart_task_that_runs_is_not_a_working_service() {
@@ -13,13 +13,13 @@ fn a_prestart_task_that_runs_is_not_a_working_service() {
 
 #[test]
 fn a_poststart_task_that_retries_is_no_outage() {
-    let failed = problem("repairs/harmful.tar.xz", "task_failed warm");
+    let failed = problem(HARMFUL, "task_failed warm");
     assert!(failed["outage"] == false && failed["shortfall"].is_null(), "{failed}");
 }
 
 #[test]
 fn a_slow_crash_loop_has_all_its_outages_and_instances() {
-    let crash_loop = &problems(DOCKER, &["thumbs", BEFORE_REPAIRS])[0];
+    let crash_loop = &open_of("thumbs", problems_at(DOCKER, BEFORE_REPAIRS))[0];
     // By the clients' clocks, the seven outages took 147 seconds.
     assert!(crash_loop["shortfall"]["seconds"].as_u64().unwrap().abs_diff(147) <= 1, "{crash_loop}");
     assert!(!crash_loop["text"].as_str().unwrap().contains("in 1 of 2 allocations"), "{crash_loop}");
@@ -33,7 +33,7 @@ fn the_failure_that_ends_a_crash_loop_counts() {
 
 #[test]
 fn a_history_has_each_exit_once() {
-    let table = run(&["history", "thumbs", BEFORE_REPAIRS, &fixture(DOCKER)]).stdout;
+    let table = run(&["history", "thumbs", &format!("--until={BEFORE_REPAIRS}"), &fixture(DOCKER)]).stdout;
     let exits = Vec::from_iter(table.lines().filter(|line| line.contains("ran out of memory")));
     // Entry 976 reports an exit, and entry 978 reports its restart.
     let [restarted, first, second] = exits[..] else { panic!("{table}") };

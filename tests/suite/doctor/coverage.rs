@@ -1,11 +1,13 @@
 //! `doctor` expects a job where and when Nomad does.
 
-use super::*;
+use serde_json::Value;
+
+use super::{answer, problems, says};
 
 /// The job's working and wanted allocations.
 fn counts(case: &str, job: &str) -> [u64; 2] {
-    let backup = fixture(&format!("reports/{case}/backup.snap"));
-    let metrics = run(&["doctor", "--format", "prometheus", &backup]).stdout;
+    let backup = format!("reports/{case}/backup.snap");
+    let metrics = &answer(&["doctor", "--format", "prometheus"], &backup).stdout;
     ["working", "wanted"].map(|kind| {
         let series = format!("raftscope_job_{kind}_allocations{{namespace=\"default\",job_id=\"{job}\"");
         metrics.lines().find(|line| line.starts_with(&series)).unwrap().rsplit(' ').next().unwrap().parse().unwrap()

@@ -2,22 +2,22 @@
 
 use serde_json::Value;
 
+use super::{DOCKER, NIGHT_2, all_problems, list};
 use crate::support::commands::{fixture, run, run_to};
 
 /// Returns the object, the start, the kind of ending and the entry of its act, for each problem that has ended.
-fn endings(path: &str) -> Vec<String> {
-    let answer = run(&["doctor", "--all", "--json", path]).json();
+fn endings(problems: &[Value]) -> Vec<String> {
     let line = |problem: &Value| {
         let ending = &problem["ending"];
         format!("{} {} {} {}", problem["object"], problem["since"]["index"], ending["kind"], ending["act"]["index"])
             .replace('"', "")
     };
-    answer["problems"].as_array().unwrap().iter().filter(|problem| problem["open"] == false).map(line).collect()
+    problems.iter().filter(|problem| problem["open"] == false).map(line).collect()
 }
 
 #[track_caller]
 fn assert_endings(recording: &str, expected: &[&str]) {
-    let found = endings(&fixture(recording));
+    let found = endings(&all_problems(recording));
     for line in expected {
         assert!(found.iter().any(|own| own == line), "{line}: {found:#?}");
     }
@@ -33,7 +33,7 @@ fn the_revert_that_ended_an_outage_is_named_with_its_sender() {
 #[ignore = "slow"]
 fn each_kind_of_act_can_end_a_problem() {
     assert_endings(
-        "incidents/night-2/server.tar.gz",
+        NIGHT_2,
         &[
             // These are a revert, a rollback by Nomad, a new version and a promotion.
             "basket 230 repaired 1170",
@@ -61,21 +61,19 @@ fn each_kind_of_act_can_end_a_problem() {
 #[test]
 #[ignore = "slow"]
 fn a_run_that_fails_for_good_and_a_deployment_that_times_out_have_not_recovered() {
-    assert_endings(
-        "incidents/docker-deploys/later.tar.xz",
-        &["dump 651 null null", "checkout 337 null null", "checkout 331 repaired 1132"],
-    );
+    assert_endings(DOCKER, &["dump 651 null null", "checkout 337 null null", "checkout 331 repaired 1132"]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_ledger_keeps_the_endings_of_its_log() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("incidents/night-2/server.tar.gz"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture(NIGHT_2));
     let ledger = dir.path().join("ledger.db").display().to_string();
     // The first run stops between most repairs and their effects.
     run(&["audit", "--db", &ledger, "--until", "1200", &log]);
     run(&["audit", "--db", &ledger, &log]);
-    assert_eq!(endings(&ledger), endings(&log));
+    let stored = run(&["doctor", "--all", "--json", &ledger]).json();
+    assert_eq!(endings(list(&stored["problems"])), endings(&all_problems(NIGHT_2)));
 }
 
 /// The folder's README has the answers. Two of the outages had an attempt that did not help.

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::incidents::{list, texts, truth};
-use super::{NIGHT_2, VAULT_NIGHT, report, says};
-use crate::support::commands::{fixture, run, run_to};
+use super::{
+    CLIENT_UPGRADE, FLEET_OPERATIONS, NIGHT_2, VAULT_NIGHT, all_problems, exit_code, list, open_of, report, report_at,
+    says, still_open, texts, truth,
+};
+use crate::support::commands::{fixture, run_to};
 
-const OPERATIONS: &str = "incidents/fleet-operations/raft.tar.zst";
-const UPGRADE: &str = "incidents/client-upgrade/raft.tar.zst";
 const FLAPPING: &str = "incidents/flapping-datacenter/raft.tar.zst";
 const MASS_STOP: &str = "mass-stop/raft.tar.zst";
 
@@ -39,7 +39,7 @@ fn incident_of<'r>(report: &'r Value, object: &str) -> &'r Value {
 #[test]
 #[ignore = "slow"]
 fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
-    let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &["--all"]));
+    let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
     for (id, job) in [("B2", "ads-web"), ("B3", "kafka-connect"), ("B4", "waf"), ("B5", "reco-ranker")] {
         assert_eq!(objects(&report, incident_of(&report, job), "job"), job_ids(&fault(&truth, id)["jobs"]), "{id}");
     }
@@ -60,7 +60,7 @@ fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
 #[test]
 #[ignore = "slow"]
 fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
-    let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &[]));
+    let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
     let headlines = [
         ("B1", "model-train", "autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have"),
         ("B6", "send-receipt", "upload-hook dispatched 260 runs of batch/transcode"),
@@ -80,7 +80,7 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
 #[test]
 #[ignore = "slow"]
 fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
-    let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &["--all"]));
+    let (truth, report) = (truth("incidents/fleet-operations"), report(FLEET_OPERATIONS, &["--all"]));
     let (incident, replacement) = (incident_of(&report, "kafka-connect"), fault(&truth, "B3"));
     says(incident, "12 jobs fail: only on the 8 nodes with kernel.version = 6.14");
     assert_eq!(incident["cause"]["basis"], "suspected");
@@ -91,17 +91,15 @@ fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
 #[test]
 #[ignore = "slow"]
 fn an_incident_keeps_its_id_while_its_acts_turn_out_to_be_operations() {
-    let ids = ["4000", "4800", "5600"].map(|until| {
-        let report = report(OPERATIONS, &["--until", until]);
-        incident_of(&report, "kafka-connect")["id"].clone()
-    });
+    let ids =
+        [4000, 4800, 5600].map(|entry| incident_of(report_at(FLEET_OPERATIONS, entry), "kafka-connect")["id"].clone());
     assert_eq!([&ids[1], &ids[2]], [&ids[0], &ids[0]]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
-    let report = report(OPERATIONS, &[]);
+    let report = report(FLEET_OPERATIONS, &["--all"]);
     let incident = incident_of(&report, "waf");
     says(incident, "6 jobs in pool edge began to fail within 10 s: a task ran out of memory");
     // Some of their allocations run between two crashes.
@@ -112,7 +110,7 @@ fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
 #[test]
 #[ignore = "slow"]
 fn incidents_and_problems_are_ranked_by_loss() {
-    let report = report(OPERATIONS, &[]);
+    let report = report(FLEET_OPERATIONS, &["--all"]);
     let rank = |id: &Value| list(&report["incidents"]).iter().position(|incident| incident["id"] == *id).unwrap();
     let order = ["model-train", "waf", "reco-ranker", "ads-web", "old-demo", "send-receipt", "spot-059"];
     let ranks = order.map(|object| rank(&incident_of(&report, object)["id"]));
@@ -122,12 +120,12 @@ fn incidents_and_problems_are_ranked_by_loss() {
         let class = [is_warning, is_new, problem["outage"] == false].iter().position(|holds| *holds).unwrap_or(3);
         (3 - class, rank(&problem["incident"]))
     };
-    assert!(list(&report["problems"]).iter().map(place).is_sorted());
+    assert!(still_open(all_problems(FLEET_OPERATIONS)).iter().map(place).is_sorted());
 }
 
 #[test]
 fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
-    let (truth, report) = (truth("incidents/client-upgrade"), report(UPGRADE, &["--all"]));
+    let (truth, report) = (truth("incidents/client-upgrade"), report(CLIENT_UPGRADE, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "U1")["jobs"]));
     says(incident, "12 jobs could not start (11 still fail, and 1 no longer does)");
@@ -179,8 +177,7 @@ fn a_burst_of_stops_is_one_warning_with_its_sender() {
 #[test]
 #[ignore = "slow"]
 fn two_missing_keys_are_two_incidents() {
-    let ran = run(&["doctor", "--json", &fixture(VAULT_NIGHT)]).json();
-    let geo = list(&ran["problems"]).iter().find(|problem| problem["object"] == "geo").unwrap();
+    let geo = open_of("geo", all_problems(VAULT_NIGHT)).remove(0);
     let wait = list(&geo["stages"]).iter().find(|stage| stage["check"] == "template_waiting").unwrap();
     let while_both_wait = (wait["until"]["index"].as_u64().unwrap() - 1).to_string();
     let report = report(VAULT_NIGHT, &["--until", &while_both_wait]);
@@ -194,16 +191,15 @@ fn two_missing_keys_are_two_incidents() {
 #[test]
 #[ignore = "slow"]
 fn a_ledger_has_the_incidents_of_a_fleet() {
-    for (log, moments) in [(OPERATIONS, ["4400", "7200", "10700"]), (UPGRADE, ["700", "1000", "1380"])] {
+    for (log, entries) in [(FLEET_OPERATIONS, [4400, 7200, 10700]), (CLIENT_UPGRADE, [700, 1000, 1380])] {
         let dir = tempfile::tempdir().unwrap();
-        let (log, ledger) = (fixture(log), dir.path().join("ledger.db").to_str().unwrap().to_owned());
-        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &log]);
-        for until in moments {
-            let [of_log, of_ledger] =
-                [&log, &ledger].map(|path| run(&["doctor", "--all", "--json", "--until", until, path]));
-            assert_eq!(of_ledger.code, of_log.code);
-            let [of_log, of_ledger] = [of_log.json(), of_ledger.json()];
-            assert_eq!(of_ledger["incidents"], of_log["incidents"], "{log} at {until}");
+        let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(log)]);
+        for entry in entries {
+            let of_log = report_at(log, entry);
+            let of_ledger =
+                run_to(exit_code(of_log), &["doctor", "--all", "--json", "--until", &entry.to_string(), &ledger]);
+            assert_eq!(of_ledger.json()["incidents"], of_log["incidents"], "{log} at {entry}");
         }
     }
 }

@@ -1,13 +1,9 @@
 //! A headline says what is down, the reason follows it, and every output has the same counts and times.
 
-use super::{VAULT_NIGHT, problem, says};
-use crate::support::commands::{fixture, run, run_to};
+use serde_json::Value;
 
-const FLEET: &str = "incidents/fleet-operations/raft.tar.zst";
-
-fn doctor(options: &[&str], evidence: &str) -> String {
-    run_to(1, &[&["doctor"], options, &[&fixture(evidence)]].concat()).stdout
-}
+use super::{FLEET_OPERATIONS, VAULT_NIGHT, all_problems, doctor_text, problem, says, still_open};
+use crate::support::commands::{fixture, run};
 
 /// The lines of the incident whose headline begins with these words, without the sign and the indentation.
 #[track_caller]
@@ -21,7 +17,7 @@ fn incident<'t>(text: &'t str, start: &str) -> Vec<&'t str> {
 #[test]
 #[ignore = "slow"]
 fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
-    let text = doctor(&["--all"], VAULT_NIGHT);
+    let text = doctor_text(1, &["--all"], VAULT_NIGHT);
     for line in text.lines().filter(|line| line.starts_with(['✗', '!', '-'])) {
         assert!(line.chars().count() <= 120, "{line}");
     }
@@ -35,19 +31,19 @@ fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
         ("shop/cart", "is down: 0 of 1 working"),
         ("payments/invoices", "was down: at worst 0 of 1 running"),
     ] {
-        assert_eq!(incident(&text, name)[0], format!("{name} {headline}"));
+        assert_eq!(incident(text, name)[0], format!("{name} {headline}"));
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_reason_has_the_end_of_a_long_error_and_json_has_all_of_it() {
-    let text = doctor(&[], FLEET);
-    let [headline, reason, ..] = incident(&text, "12 jobs fail")[..] else { panic!("{text}") };
+    let text = doctor_text(1, &[], FLEET_OPERATIONS);
+    let [headline, reason, ..] = incident(text, "12 jobs fail")[..] else { panic!("{text}") };
     assert!(headline.contains("only on the 8 nodes with kernel.version = 6.14.0-1012-aws"), "{headline}");
     assert!(reason.ends_with("error setting rlimit type 7: operation not permitted"), "{reason}");
     assert!(!reason.contains("shim task"), "{reason}");
-    let whole = doctor(&["--json"], FLEET);
+    let whole = Value::from(still_open(all_problems(FLEET_OPERATIONS))).to_string();
     assert!(whole.contains("failed to create shim task") && whole.contains("operation not permitted: unknown"));
 }
 
@@ -60,15 +56,15 @@ fn the_url_of_a_failed_request_is_no_secret() {
 #[test]
 #[ignore = "slow"]
 fn times_in_a_reason_are_in_the_zone_of_the_reader() {
-    let text = doctor(&["--tz", "Asia/Tokyo", "payments/card-api"], VAULT_NIGHT);
+    let text = doctor_text(1, &["--tz", "Asia/Tokyo", "payments/card-api"], VAULT_NIGHT);
     assert!(text.contains("the next attempt is at 20:26:06") && !text.contains("UTC"), "{text}");
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_dead_node_is_not_given_as_its_own_cause() {
-    let text = doctor(&["--all"], "incidents/fleet-100/raft.tar.zst");
-    let lines = incident(&text, "10 nodes went down");
+    let text = doctor_text(1, &["--all"], "incidents/fleet-100/raft.tar.zst");
+    let lines = incident(text, "10 nodes went down");
     assert_eq!(lines.iter().filter(|line| line.contains(" is down")).count(), 10, "{lines:#?}");
     assert!(!lines.iter().any(|line| line.to_lowercase().replace("because", "").contains("cause")), "{lines:#?}");
 }
@@ -81,12 +77,12 @@ fn every_output_has_the_same_headline_counts_and_times() {
     run(&["report", "-o", file.to_str().unwrap(), &path]);
     let html = std::fs::read_to_string(file).unwrap().replace("</strong>", "");
     let markdown = run(&["report", "--format", "markdown", &path]).stdout;
-    let text = doctor(&[], VAULT_NIGHT);
+    let text = doctor_text(1, &[], VAULT_NIGHT);
     let totals = text.lines().last().unwrap();
     let open = totals.split_once(" with ").unwrap().1.split_once(" at ").unwrap().0;
     let ended = totals.rsplit_once(". ").unwrap().1.split_once(';').unwrap().0;
     let extent = markdown.split_once("This report ").unwrap().1.split_once(". ").unwrap().0;
-    let lines = incident(&text, "shop/orders");
+    let lines = incident(text, "shop/orders");
     for words in [open, ended, extent, lines[0], lines[1], "since 11:20:33, entry "] {
         assert!(markdown.contains(words) && html.contains(words), "{words}");
     }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{NIGHT_1, POST_MORTEM, names, problems};
+use super::{NIGHT_1, POST_MORTEM, all_problems, doctor_text, names, open_of, problems};
 use crate::support::commands::{fixture, refused, run, run_to};
 
 /// Version 1 of `pay` crashes until its deployment fails. Entry 55 deploys the repair, and entry 59 ends the outage.
@@ -10,7 +10,7 @@ const REPAIR: &str = "reports/repair-after-failed-deployment/raft.tar.xz";
 
 /// The ID of the only page of these metrics.
 fn page(options: &[&str], evidence: &str) -> String {
-    let metrics = run_to(0, &[&["doctor", "--format", "prometheus"], options, &[&fixture(evidence)]].concat()).stdout;
+    let metrics = doctor_text(0, &[&["--format", "prometheus"], options].concat(), evidence);
     metrics.split_once("page=\"").unwrap().1[..12].to_owned()
 }
 
@@ -44,7 +44,7 @@ fn deploying_the_repair_changes_no_id() {
 
 #[test]
 fn each_id_finds_an_incident_that_has_ended_in_a_log_and_a_ledger() {
-    let (dir, ended) = (tempfile::tempdir().unwrap(), &problems(REPAIR, &["--all"])[0]);
+    let (dir, ended) = (tempfile::tempdir().unwrap(), &all_problems(REPAIR)[0]);
     let page = page(&["--until", "54"], REPAIR);
     for path in [fixture(REPAIR), ledger_of(REPAIR, &dir)] {
         for id in [&page, &page[..5].to_uppercase(), text(&ended["incident"]), text(&ended["id"])] {
@@ -65,7 +65,7 @@ fn a_page_stands_for_the_whole_incident_also_in_a_backup() {
         assert_eq!(listed("why", &page, &path), ["unplaceable cache", "node_down worker-c"]);
         run_to(1, &["doctor", &page, &path]);
     }
-    let cache = &problems(NIGHT_1, &["cache"])[0];
+    let cache = &open_of("cache", all_problems(NIGHT_1))[0];
     assert_eq!(listed("doctor", text(&cache["id"]), &fixture(NIGHT_1)), ["unplaceable cache"]);
 }
 

@@ -4,21 +4,11 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{DEPENDENCIES, NIGHT_1, report, says};
-use crate::support::cases::{self, read_text};
-use crate::support::commands::{fixture, run, run_to};
-
-pub(super) fn list(value: &Value) -> &[Value] {
-    value.as_array().unwrap()
-}
-
-pub(super) fn texts(values: &Value) -> BTreeSet<&str> {
-    list(values).iter().map(|name| name.as_str().unwrap()).collect()
-}
-
-pub(super) fn truth(folder: &str) -> Value {
-    serde_json::from_str(&read_text(&cases::fixture(folder).join("truth.json"))).unwrap()
-}
+use super::{
+    DEPENDENCIES, DRAIN, FLEET_60, NIGHT_1, NIGHT_2, exit_code, list, problems_at, report, report_at, says, still_open,
+    texts, truth,
+};
+use crate::support::commands::{fixture, run_to};
 
 /// The incident whose open problems are those of exactly these objects.
 #[track_caller]
@@ -49,7 +39,7 @@ fn a_hundred_nodes_have_five_incidents() {
 #[test]
 #[ignore = "slow"]
 fn sixty_nodes_have_six() {
-    let (truth, report) = (truth("incidents/fleet-60"), report("incidents/fleet-60/raft.tar.zst", &[]));
+    let (truth, report) = (truth("incidents/fleet-60"), report(FLEET_60, &[]));
     let shared = [
         "class = spot",
         "only on node worker-0023",
@@ -86,18 +76,20 @@ fn unrelated_faults_on_one_node_stay_apart() {
 
 #[test]
 fn an_incident_keeps_its_id_while_problems_join_and_end() {
-    let of_drain = |until: &str| {
-        let report = report("post-mortem/acl.tar.xz", &["--until", until]);
-        list(&report["incidents"]).iter().find(|incident| incident["since"]["index"] == 171).unwrap()["id"].clone()
+    let of_drain = |entry| {
+        let open = still_open(problems_at(DRAIN, entry));
+        let mut incidents = list(&report_at(DRAIN, entry)["incidents"]).iter();
+        let is_open = |incident: &Value| open.iter().any(|problem| problem["incident"] == incident["id"]);
+        incidents.find(|incident| incident["since"]["index"] == 171 && is_open(incident)).unwrap()["id"].clone()
     };
     // The node alone, with three jobs, and one job alone.
-    assert_eq!([of_drain("250"), of_drain("402")], [of_drain("171"), of_drain("171")]);
+    assert_eq!([of_drain(250), of_drain(402)], [of_drain(171), of_drain(171)]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
-    let (log, job) = ("incidents/fleet-60/raft.tar.zst", ["--filter", "job=sitemap"]);
+    let (log, job) = (FLEET_60, ["--filter", "job=sitemap"]);
     let report = report(log, &job);
     says(&report["incidents"][0], "8 jobs cannot start");
     assert_eq!(list(&report["incidents"][0]["problems"]).len(), list(&report["problems"]).len());
@@ -107,12 +99,7 @@ fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
 #[test]
 #[ignore = "slow"]
 fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
-    for log in [
-        NIGHT_1,
-        "incidents/night-2/server.tar.gz",
-        "incidents/night-3/server.tar.gz",
-        "incidents/fleet-60/raft.tar.zst",
-    ] {
+    for log in [NIGHT_1, NIGHT_2, "incidents/night-3/server.tar.gz", FLEET_60] {
         let report = report(log, &["--all"]);
         let mut listed = Vec::from_iter(list(&report["incidents"]).iter().flat_map(|one| texts(&one["problems"])));
         listed.sort_unstable();
@@ -125,14 +112,12 @@ fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
 #[ignore = "slow"]
 fn a_ledger_has_the_incidents_of_its_log() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, ledger) =
-        (fixture("incidents/fleet-60/raft.tar.zst"), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+    let (log, ledger) = (fixture(FLEET_60), dir.path().join("ledger.db").to_str().unwrap().to_owned());
     run_to(0, &["audit", "--db", &ledger, &log]);
-    for until in ["800", "950", "1100", "1268"] {
-        let [of_log, of_ledger] =
-            [&log, &ledger].map(|path| run(&["doctor", "--all", "--json", "--until", until, path]));
-        assert_eq!(of_ledger.code, of_log.code);
-        let [of_log, of_ledger] = [of_log.json(), of_ledger.json()];
-        assert_eq!(of_ledger["incidents"], of_log["incidents"], "at {until}");
+    for entry in [800, 950, 1100, 1268] {
+        let of_log = report_at(FLEET_60, entry);
+        let of_ledger =
+            run_to(exit_code(of_log), &["doctor", "--all", "--json", "--until", &entry.to_string(), &ledger]);
+        assert_eq!(of_ledger.json()["incidents"], of_log["incidents"], "at {entry}");
     }
 }

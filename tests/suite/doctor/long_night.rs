@@ -2,10 +2,8 @@
 
 use serde_json::Value;
 
-use super::{LONG_NIGHT, names, problem, problems, says};
+use super::{EARLY_NIGHT, LONG_NIGHT, all_of, all_problems, names, open_of, problem, problems_at, says, still_open};
 use crate::support::cases::{fixture, read_text};
-
-const EARLY: &str = "incidents/long-night/early.tar.gz";
 
 #[test]
 fn the_log_and_the_backup_show_each_open_incident_and_nothing_else() {
@@ -16,7 +14,7 @@ fn the_log_and_the_backup_show_each_open_incident_and_nothing_else() {
     };
     let labels = Vec::from_iter(truth["incidents"].as_array().unwrap().iter().filter(is_expected));
     for evidence in [LONG_NIGHT, "incidents/long-night/backup.snap"] {
-        let found = problems(evidence, &[]);
+        let found = still_open(all_problems(evidence));
         assert_eq!(found.len(), labels.len(), "{evidence}: {:?}", names(&found));
         for label in &labels {
             let own =
@@ -58,17 +56,17 @@ fn collected_predecessors_make_a_start_uncertain() {
 #[test]
 #[ignore = "slow"]
 fn a_worker_that_exits_with_0_never_has_a_problem() {
-    for log in [EARLY, LONG_NIGHT] {
-        assert_eq!(names(&problems(log, &["--all", "--filter", "job=queue-consumer"])), [""; 0]);
+    for log in [EARLY_NIGHT, LONG_NIGHT] {
+        assert_eq!(names(&all_of("queue-consumer", all_problems(log))), [""; 0]);
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_first_failure_and_its_crash_loop_have_one_id() {
-    let first = problems(EARLY, &["--until", "540", "--filter", "job=ledger-sync"]);
+    let first = open_of("ledger-sync", problems_at(EARLY_NIGHT, 540));
     assert_eq!(names(&first), ["task_failed ledger-sync"]);
-    let all = problems(EARLY, &["--all", "--filter", "job=ledger-sync"]);
+    let all = all_of("ledger-sync", all_problems(EARLY_NIGHT));
     assert_eq!(names(&all), ["crash_loop ledger-sync"]);
     assert_eq!([&all[0]["id"], &all[0]["incident"]], [&first[0]["id"], &first[0]["incident"]]);
 }

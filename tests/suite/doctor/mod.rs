@@ -28,6 +28,7 @@ mod reasoning;
 mod reasons;
 mod recipe;
 mod repairs;
+mod replays;
 mod runs;
 mod scenarios;
 mod settings;
@@ -38,9 +39,12 @@ mod verdicts;
 mod wording;
 mod working;
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
-use crate::support::commands::{check_schema, fixture, run};
+use crate::support::cases::{self, read_text};
+use replays::{all_problems, answer, doctor_text, exit_code, problems, problems_at, report, report_at};
 
 const NIGHT_1: &str = "night-1/server.tar.gz";
 const NIGHT_2: &str = "incidents/night-2/server.tar.gz";
@@ -55,25 +59,57 @@ const SILENT_OUTAGES: &str = "incidents/silent-outages/raft.tar.xz";
 const RENAMED_GROUP: &str = "reports/group-renamed/raft.tar.xz";
 const FIRST_WEEK: &str = "incidents/first-week/raft.tar.xz";
 const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
+const CHECKS_B: &str = "incidents/health-checks/b-after.tar.xz";
+const CLIENT_UPGRADE: &str = "incidents/client-upgrade/raft.tar.zst";
+const DOCKER: &str = "incidents/docker-deploys/later.tar.xz";
+const DRAIN: &str = "post-mortem/acl.tar.xz";
+const EARLY_NIGHT: &str = "incidents/long-night/early.tar.gz";
+const FLEET_60: &str = "incidents/fleet-60/raft.tar.zst";
+const FLEET_OPERATIONS: &str = "incidents/fleet-operations/raft.tar.zst";
+const HARMFUL: &str = "repairs/harmful.tar.xz";
+const SERVING: &str = "incidents/serving/raft.tar.xz";
+const STORE_DAY: &str = "incidents/store-day/raft.tar.xz";
 
-/// The document for complete evidence. The exit code must fit it.
-fn report(evidence: &str, options: &[&str]) -> Value {
-    let ran = run(&[&["doctor", "--format", "json"], options, &[&fixture(evidence)]].concat());
-    let report = ran.json();
-    check_schema("doctor", &report);
-    assert_eq!(report["complete"], true, "{evidence}");
-    let problems = report["problems"].as_array().unwrap();
-    ran.expect_code(problems.iter().any(|p| p["open"] == true && p["severity"] == "error").into());
-    report
+// These are the last entries of the logs whose shared replay runs to the end.
+const CHECKS_B_END: u64 = 1372;
+const HARMFUL_END: u64 = 859;
+const SERVING_END: u64 = 692;
+const STORE_DAY_END: u64 = 2895;
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
 }
 
-fn problems(evidence: &str, options: &[&str]) -> Vec<Value> {
-    report(evidence, options)["problems"].as_array().unwrap().clone()
+fn texts(values: &Value) -> BTreeSet<&str> {
+    list(values).iter().map(|name| name.as_str().unwrap()).collect()
+}
+
+fn truth(folder: &str) -> Value {
+    serde_json::from_str(&read_text(&cases::fixture(folder).join("truth.json"))).unwrap()
+}
+
+fn still_open(mut problems: Vec<Value>) -> Vec<Value> {
+    problems.retain(|problem| problem["open"] == true);
+    problems
+}
+
+/// Keeps the problems of one object, whether they are open or have ended.
+fn all_of(object: &str, mut problems: Vec<Value>) -> Vec<Value> {
+    problems.retain(|problem| problem["object"] == object);
+    problems
+}
+
+/// Keeps the open problems of one object, which must have at least one.
+#[track_caller]
+fn open_of(object: &str, problems: Vec<Value>) -> Vec<Value> {
+    let own = still_open(all_of(object, problems));
+    assert!(!own.is_empty(), "{object} has no open problem");
+    own
 }
 
 /// The only problem of a check and an object, open or ended.
 fn problem(evidence: &str, name: &str) -> Value {
-    let all = problems(evidence, &["--all"]);
+    let all = all_problems(evidence);
     let found = Vec::from_iter(names(&all).into_iter().zip(&all).filter(|(own, _)| own == name));
     assert_eq!(found.len(), 1, "{name} in {:?}", names(&all));
     found[0].1.clone()

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{NIGHT_1, NIGHT_2, problems};
+use super::{NIGHT_1, NIGHT_2, all_problems, problems, still_open};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
 
@@ -75,7 +75,7 @@ fn assert_only_incidents_are_open(truth: &Truth, problems: &[Value], is_open: &s
 
 #[test]
 fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
-    let (truth, problems) = (without_registrations(truth("night-1"), NIGHT_1), problems(NIGHT_1, &["--all"]));
+    let (truth, problems) = (without_registrations(truth("night-1"), NIGHT_1), all_problems(NIGHT_1));
     assert_eq!(truth.incidents.iter().filter(|incident| incident["open_at_end"] == true).count(), 13);
     assert_eq!(unmatched(&truth, &problems), [""; 0]);
     // The labels have only the garbage collection of this batch job. It failed, and was never run again.
@@ -87,7 +87,7 @@ fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
 #[test]
 #[ignore = "slow"]
 fn so_has_the_second_and_all_of_them_end() {
-    let (truth, found) = (without_registrations(truth("incidents/night-2"), NIGHT_2), problems(NIGHT_2, &["--all"]));
+    let (truth, found) = (without_registrations(truth("incidents/night-2"), NIGHT_2), all_problems(NIGHT_2));
     assert_eq!(unmatched(&truth, &found), ["storefront", "resize"]);
     let of = |check: &str| found.iter().find(|problem| problem["check"] == check).unwrap();
     // The entries of storefront's flood carry no token.
@@ -105,7 +105,7 @@ fn a_backup_or_a_compacted_log_shows_every_open_incident_and_no_wrong_sender() {
         ("incidents/night-2/backup.snap", "open_at_backup"),
         ("incidents/night-3/server.tar.gz", "open_at_end"),
     ] {
-        let (truth, problems) = (truth(evidence.rsplit_once('/').unwrap().0), problems(evidence, &[]));
+        let (truth, problems) = (truth(evidence.rsplit_once('/').unwrap().0), still_open(all_problems(evidence)));
         assert_only_incidents_are_open(&truth, &problems, is_open);
         for incident in truth.incidents.iter().filter(|incident| incident[is_open] == true) {
             // The exit code went with the allocations.
@@ -122,7 +122,8 @@ fn a_backup_or_a_compacted_log_shows_every_open_incident_and_no_wrong_sender() {
 #[test]
 fn entries_before_the_oldest_snapshot_give_starts_and_senders() {
     let evidence = "incidents/night-3/server.tar.gz";
-    let unmatched = unmatched(&without_registrations(truth("incidents/night-3"), evidence), &problems(evidence, &[]));
+    let unmatched =
+        unmatched(&without_registrations(truth("incidents/night-3"), evidence), &still_open(all_problems(evidence)));
     let older_than_the_log = ["auth", "oneshot", "pinned", "n5"];
     let without_a_token = ["tagged", "app", "roll"];
     // The label of www has the failure of the task, one entry before that of the deployment.

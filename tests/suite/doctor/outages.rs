@@ -1,10 +1,11 @@
 //! One outage is one problem, from the first lost task to the recovery.
 
-use super::*;
+use serde_json::Value;
 
-fn of_job(evidence: &str, job: &str, options: &[&str]) -> Vec<Value> {
-    problems(evidence, &[&["--all", job], options].concat())
-}
+use super::{
+    FLEET_60, NIGHT_1, NIGHT_2, VAULT_NIGHT, VERDICTS, all_of, all_problems, names, problem, problems, problems_at,
+    says,
+};
 
 fn stages(problem: &Value) -> Vec<&str> {
     problem["stages"].as_array().unwrap().iter().map(|stage| stage["check"].as_str().unwrap()).collect()
@@ -12,11 +13,11 @@ fn stages(problem: &Value) -> Vec<&str> {
 
 #[test]
 fn the_id_and_the_start_outlast_every_symptom_and_the_repair() {
-    let [ended] = &of_job(VERDICTS, "morph", &[])[..] else { panic!("morph has had one outage") };
+    let [ended] = &all_of("morph", all_problems(VERDICTS))[..] else { panic!("morph has had one outage") };
     assert_eq!([&ended["since"]["index"], &ended["until"]["index"]], [121, 293]);
     assert!(stages(ended).starts_with(&["task_failed", "crash_loop"]) && stages(ended).contains(&"unplaceable"));
-    for entry in ["125", "180", "230", "290"] {
-        let [open] = &of_job(VERDICTS, "morph", &["--until", entry])[..] else { panic!("at {entry}") };
+    for entry in [125, 180, 230, 290] {
+        let [open] = &all_of("morph", problems_at(VERDICTS, entry))[..] else { panic!("at {entry}") };
         assert_eq!([&open["id"], &open["since"]], [&ended["id"], &ended["since"]], "at {entry}");
         assert_eq!(open["open"], true, "at {entry}");
     }
@@ -25,7 +26,7 @@ fn the_id_and_the_start_outlast_every_symptom_and_the_repair() {
 #[test]
 #[ignore = "slow"]
 fn an_outage_begins_with_the_kill_of_the_running_task() {
-    let all = problems(VAULT_NIGHT, &["--all"]);
+    let all = all_problems(VAULT_NIGHT);
     for (job, since, minutes) in [("card-api", 894, 6), ("checkout", 926, 6), ("geo", 1344, 3)] {
         let [own] = Vec::from_iter(all.iter().filter(|problem| problem["object"] == job))[..] else { panic!("{job}") };
         assert_eq!([&own["since"]["index"], &own["shortfall"]["working"]], [since, 0], "{job}");
@@ -38,18 +39,18 @@ fn an_outage_begins_with_the_kill_of_the_running_task() {
 
 #[test]
 fn a_deployment_that_fails_in_an_outage_and_its_rollback_are_stages() {
-    let [ended] = &of_job(VERDICTS, "reverted", &[])[..] else { panic!("reverted has had one outage") };
+    let [ended] = &all_of("reverted", all_problems(VERDICTS))[..] else { panic!("reverted has had one outage") };
     assert!(stages(ended).contains(&"deployment_reverted"), "{ended}");
     assert_eq!([&ended["since"]["index"], &ended["until"]["index"]], [115, 195]);
     // The task runs again, and the rollback waits for its health check.
-    assert_eq!(of_job(VERDICTS, "reverted", &["--until", "215"]).len(), 1);
-    assert_eq!(names(&of_job(NIGHT_1, "checkout", &[])), ["deployment_failed checkout"]);
+    assert_eq!(all_of("reverted", problems_at(VERDICTS, 215)).len(), 1);
+    assert_eq!(names(&all_of("checkout", all_problems(NIGHT_1))), ["deployment_failed checkout"]);
 }
 
 #[test]
 fn the_restarts_of_a_crash_loop_are_no_second_problem() {
     for job in ["auth", "feed"] {
-        assert_eq!(names(&of_job("incidents/night-3/server.tar.gz", job, &[])), [format!("crash_loop {job}")]);
+        assert_eq!(names(&all_of(job, all_problems("incidents/night-3/server.tar.gz"))), [format!("crash_loop {job}")]);
     }
 }
 
@@ -65,7 +66,7 @@ fn a_deployment_that_failed_on_checks_is_an_error_while_nothing_is_known_to_work
 #[ignore = "slow"]
 fn a_dead_node_is_a_warning_and_the_job_that_fits_nowhere_else_is_an_error() {
     let severities = |evidence, node| {
-        let all = problems(evidence, &["--all"]);
+        let all = all_problems(evidence);
         let own = all.iter().filter(|problem| problem["check"] == "node_down" && problem["object"] == node);
         Vec::from_iter(own.map(|problem| problem["severity"].clone()))
     };
@@ -73,7 +74,7 @@ fn a_dead_node_is_a_warning_and_the_job_that_fits_nowhere_else_is_an_error() {
     assert_eq!(severities(NIGHT_2, "cedar"), ["warning"]);
     assert_eq!(problem(NIGHT_2, "unplaceable redis")["severity"], "error");
     assert_eq!(severities(VERDICTS, "b"), ["warning"], "it was half of its pool");
-    assert_eq!(severities("incidents/fleet-60/raft.tar.zst", "worker-0002"), ["warning"], "others failed with it");
+    assert_eq!(severities(FLEET_60, "worker-0002"), ["warning"], "others failed with it");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{problem, problems, says};
+use super::{CLIENT_UPGRADE, all_problems, open_of, problem, problems, says};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
 
@@ -17,7 +17,7 @@ fn text(options: &[&str], evidence: &str) -> String {
 }
 
 fn open_error(evidence: &str, job: &str) -> Value {
-    problems(evidence, &["-v", job]).into_iter().find(|problem| problem["severity"] == "error").expect(job)
+    open_of(job, problems(evidence, &["-v"])).into_iter().find(|problem| problem["severity"] == "error").expect(job)
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
     let answers: Value = serde_json::from_str(&answers).unwrap();
     let entry = |act: &Value| &answers["acts"][act.as_str().unwrap()]["index"];
     for file in ["raft.tar.xz", "backup.snap", "after-gc.snap"] {
-        let all = problems(&format!("incidents/innocent-acts/{file}"), &["--all"]);
+        let all = all_problems(&format!("incidents/innocent-acts/{file}"));
         for (job, answer) in answers["jobs"].as_object().unwrap() {
             let own = all.iter().filter(|problem| problem["object"] == *job);
             let causes = Vec::from_iter(
@@ -99,7 +99,7 @@ fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
         (LATE_ARRIVAL, ["thumbnailer", "pdf-render", "ocr"]),
         ("incidents/late-arrival/early.snap", ["otp-api", "sms-sender", "reminder"]),
     ] {
-        let mut own = problems(evidence, &["--all"]);
+        let mut own = all_problems(evidence);
         own.retain(|problem| problem["severity"] == "error" && jobs.iter().any(|job| problem["object"] == *job));
         assert_eq!(own.len(), 3, "{own:?}");
         assert_eq!(BTreeSet::from_iter(own.iter().map(|problem| problem["incident"].as_str())).len(), 1, "{evidence}");
@@ -119,10 +119,10 @@ fn compacted_evidence_says_what_it_does_know() {
 #[test]
 #[ignore = "slow"]
 fn the_table_of_a_ledger_has_the_causes_that_doctor_prints() {
-    for evidence in [INNOCENT_ACTS, "incidents/client-upgrade/raft.tar.zst"] {
+    for evidence in [INNOCENT_ACTS, CLIENT_UPGRADE] {
         let folder = tempfile::tempdir().unwrap();
         let ledger = folder.path().join("ledger.db");
-        let all = problems(evidence, &["--all"]);
+        let all = all_problems(evidence);
         let printed = BTreeSet::from_iter(
             all.iter().map(|one| json!([one["id"], one["cause"]["index"], one["cause"]["basis"]]).to_string()),
         );

@@ -1,9 +1,9 @@
 //! `doctor` tells at least what Nomad's own status commands would, and its repairs come in an order that works.
 
-use super::CHECKS_A;
-use crate::support::commands::{fixture, run};
+use serde_json::Value;
 
-const CHECKS_B: &str = "incidents/health-checks/b-after.tar.xz";
+use super::{CHECKS_A, CHECKS_B, open_of, problems_at, says};
+use crate::support::commands::{fixture, run};
 
 /// Asserts that the answer has each of the `parts`, and returns it.
 #[track_caller]
@@ -91,8 +91,14 @@ fn a_repair_waits_for_the_registry_and_a_job_that_was_given_up_gets_one_afterwar
     let during = tells("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
     assert!(!during.contains("Repair:"), "{during}");
     // These reverts keep the image, which the nodes already have.
-    tells("doctor --until 675 api", CHECKS_B, &["Repair: nomad job revert -namespace=prod api 0"]);
-    tells("doctor --until 675 cleanup", CHECKS_B, &["Repair: nomad job revert -namespace=prod cleanup 0"]);
-    assert!(!tells("doctor --until 675 media", CHECKS_B, &["failed to find plugin"]).contains("job revert"));
-    tells("doctor --until 1321 accounts", CHECKS_B, &["Repair: nomad job scale -detach -namespace=prod accounts"]);
+    for job in ["api", "cleanup"] {
+        let problem = open_of(job, problems_at(CHECKS_B, 675)).remove(0);
+        assert_eq!(problem["repair"]["command"], format!("nomad job revert -namespace=prod {job} 0"));
+    }
+    let media = Value::from(open_of("media", problems_at(CHECKS_B, 675)));
+    says(&media[0], "failed to find plugin");
+    assert!(!media.to_string().contains("job revert"), "{media}");
+    let later = open_of("accounts", problems_at(CHECKS_B, 1321)).remove(0);
+    let command = later["repair"]["command"].as_str().unwrap();
+    assert!(command.starts_with("nomad job scale -detach -namespace=prod accounts"), "{command}");
 }

@@ -3,29 +3,21 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{LONG_NIGHT, NIGHT_1, NIGHT_2, VAULT_NIGHT, problems};
+use super::{
+    DOCKER, DRAIN, FLEET_OPERATIONS, HARMFUL, HARMFUL_END, LONG_NIGHT, NIGHT_1, NIGHT_2, VAULT_NIGHT, all_problems,
+    open_of, problems, problems_at, still_open,
+};
 use crate::support::commands::{fixture, run};
 
-const DRAIN: &str = "post-mortem/acl.tar.xz";
-const HARMFUL: &str = "repairs/harmful.tar.xz";
 const RETRIED: &str = "repairs/retried.tar.xz";
 const CLOCKS: &str = "repairs/client-clock.tar.xz";
-const DOCKER: &str = "incidents/docker-deploys/later.tar.xz";
-
-#[track_caller]
-fn open_problems(evidence: &str, object: &str, options: &[&str]) -> Vec<Value> {
-    let mut own = problems(evidence, options);
-    own.retain(|problem| problem["object"] == object);
-    assert!(!own.is_empty(), "{object} has no problem");
-    own
-}
 
 /// Returns the different repairs of an object that has an open problem.
 #[track_caller]
-fn repairs(evidence: &str, object: &str, options: &[&str]) -> Vec<String> {
-    let own = open_problems(evidence, object, options);
+fn repairs(object: &str, problems: Vec<Value>) -> Vec<String> {
+    let own = open_of(object, problems);
     let commands = own.iter().filter_map(|problem| Some(problem["repair"]["command"].as_str()?.to_owned()));
     BTreeSet::from_iter(commands).into_iter().collect()
 }
@@ -33,10 +25,10 @@ fn repairs(evidence: &str, object: &str, options: &[&str]) -> Vec<String> {
 #[test]
 #[ignore = "slow"]
 fn a_bad_version_is_reverted_to_the_last_one_that_worked() {
-    assert_eq!(repairs(NIGHT_1, "checkout", &[]), ["nomad job revert -namespace=prod checkout 0"]);
+    assert_eq!(repairs("checkout", all_problems(NIGHT_1)), ["nomad job revert -namespace=prod checkout 0"]);
     // Version 3 is itself a revert, to a version that no longer works.
-    assert_eq!(repairs(VAULT_NIGHT, "refunds", &[]), ["nomad job revert -namespace=payments refunds 2"]);
-    assert_eq!(repairs(VAULT_NIGHT, "import-csv", &[]), ["nomad job revert -namespace=data import-csv 0"]);
+    assert_eq!(repairs("refunds", all_problems(VAULT_NIGHT)), ["nomad job revert -namespace=payments refunds 2"]);
+    assert_eq!(repairs("import-csv", all_problems(VAULT_NIGHT)), ["nomad job revert -namespace=data import-csv 0"]);
 }
 
 #[test]
@@ -57,7 +49,7 @@ fn no_repair_is_printed_without_evidence() {
         ("reports/drain-during-crash-loop/raft.tar.gz", "pay", "the old version would find no node"),
         ("reports/plans-rejected/raft.tar.gz", "encoder", "the leader found its node to be faulty"),
     ] {
-        assert_eq!(repairs(evidence, job, &[]), [""; 0], "{job}: {reason}");
+        assert_eq!(repairs(job, all_problems(evidence)), [""; 0], "{job}: {reason}");
     }
 }
 
@@ -65,11 +57,14 @@ fn no_repair_is_printed_without_evidence() {
 #[ignore = "slow"]
 fn the_repair_follows_the_state() {
     let eligible = ["nomad node eligibility -enable 2ec0a0f8"];
-    assert_eq!(repairs(DRAIN, "orders-db", &["--until", "190"]), [""; 0], "the node is still draining");
-    assert_eq!(repairs(DRAIN, "orders-db", &["--until", "265"]), eligible);
-    assert_eq!(repairs(DRAIN, "cart", &["--until", "265"]), [""; 0], "the database is still down");
-    assert_eq!(repairs(DRAIN, "cart", &[]), ["nomad job restart -reschedule -on-error=fail -namespace=shop cart"]);
-    let all = problems(DRAIN, &["--all"]);
+    assert_eq!(repairs("orders-db", problems_at(DRAIN, 190)), [""; 0], "the node is still draining");
+    assert_eq!(repairs("orders-db", problems_at(DRAIN, 265)), eligible);
+    assert_eq!(repairs("cart", problems_at(DRAIN, 265)), [""; 0], "the database is still down");
+    assert_eq!(
+        repairs("cart", all_problems(DRAIN)),
+        ["nomad job restart -reschedule -on-error=fail -namespace=shop cart"]
+    );
+    let all = all_problems(DRAIN);
     assert!(all.iter().all(|problem| problem["open"] == true || problem.get("repair").is_none()));
 }
 
@@ -89,10 +84,17 @@ fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
         let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
         run(&["audit", "--db", &ledger, &log]);
         let mut answers = Vec::<Value>::new();
-        for entry in entries.map(|entry| entry.to_string()) {
+        for entry in entries {
+            let until = entry.to_string();
             let jq = "[.problems[] | [.object, .repair, .hints]]";
-            let [kept, expected] =
-                [&ledger, &log].map(|path| run(&["doctor", "--until", &entry, "--jq", jq, path]).json());
+            let kept = run(&["doctor", "--until", &until, "--jq", jq, &ledger]).json();
+            // The second night has a wrong count, which a shared replay does not find.
+            let open = if evidence == NIGHT_2 {
+                problems(evidence, &["--until", &until])
+            } else {
+                still_open(problems_at(evidence, entry))
+            };
+            let expected = Value::from_iter(open.iter().map(|one| json!([one["object"], one["repair"], one["hints"]])));
             assert_eq!(kept, expected, "{evidence} at {entry}");
             answers.push(expected);
         }
@@ -103,8 +105,8 @@ fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
 #[test]
 #[ignore = "slow"]
 fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
-    assert_eq!(repairs(HARMFUL, "api", &["--until", "274"]), [""; 0]);
-    let repair = &open_problems(HARMFUL, "feed", &["--until", "274"])[0]["repair"];
+    assert_eq!(repairs("api", problems_at(HARMFUL, 274)), [""; 0]);
+    let repair = &open_of("feed", problems_at(HARMFUL, 274))[0]["repair"];
     let command = "nomad job inspect -version=0 -region=eu feed | \
                    nomad job run -json -preserve-counts -check-index=165 -region=eu -";
     let note = "It keeps the current counts, and undoes what has changed since version 0: config args changed.";
@@ -118,32 +120,32 @@ fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
 #[test]
 #[ignore = "slow"]
 fn a_version_that_crashes_is_reverted_and_not_rolled_out() {
-    for (job, entry) in [("checkout", "274"), ("search", "274"), ("basket", "274"), ("basket", "399")] {
-        assert_eq!(repairs(HARMFUL, job, &["--until", entry]), [format!("nomad job revert -region=eu {job} 0")]);
+    for (job, entry) in [("checkout", 274), ("search", 274), ("basket", 274), ("basket", 399)] {
+        assert_eq!(repairs(job, problems_at(HARMFUL, entry)), [format!("nomad job revert -region=eu {job} 0")]);
     }
     for job in ["checkout", "search", "basket"] {
-        assert_eq!(repairs(HARMFUL, job, &["--until", "174"]), [""; 0], "{job} is healthy, and about to crash");
+        assert_eq!(repairs(job, problems_at(HARMFUL, 174)), [""; 0], "{job} is healthy, and about to crash");
     }
     let promotion = "nomad deployment promote -namespace=shop 80e059d1";
-    assert_eq!(repairs(DOCKER, "storefront", &["--until", "1067"]), [promotion]);
+    assert_eq!(repairs("storefront", problems_at(DOCKER, 1067)), [promotion]);
 }
 
 #[test]
 fn a_revert_outlasts_a_collected_deployment_and_dropped_versions() {
     for job in ["ledger", "many"] {
-        assert_eq!(repairs(HARMFUL, job, &["--until", "555"]), [format!("nomad job revert -region=eu {job} 0")]);
+        assert_eq!(repairs(job, problems_at(HARMFUL, 555)), [format!("nomad job revert -region=eu {job} 0")]);
     }
 }
 
 #[test]
 fn a_refused_login_is_reverted_if_the_version_changed_the_registry() {
-    assert_eq!(repairs(DOCKER, "billing", &["--until", "1067"]), ["nomad job revert -namespace=shop billing 0"]);
+    assert_eq!(repairs("billing", problems_at(DOCKER, 1067)), ["nomad job revert -namespace=shop billing 0"]);
 }
 
 #[test]
 fn a_wrong_clock_changes_neither_the_repair_nor_the_next_attempt() {
     for job in ["mail-default", "mail-ahead", "mail-behind"] {
-        let problem = &open_problems(CLOCKS, job, &[])[0];
+        let problem = &open_of(job, all_problems(CLOCKS))[0];
         assert_eq!(problem["repair"]["kind"], "replace_allocation", "{job}");
         let [failed, due] = [&problem["since"]["time"], &problem["next_attempt"]]
             .map(|time| time.as_str().unwrap().parse::<jiff::Timestamp>().unwrap());
@@ -154,10 +156,10 @@ fn a_wrong_clock_changes_neither_the_repair_nor_the_next_attempt() {
 #[test]
 #[ignore = "slow"]
 fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
-    let note = &open_problems("servers/disasters/one-server-old.tar.xz", "api", &[])[0]["repair"]["note"];
+    let note = &open_of("api", all_problems("servers/disasters/one-server-old.tar.xz"))[0]["repair"]["note"];
     assert!(note.as_str().unwrap().contains("\"disk swap TCK-9\""), "{note}");
-    assert_eq!(repairs("servers/disasters/one-server-old.tar.xz", "oak", &[]), [""; 0]);
-    let in_wave = problems("incidents/fleet-operations/raft.tar.zst", &["--until", "4500"]);
+    assert_eq!(repairs("oak", all_problems("servers/disasters/one-server-old.tar.xz")), [""; 0]);
+    let in_wave = still_open(problems_at(FLEET_OPERATIONS, 4500));
     assert!(in_wave.iter().any(|problem| problem["cause"]["operation"]["kind"] == "drains"));
     assert!(in_wave.iter().all(|problem| problem["repair"]["kind"] != "make_eligible"));
 }
@@ -166,8 +168,8 @@ fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
 #[ignore = "slow"]
 fn no_attempt_is_promised_after_a_deployment_fails() {
     for (problems, words) in [
-        (open_problems(LONG_NIGHT, "assets", &[]), "progress deadline comes before its next attempt"),
-        (open_problems(DOCKER, "web", &["--until", "1067"]), "does not try again by itself"),
+        (open_of("assets", all_problems(LONG_NIGHT)), "progress deadline comes before its next attempt"),
+        (open_of("web", problems_at(DOCKER, 1067)), "does not try again by itself"),
     ] {
         assert_eq!(problems[0]["next_attempt"], Value::Null);
         assert!(problems[0]["hints"][0].as_str().unwrap().contains(words), "{}", problems[0]);
@@ -176,24 +178,24 @@ fn no_attempt_is_promised_after_a_deployment_fails() {
 
 #[test]
 fn a_delayed_attempt_counts_again_once_its_failed_deployment_is_collected() {
-    let failed = &open_problems(RETRIED, "cart", &["--until", "33"])[0];
+    let failed = &open_of("cart", problems(RETRIED, &["--until", "33"]))[0];
     assert!(failed["next_attempt"].is_null() && failed["hints"].to_string().contains("has given up"), "{failed}");
     // Nomad makes this attempt in entry 39.
-    let collected = &open_problems(RETRIED, "cart", &["--until", "37"])[0];
+    let collected = &open_of("cart", problems(RETRIED, &["--until", "37"]))[0];
     assert!(collected["next_attempt"].as_str().unwrap().contains("T00:25:3"), "{collected}");
     assert!(collected["hints"][0].is_null(), "{collected}");
 }
 
 #[test]
 fn a_hint_says_if_nomad_has_given_up_only_some_allocations() {
-    let shop = &open_problems(RETRIED, "shop", &[])[0];
+    let shop = &open_of("shop", all_problems(RETRIED))[0];
     assert!(shop["next_attempt"].is_string(), "{shop}");
     assert!(shop["hints"].to_string().contains("does not reschedule some allocations of shop"), "{shop}");
 }
 
 #[test]
 fn a_restart_delay_is_still_known_after_the_allocation_is_called_unhealthy() {
-    let seed = &open_problems(HARMFUL, "seed", &[])[0];
+    let seed = &open_of("seed", problems_at(HARMFUL, HARMFUL_END))[0];
     assert!(seed["next_attempt"].as_str().unwrap().contains("T11:43:46"), "{seed}");
 }
 
@@ -222,7 +224,7 @@ fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
         let mut query = conn.prepare(sql).unwrap();
         Vec::<String>::from_iter(query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap))
     };
-    assert_eq!(advised(&ledger, "274"), serde_json::json!([]));
+    assert_eq!(advised(&ledger, "274"), json!([]));
     assert!(stored().contains(&"nomad job revert api 0".to_owned()));
 
     run(&["audit", "--last-index", "280", "--db", &ledger, &fixture(HARMFUL)]);
@@ -235,7 +237,7 @@ fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
 #[ignore = "slow"]
 fn a_version_that_fits_nowhere_is_reverted_although_it_was_paused_or_scaled() {
     for (evidence, job) in [("repairs/paused.tar.xz", "notify-sync"), ("repairs/judged.tar.xz", "audit-api")] {
-        for problem in open_problems(evidence, job, &[]) {
+        for problem in open_of(job, all_problems(evidence)) {
             assert_eq!(problem["repair"]["kind"], "revert", "{problem}");
         }
     }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{problem, problems, says};
+use super::{all_problems, problem, problems, says};
 use crate::support::commands::{fixture, run};
 
 const SLOW_STARTS: &str = "settings/slow-starts.tar.xz";
@@ -41,7 +41,7 @@ const RULES: &[(&str, &str)] = &[
 #[test]
 fn each_job_gets_the_rule_that_it_was_written_for() {
     for version in ["1.7.7", "1.11.3"] {
-        let all = problems(&format!("settings/rules-{version}.tar.xz"), &["--all"]);
+        let all = all_problems(&format!("settings/rules-{version}.tar.xz"));
         for (object, rule) in RULES {
             let own = all.iter().filter(|problem| problem["object"] == *object);
             let rules = Vec::from_iter(own.filter_map(|problem| problem["setting"]["rule"].as_str()));

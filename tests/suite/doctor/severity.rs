@@ -1,17 +1,21 @@
 //! An ordinary day has no error, and every outage is listed.
 
-use super::*;
+use serde_json::Value;
 
-const HARMFUL: &str = "repairs/harmful.tar.xz";
+use super::{
+    HARMFUL, ORDINARY_DAY, RENAMED_GROUP, SILENT_OUTAGES, all_of, all_problems, names, open_of, problem, problems,
+    problems_at, report, says, still_open,
+};
+use crate::support::commands::fixture;
 
-fn severities(evidence: &str, options: &[&str]) -> Vec<Value> {
-    problems(evidence, options).iter().map(|problem| problem["severity"].clone()).collect()
+fn severities(problems: &[Value]) -> Vec<Value> {
+    problems.iter().map(|problem| problem["severity"].clone()).collect()
 }
 
 #[test]
 #[ignore = "slow"]
 fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
-    let all = problems(ORDINARY_DAY, &["--all"]);
+    let all = all_problems(ORDINARY_DAY);
     let errors = Vec::from_iter(all.iter().filter(|problem| problem["severity"] == "error").cloned());
     assert!(errors.iter().all(|error| error["never_worked"] == true), "{:?}", names(&errors));
     assert_eq!(errors.iter().filter(|error| error["open"] == true).count(), 4);
@@ -21,8 +25,7 @@ fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
 #[test]
 #[ignore = "slow"]
 fn each_replacement_of_a_single_allocation_is_listed() {
-    let mut outages = problems(ORDINARY_DAY, &["--all", "bi-server"]);
-    outages.retain(|problem| problem["object"] == "bi-server");
+    let outages = all_of("bi-server", all_problems(ORDINARY_DAY));
     let [lost, updated, drained] = &outages[..] else { panic!("{:?}", names(&outages)) };
     says(lost, "lost 1 allocation");
     says(updated, "interrupted by an update");
@@ -40,14 +43,14 @@ fn a_renamed_group_is_an_error_with_its_cause_and_no_revert() {
 
 #[test]
 fn two_crashes_minutes_apart_are_a_warning() {
-    assert_eq!(severities(HARMFUL, &["--until=850", "twice"]), ["warning"]);
+    assert_eq!(severities(&open_of("twice", problems_at(HARMFUL, 850))), ["warning"]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn the_long_prestart_task_of_a_batch_job_is_its_work() {
     for job in ["nightly", "export"] {
-        assert_eq!(names(&problems(HARMFUL, &["--until=473", job])), [""; 0]);
+        assert_eq!(names(&still_open(all_of(job, problems_at(HARMFUL, 473)))), [""; 0]);
     }
 }
 
@@ -64,7 +67,7 @@ fn a_backup_shows_a_failed_deployment_after_its_collection() {
 #[test]
 fn a_group_that_no_node_can_ever_take_does_not_wait_for_nodes() {
     for job in ["alpha", "export"] {
-        assert_eq!(severities("incidents/unchecked-proofs/raft.tar.xz", &[job]), ["error"]);
+        assert_eq!(severities(&open_of(job, all_problems("incidents/unchecked-proofs/raft.tar.xz"))), ["error"]);
     }
 }
 
@@ -92,13 +95,13 @@ fn tasks_that_end_together_are_one_incident_of_their_node() {
 
 #[test]
 fn a_rare_success_does_not_end_the_error_of_runs_that_mostly_fail() {
-    assert_eq!(severities(SILENT_OUTAGES, &["build"]), ["error"]);
+    assert_eq!(severities(&open_of("build", all_problems(SILENT_OUTAGES))), ["error"]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn exits_with_0_that_use_up_one_allocation_after_another_are_an_error() {
-    assert_eq!(severities("reports/clean-exits/raft.tar.xz", &["quota-indexer"]), ["error"]);
+    assert_eq!(severities(&open_of("quota-indexer", all_problems("reports/clean-exits/raft.tar.xz"))), ["error"]);
 }
 
 #[test]
@@ -107,7 +110,7 @@ fn a_long_day_has_errors_for_its_faults_alone_and_lists_every_outage() {
     const LOG: &str = "incidents/long-day/raft.tar.xz";
     let answers: Value =
         serde_json::from_slice(&std::fs::read(fixture("incidents/long-day/answers.json")).unwrap()).unwrap();
-    let all = problems(LOG, &["--all"]);
+    let all = all_problems(LOG);
     let is_about = |problem: &Value, answer: &Value| {
         answer["object"].as_str().unwrap().rsplit('/').next() == problem["object"].as_str()
     };
@@ -127,5 +130,5 @@ fn a_long_day_has_errors_for_its_faults_alone_and_lists_every_outage() {
         };
         assert!(all.iter().any(|problem| is_about(problem, outage) && covers(problem)), "{outage}");
     }
-    assert_eq!(severities(LOG, &["--until=02:01:00", "backup"]), ["error"]);
+    assert_eq!(severities(&problems(LOG, &["--until=02:01:00", "backup"])), ["error"]);
 }

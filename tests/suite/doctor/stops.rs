@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::problems;
+use super::all_problems;
 use crate::support::commands::{fixture, run};
 
 const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
@@ -27,7 +27,7 @@ fn only_working_services_count_and_only_a_start_ends_the_warning() {
         ["scaled", "late-script", null],
         ["stopped", "late-script", null],
     ]);
-    assert_eq!(warnings(&problems(BULK_STOPS, &["--all"])), expected);
+    assert_eq!(warnings(&all_problems(BULK_STOPS)), expected);
 
     let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").display().to_string();
@@ -39,7 +39,7 @@ fn only_working_services_count_and_only_a_start_ends_the_warning() {
 
 #[test]
 fn a_burst_is_one_incident_and_routine_stops_are_none() {
-    let all = problems("mass-stop/raft.tar.zst", &["--all"]);
+    let all = all_problems("mass-stop/raft.tar.zst");
     let jobs = ["archive", "comments", "exports", "gateway", "maps", "orders", "uploads", "webhooks"];
     assert_eq!(warnings(&all), json!(jobs.map(|job| json!([job, "cleanup-script", null]))));
     let stops = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "stopped_in_bulk"));

@@ -1,6 +1,6 @@
 //! `doctor NAME` always answers.
 
-use super::{DEPENDENCIES, LONG_NIGHT, report};
+use super::{DEPENDENCIES, DRAIN, LONG_NIGHT, report};
 use crate::support::commands::{fixture, run, run_to};
 
 fn first_line(name: &str, options: &[&str], path: &str) -> String {
@@ -9,7 +9,7 @@ fn first_line(name: &str, options: &[&str], path: &str) -> String {
 
 #[test]
 fn a_job_a_node_or_a_volume_without_a_problem() {
-    let log = fixture("post-mortem/acl.tar.xz");
+    let log = fixture(DRAIN);
     let recovered = "shop/orders-db has been healthy since 2026-12-25 18:20:47 UTC, entry 281: 1 of 1 running.";
     assert_eq!(first_line("orders-db", &[], &log), recovered);
     assert_eq!(first_line("orders-db", &["--until", "21"], &log), "shop/orders-db is being deployed: 0 of 1 running.");
@@ -42,7 +42,7 @@ fn a_volume_or_a_plugin_with_a_problem() {
 fn a_ledger_answers_too() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
-    run_to(0, &["audit", "--db", &ledger, &fixture("post-mortem/acl.tar.xz")]);
+    run_to(0, &["audit", "--db", &ledger, &fixture(DRAIN)]);
     assert_eq!(
         first_line("orders-db", &[], &ledger),
         "shop/orders-db has been healthy since 2026-12-25 18:20:47 UTC, entry 281: 1 of 1 running."
@@ -51,9 +51,7 @@ fn a_ledger_answers_too() {
 
 #[test]
 fn a_filter_or_damage_that_can_hide_a_problem_gives_no_all_clear() {
-    assert!(
-        !run(&["doctor", "cart", "--by", "gitlab-ci", &fixture("post-mortem/acl.tar.xz")]).stdout.contains("healthy")
-    );
+    assert!(!run(&["doctor", "cart", "--by", "gitlab-ci", &fixture(DRAIN)]).stdout.contains("healthy"));
     assert!(!run(&["doctor", "orders-db", &fixture("post-mortem/torn.tar.xz")]).stdout.contains("healthy"));
 }
 

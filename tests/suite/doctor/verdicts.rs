@@ -1,7 +1,9 @@
 //! An all-clear needs evidence, and covers only what was examined.
 
-use super::*;
-use crate::support::commands::run_to;
+use serde_json::Value;
+
+use super::{LONG_NIGHT, VERDICTS, problem, problems, report, says};
+use crate::support::commands::{fixture, run_to};
 
 #[track_caller]
 fn assert_verdict(evidence: &str, options: &[&str], condition: &str, words: &str) {

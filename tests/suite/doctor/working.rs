@@ -2,28 +2,31 @@
 
 use std::collections::BTreeSet;
 
+use raftscope::replay::Purpose;
+use serde_json::Value;
 use tempfile::TempDir;
 
-use super::*;
+use super::{
+    CHECKS_A, CHECKS_B, CHECKS_B_END, SERVING, SERVING_END, STORE_DAY, STORE_DAY_END, all_of, all_problems, names,
+    open_of, problems, problems_at, report, says,
+};
 use crate::metrics::Metrics;
 use crate::report::markdown::markdown;
-use crate::support::commands::run_to;
+use crate::support::commands::{fixture, run, run_to};
+use crate::support::recordings;
 use crate::support::sampled_shares::review_cells;
 
-const CHECKS_B: &str = "incidents/health-checks/b-after.tar.xz";
-const SERVING: &str = "incidents/serving/raft.tar.xz";
-const STORE_DAY: &str = "incidents/store-day/raft.tar.xz";
 const GROUP_DOWN: &str = "reports/group-down/raft.tar.xz";
 
-fn outages(evidence: &str, job: &str, options: &[&str]) -> Vec<Value> {
-    let mut all = problems(evidence, &[&["--all", job], options].concat());
+fn outages(job: &str, problems: Vec<Value>) -> Vec<Value> {
+    let mut all = all_of(job, problems);
     all.retain(|problem| problem["availability"].is_object());
     all
 }
 
 #[track_caller]
-fn only_outage(evidence: &str, job: &str, options: &[&str]) -> Value {
-    let [outage] = &outages(evidence, job, options)[..] else { panic!("{job} must have one outage {options:?}") };
+fn only_outage(job: &str, problems: Vec<Value>) -> Value {
+    let [outage] = &outages(job, problems)[..] else { panic!("{job} must have one outage") };
     outage.clone()
 }
 
@@ -48,7 +51,7 @@ fn ledger(dir: &TempDir, sources: &[&[&str]]) -> String {
 #[test]
 fn restarts_by_a_check_are_one_outage_even_through_failed_starts() {
     // The service did not answer for 14 minutes and 56 seconds. Its check first stopped it after 10 seconds.
-    let outage = only_outage(CHECKS_B, "gateway", &[]);
+    let outage = only_outage("gateway", problems_at(CHECKS_B, CHECKS_B_END));
     assert_eq!([&outage["since"]["index"], &outage["until"]["index"]], [352, 1340]);
     assert!((880..896).contains(&times(&outage)[0]), "{outage}");
 }
@@ -56,9 +59,9 @@ fn restarts_by_a_check_are_one_outage_even_through_failed_starts() {
 #[test]
 fn a_run_is_unknown_until_it_outlasts_the_check_that_stopped_the_last_one() {
     // A deploy replaces the fourth allocation of shop-10 four seconds after its start.
-    let replaced = only_outage(SERVING, "shop-10", &[]);
+    let replaced = only_outage("shop-10", problems_at(SERVING, SERVING_END));
     assert_eq!(times(&replaced), [35, 4]);
-    let open = only_outage(SERVING, "shop-12", &["--until", "457"]);
+    let open = only_outage("shop-12", problems_at(SERVING, 457));
     assert!(open["open"] == true && times(&open)[1] >= 15, "{open}");
 }
 
@@ -73,18 +76,18 @@ fn a_job_with_checks_is_running_and_only_one_without_is_healthy() {
 
 #[test]
 fn an_allocation_that_misses_its_deadline_has_not_worked_since_its_start() {
-    let outage = only_outage(CHECKS_B, "cart", &[]);
+    let outage = only_outage("cart", problems_at(CHECKS_B, CHECKS_B_END));
     assert_eq!([&outage["since"]["index"], &outage["until"]["index"]], [245, 330]);
     // The verdict came after 50 seconds, and the rollback 10 seconds later.
     let [down, unknown] = times(&outage);
     assert!((49..=53).contains(&down) && (59..=61).contains(&(down + unknown)), "{outage}");
-    assert!(outages(CHECKS_B, "cart", &["--until", "260"]).is_empty(), "nothing had shown the failure yet");
+    assert!(outages("cart", problems_at(CHECKS_B, 260)).is_empty(), "nothing had shown the failure yet");
 }
 
 #[test]
 fn a_lost_allocation_that_ran_on_turns_downtime_into_unknown_time_also_in_a_ledger() {
-    assert!(times(&only_outage(SERVING, "shop-13", &["--until", "520"]))[0] > 20);
-    assert_eq!(times(&only_outage(SERVING, "shop-13", &[])), [1, 32]);
+    assert!(times(&only_outage("shop-13", problems_at(SERVING, 520)))[0] > 20);
+    assert_eq!(times(&only_outage("shop-13", problems_at(SERVING, SERVING_END))), [1, 32]);
 
     let (dir, log) = (TempDir::new().unwrap(), fixture(SERVING));
     let ledger = ledger(&dir, &[&["--until", "520", &log], &[&log]]);
@@ -106,7 +109,7 @@ fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
     };
     for (evidence, step) in [(SERVING, 70), (CHECKS_A, 250), (CHECKS_B, 350)] {
         let (dir, log) = (TempDir::new().unwrap(), fixture(evidence));
-        let last = report(evidence, &[])["at"]["index"].as_u64().unwrap();
+        let last = recordings::open(log.as_ref(), Purpose::History).unwrap().last().0;
         for until in (step..last).step_by(step as usize) {
             ledger(&dir, &[&["--until", &until.to_string(), &log]]);
         }
@@ -121,7 +124,7 @@ fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
 fn a_late_report_corrects_an_earlier_outage_and_keeps_the_time_before_it() {
     let evidence = "incidents/flapping-datacenter/raft.tar.zst";
     // The client that was lost at entry 474 returns after the job's next outage has begun.
-    let scores = outages(evidence, "prod/scores", &[]);
+    let scores = outages("scores", all_problems(evidence));
     assert!(scores.len() == 2 && scores.iter().all(|outage| outage["shortfall"]["unknown"] == 1), "{scores:?}");
     // A deployment makes the job short at entry 889. Only the time from the loss of a node at entry 960 is corrected.
     let history = run_to(0, &["history", "prod/images", &fixture(evidence)]).stdout;
@@ -133,14 +136,14 @@ fn a_late_report_corrects_an_earlier_outage_and_keeps_the_time_before_it() {
 
 #[test]
 fn a_reboot_dates_the_outage_by_the_start_of_the_client() {
-    let outage = only_outage("reports/host-rebooted/raft.tar.xz", "web", &[]);
+    let outage = only_outage("web", all_problems("reports/host-rebooted/raft.tar.xz"));
     says(&outage, "as after a reboot");
     assert_eq!((times(&outage), &outage["since"]["or_earlier"]), ([33, 0], &Value::Bool(true)));
 }
 
 #[test]
 fn a_returning_node_creates_no_problems_in_the_past() {
-    let checks = names(&problems(CHECKS_A, &["--all"]));
+    let checks = names(&all_problems(CHECKS_A));
     assert!(checks.contains(&"node_down worker-2".to_owned()), "{checks:?}");
     assert!(!checks.iter().any(|name| name.starts_with("still_running") || name.starts_with("stale_service")));
 }
@@ -163,7 +166,7 @@ fn a_group_that_is_down_counts_although_another_was_short_before() {
     let dir = TempDir::new().unwrap();
     let review = markdown(&[&ledger(&dir, &[&[&fixture(GROUP_DOWN)]])]);
     for job in ["shop", "mart"] {
-        let outage = only_outage(GROUP_DOWN, job, &[]);
+        let outage = only_outage(job, all_problems(GROUP_DOWN));
         assert!(outage["outage"] == true && (77..=79).contains(&times(&outage)[0]), "{outage}");
         assert!(review_cells(&review, job).unwrap()[0].starts_with("6"), "{review}");
     }
@@ -175,10 +178,10 @@ fn a_group_that_is_down_counts_although_another_was_short_before() {
 #[test]
 #[ignore = "slow"]
 fn a_disconnect_and_a_preemption_by_design_are_warnings() {
-    let kiosk = only_outage(STORE_DAY, "kiosk", &[]);
+    let kiosk = only_outage("kiosk", problems_at(STORE_DAY, STORE_DAY_END));
     assert_eq!([&kiosk["severity"], &kiosk["ending"]["kind"]], ["warning", "reconnected"]);
     assert_eq!((times(&kiosk), &kiosk["outage"]), ([0, 117], &Value::Bool(false)));
-    assert_eq!(only_outage(STORE_DAY, "thumbnail-filler", &[])["severity"], "warning");
+    assert_eq!(only_outage("thumbnail-filler", problems_at(STORE_DAY, STORE_DAY_END))["severity"], "warning");
 }
 
 #[test]
@@ -191,8 +194,8 @@ fn a_service_still_yields_after_its_preempted_allocations_are_collected() {
 #[test]
 #[ignore = "slow"]
 fn exits_with_0_are_one_warning_by_design_and_one_error_once_they_begin() {
-    assert_eq!(only_outage(STORE_DAY, "mailer", &[])["severity"], "warning");
-    let begun = only_outage(STORE_DAY, "receipts", &[]);
+    assert_eq!(only_outage("mailer", problems_at(STORE_DAY, STORE_DAY_END))["severity"], "warning");
+    let begun = only_outage("receipts", problems_at(STORE_DAY, STORE_DAY_END));
     assert_eq!([&begun["check"], &begun["severity"]], ["crash_loop", "error"]);
     assert_eq!(begun["cause"]["index"], 2305);
 }
@@ -201,14 +204,14 @@ fn exits_with_0_are_one_warning_by_design_and_one_error_once_they_begin() {
 #[ignore = "slow"]
 fn a_repeating_failure_keeps_its_page_between_the_failures() {
     // The node of rabbitmq goes down at entries 2265, 2472, 2605 and 2782, and is back in between.
-    let open = |job, until| problems(STORE_DAY, &[job, "--until", until]).swap_remove(0);
-    let first = open("rabbitmq", "2300");
-    for until in ["2480", "2600", "2780", "-1"] {
-        let later = open("rabbitmq", until);
+    let open = |entry| open_of("rabbitmq", problems_at(STORE_DAY, entry)).swap_remove(0);
+    let first = open(2300);
+    for until in [2480, 2600, 2780, STORE_DAY_END] {
+        let later = open(until);
         assert_eq!([&later["id"], &later["severity"]], [&first["id"], &Value::from("error")], "at {until}");
     }
     let incident = run(&["doctor", "--until", "2780", &fixture(STORE_DAY)]).stdout;
     assert!(incident.contains("prod/rabbitmq has nothing running steadily"), "{incident}");
     // Each of the three allocations has run out of memory twice.
-    assert_eq!(open("search", "08:26:40")["severity"], "error");
+    assert_eq!(problems(STORE_DAY, &["search", "--until", "08:26:40"])[0]["severity"], "error");
 }
