@@ -1,43 +1,37 @@
 //! Tests `doctor` on recordings of real servers.
 
 mod answers;
-mod attribution;
-mod basis;
+mod batch_runs;
+mod bulk_stops;
 mod causes;
 mod checks;
 mod collected_jobs;
 mod command;
 mod counts;
-mod coverage;
-mod dependencies;
+mod downtime;
 mod endings;
-mod fleets;
-mod grouping;
 mod headlines;
 mod ids;
 mod incidents;
+mod job_conditions;
+mod labelled_nights;
 #[cfg(unix)]
 mod laws;
 mod long_night;
+mod named_objects;
 mod next;
-mod nights;
 mod outages;
 mod placement;
-mod provided;
-mod reasoning;
+mod plugins_and_services;
 mod reasons;
 mod recipe;
 mod repairs;
 mod replays;
-mod runs;
 mod scenarios;
 mod settings;
 mod severity;
-mod stops;
-mod subjects;
-mod verdicts;
-mod wording;
-mod working;
+mod system_jobs;
+mod text;
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Every output calls only a proven cause the cause, and prints each cause beside the stage that it explains.
 
-use super::{LONG_NIGHT, VAULT_NIGHT};
+use crate::doctor::{LONG_NIGHT, VAULT_NIGHT};
 use crate::support::commands::{fixture, run};
 
 /// Returns the terminal's text, the Markdown, the HTML without bold type, and the metrics for one job.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{CLIENT_UPGRADE, all_problems, open_of, problem, problems, says};
+use crate::doctor::{CLIENT_UPGRADE, all_problems, open_of, problem, problems, says};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
 

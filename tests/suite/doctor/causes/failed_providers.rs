@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::ToSpan;
 use serde_json::{Value, json};
 
-use super::report;
+use crate::doctor::report;
 use crate::support::story::{Alloc, JobSpec, Story, periodic, service};
 
 /// What `doctor --all` says.

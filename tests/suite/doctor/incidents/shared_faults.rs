@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{
+use crate::doctor::{
     DEPENDENCIES, DRAIN, FLEET_60, NIGHT_1, NIGHT_2, exit_code, list, problems_at, report, report_at, says, still_open,
     texts, truth,
 };

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{
+use crate::doctor::{
     CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, problem, says, still_open,
 };
 use crate::support::cases::{self, read_text};

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{DEPENDENCIES, DRAIN, POST_MORTEM, all_problems, open_of, problem, says};
+use crate::doctor::{DEPENDENCIES, DRAIN, POST_MORTEM, all_problems, open_of, problem, says};
 
 fn cause(problem: &Value) -> &Value {
     &problem["cause"]

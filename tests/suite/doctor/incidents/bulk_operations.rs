@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{
+use crate::doctor::{
     CLIENT_UPGRADE, FLEET_OPERATIONS, NIGHT_2, VAULT_NIGHT, all_problems, exit_code, list, open_of, report, report_at,
     says, still_open, texts, truth,
 };
