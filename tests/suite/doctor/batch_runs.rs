@@ -1,6 +1,6 @@
 //! What `doctor` says of schedules, and of batch jobs that ran more or less often than expected.
 
-use super::{FIRST_WEEK, problems, report, says};
+use super::{FIRST_WEEK, NIGHT_2, all_of, answer, problems, report, says};
 
 fn summary(evidence: &str, options: &[&str]) -> String {
     report(evidence, options)["summary"].as_str().unwrap().to_owned()
@@ -35,4 +35,22 @@ fn a_submission_that_ran_nothing_is_named() {
     let text = summary(log, &["migrate"]);
     assert!(text.contains("entry 25 did not change the job") && !text.contains("twice"), "{text}");
     assert!(summary(log, &["--until", "24", "migrate"]).ends_with("entry 24"));
+}
+
+#[test]
+fn a_job_that_has_skipped_launches_gets_the_next_one() {
+    let text = &answer(&["doctor", "compact", "--last-index", "1000"], NIGHT_2).stdout;
+    assert!(text.contains("skipped") && text.contains("The next launch is due at"), "{text}");
+}
+
+#[test]
+fn a_range_of_weekdays_up_to_sunday_misses_no_launch_on_sunday() {
+    for job in ["everyday", "weekend"] {
+        assert!(
+            all_of(job, problems("reports/cron-sunday-range/backup.snap", &[]))
+                .iter()
+                .all(|own| own["check"] != "launches_missed"),
+            "{job}"
+        );
+    }
 }

@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 
-use super::{NIGHT_1, POST_MORTEM, all_problems, doctor_text, names, open_of, problems};
+use super::{
+    EARLY_NIGHT, NIGHT_1, POST_MORTEM, all_of, all_problems, doctor_text, names, open_of, problems, problems_at,
+};
 use crate::support::commands::{fixture, refused, run, run_to};
 
 /// Version 1 of `pay` crashes until its deployment fails. Entry 55 deploys the repair, and entry 59 ends the outage.
@@ -95,4 +97,14 @@ fn an_unknown_id_is_refused() {
         refused(&[command, "abcdefabcdef", &fixture(POST_MORTEM)], &["nothing in this log has the name or ID"]);
     }
     refused(&["history", &page(&["--until", "54"], REPAIR), &fixture(REPAIR)], &["nothing in this log"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_first_failure_and_its_crash_loop_have_one_id() {
+    let first = open_of("ledger-sync", problems_at(EARLY_NIGHT, 540));
+    assert_eq!(names(&first), ["task_failed ledger-sync"]);
+    let all = all_of("ledger-sync", all_problems(EARLY_NIGHT));
+    assert_eq!(names(&all), ["crash_loop ledger-sync"]);
+    assert_eq!([&all[0]["id"], &all[0]["incident"]], [&first[0]["id"], &first[0]["incident"]]);
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{NIGHT_1, NIGHT_2, all_problems, problems, still_open};
+use super::{LONG_NIGHT, NIGHT_1, NIGHT_2, all_problems, names, problem, problems, says, still_open};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
 
@@ -86,7 +86,7 @@ fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
 
 #[test]
 #[ignore = "slow"]
-fn so_has_the_second_and_all_of_them_end() {
+fn the_second_night_has_each_incident_and_all_of_them_end() {
     let (truth, found) = (without_registrations(truth("incidents/night-2"), NIGHT_2), all_problems(NIGHT_2));
     assert_eq!(unmatched(&truth, &found), ["storefront", "resize"]);
     let of = |check: &str| found.iter().find(|problem| problem["check"] == check).unwrap();
@@ -129,4 +129,41 @@ fn entries_before_the_oldest_snapshot_give_starts_and_senders() {
     // The label of www has the failure of the task, one entry before that of the deployment.
     let expected = [&older_than_the_log[..], &without_a_token, &["www"]].concat();
     assert!(unmatched.iter().all(|object| expected.contains(&&**object)), "{unmatched:?}");
+}
+
+#[test]
+fn the_log_and_the_backup_of_the_long_night_show_each_open_incident_and_nothing_else() {
+    let truth: Value =
+        serde_json::from_str(&read_text(&cases::fixture("incidents/long-night").join("truth.json"))).unwrap();
+    // A scaling to 0 is not a problem, and the token was used and deleted before the log begins.
+    let is_expected = |label: &&Value| {
+        label["open_at_end"] == true && !["payments", "ci-legacy"].contains(&label["object"].as_str().unwrap())
+    };
+    let labels = Vec::from_iter(truth["incidents"].as_array().unwrap().iter().filter(is_expected));
+    for evidence in [LONG_NIGHT, "incidents/long-night/backup.snap"] {
+        let found = still_open(all_problems(evidence));
+        assert_eq!(found.len(), labels.len(), "{evidence}: {:?}", names(&found));
+        for label in &labels {
+            let own =
+                found.iter().find(|problem| problem["object"] == label["object"]).unwrap_or_else(|| panic!("{label}"));
+            assert!(own["cause"]["by"].is_null() || own["cause"]["by"] == label["by"], "{evidence}: {own}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_difference_says_what_the_job_waits_for() {
+    for (name, since, words) in [
+        ("too_few_running reporting", 2792, "task main waits for the prestart task wait-for-db"),
+        ("deployment_stalled checkout", 2764, "has not passed its health checks; 0 of 2 healthy"),
+        ("unplaceable log-shipper", 2555, "the driver raw_exec is undetected on dogwood"),
+        ("unplaceable trainer", 503, "node pool gpu has no nodes"),
+        ("unplaceable postgres-replica", 1998, "no node has the host volume pgdata-replica; 1 has pgdata"),
+        ("crash_loop cart", 2337, "in 1 of 5 allocations"),
+    ] {
+        let found = problem(LONG_NIGHT, name);
+        says(&found, words);
+        assert_eq!((&found["since"]["index"], &found["severity"]), (&since.into(), &"error".into()), "{name}");
+    }
 }

@@ -1,6 +1,6 @@
-//! Tests `doctor` on recordings of real servers.
+//! Tests `doctor` on recordings of real servers. Each file has one subject, and `replays.rs` shares the answers
+//! between the tests.
 
-mod answers;
 mod batch_runs;
 mod bulk_stops;
 mod causes;
@@ -17,13 +17,11 @@ mod job_conditions;
 mod labelled_nights;
 #[cfg(unix)]
 mod laws;
-mod long_night;
 mod named_objects;
 mod next;
 mod outages;
 mod placement;
 mod plugins_and_services;
-mod reasons;
 mod recipe;
 mod repairs;
 mod replays;
@@ -61,6 +59,9 @@ const EARLY_NIGHT: &str = "incidents/long-night/early.tar.gz";
 const FLEET_60: &str = "incidents/fleet-60/raft.tar.zst";
 const FLEET_OPERATIONS: &str = "incidents/fleet-operations/raft.tar.zst";
 const HARMFUL: &str = "repairs/harmful.tar.xz";
+const OUTAGES_AFTER_40S: &str = "reports/long-outages/after-40s.snap";
+const OUTAGES_AFTER_5M: &str = "reports/long-outages/after-5m.snap";
+const OUTAGES_AFTER_12M: &str = "reports/long-outages/after-12m.snap";
 const SERVING: &str = "incidents/serving/raft.tar.xz";
 const STORE_DAY: &str = "incidents/store-day/raft.tar.xz";
 
@@ -117,4 +118,14 @@ fn says(problem: &Value, words: &str) {
 /// `check object` of each.
 fn names(problems: &[Value]) -> Vec<String> {
     problems.iter().map(|p| format!("{} {}", p["check"].as_str().unwrap(), p["object"].as_str().unwrap())).collect()
+}
+
+/// Asserts that the answer has each of the `parts`, and returns it.
+#[track_caller]
+fn tells(arguments: &str, evidence: &str, parts: &[&str]) -> &'static str {
+    let text = &answer(&Vec::from_iter(arguments.split(' ')), evidence).stdout;
+    for part in parts {
+        assert!(text.contains(part), "no {part:?} in\n{text}");
+    }
+    text
 }

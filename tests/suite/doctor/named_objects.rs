@@ -1,6 +1,6 @@
 //! `doctor NAME` always answers.
 
-use super::{DEPENDENCIES, DRAIN, LONG_NIGHT, report};
+use super::{DEPENDENCIES, DRAIN, LONG_NIGHT, OUTAGES_AFTER_12M, OUTAGES_AFTER_40S, SERVING, answer, report};
 use crate::support::commands::{fixture, run, run_to};
 
 fn first_line(name: &str, options: &[&str], path: &str) -> String {
@@ -69,4 +69,30 @@ fn a_ledger_of_an_earlier_release_knows_who_scaled_or_stopped_a_job() {
     // That schema did not record what ran.
     let coupons = run(&["doctor", "--json", "coupons", ledger.to_str().unwrap()]).json();
     assert!(coupons["condition"].is_null() && coupons["healthy_since"].is_null(), "{coupons}");
+}
+
+#[test]
+fn a_named_job_gets_the_facts_that_no_rule_gives() {
+    for (evidence, job, words) in [
+        (OUTAGES_AFTER_40S, "etl", "task tail has been running since 09:34:57; task load ended with exit code 0"),
+        (OUTAGES_AFTER_40S, "lead", "task upload was stopped at 09:35:06 because the leader task had ended"),
+        (OUTAGES_AFTER_40S, "moved", "Nomad stopped allocation"),
+        (OUTAGES_AFTER_40S, "never", "never will never launch"),
+        (OUTAGES_AFTER_40S, "off", "off will not launch, because it is disabled"),
+        (OUTAGES_AFTER_40S, "nightly", "the next run is due at 2026-12-31 02:30:00"),
+        (OUTAGES_AFTER_12M, "billing", "`nomad job eval -force-reschedule billing` retries without waiting"),
+        ("reports/purged-allocation-delays-job/raft.tar.xz", "app", "left over from before the job was purged"),
+        ("reports/two-copies-after-drain/raft.tar.xz", "ledger", "ops started a drain of node alder"),
+    ] {
+        let text = &answer(&["doctor", job], evidence).stdout;
+        assert!(text.contains(words) && !text.contains("cause is unknown"), "{text}");
+    }
+    assert!(report(OUTAGES_AFTER_40S, &["etl"])["facts"].is_array());
+    assert!(report(OUTAGES_AFTER_12M, &["billing"])["facts"].is_null());
+}
+
+#[test]
+fn a_fact_does_not_repeat_the_cause() {
+    let text = &answer(&["doctor", "--until", "692", "shop-08"], SERVING).stdout;
+    assert_eq!(text.matches(" updated ").count(), 1, "{text}");
 }

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::{
-    FLEET_60, NIGHT_1, NIGHT_2, VAULT_NIGHT, VERDICTS, all_of, all_problems, names, problem, problems, problems_at,
-    says,
+    CHECKS_B, FLEET_60, LONG_NIGHT, NIGHT_1, NIGHT_2, OUTAGES_AFTER_5M, OUTAGES_AFTER_12M, OUTAGES_AFTER_40S,
+    VAULT_NIGHT, VERDICTS, all_of, all_problems, answer, names, problem, problems, problems_at, says, tells,
 };
 
 fn stages(problem: &Value) -> Vec<&str> {
@@ -88,4 +88,42 @@ fn a_reason_is_old_once_the_missing_volume_is_registered() {
     let blocked = problem("reports/csi-blocked-after-register/raft.tar.gz", "unplaceable wiki");
     says(&blocked, "before volume wiki-data was registered (entry 45)");
     assert_eq!(blocked["repair"]["command"], "nomad job eval wiki");
+}
+
+#[test]
+fn an_outage_keeps_its_start_and_its_cause_after_its_first_events_are_lost() {
+    let early = problems(OUTAGES_AFTER_40S, &[]);
+    assert_eq!(early.len(), 6);
+    for later in [OUTAGES_AFTER_5M, OUTAGES_AFTER_12M].map(|backup| problems(backup, &[])) {
+        for first in &early {
+            let same = later.iter().find(|one| one["object"] == first["object"]).unwrap();
+            let start =
+                |problem: &Value| problem["since"]["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();
+            assert!(start(same).duration_since(start(first)).abs().as_secs() < 5, "{first}\n{same}");
+            assert_eq!(same["cause"]["index"], first["cause"]["index"], "{same}");
+        }
+    }
+}
+
+#[test]
+fn an_outage_has_one_duration() {
+    let text = &answer(&["doctor", "billing"], OUTAGES_AFTER_12M).stdout;
+    assert_eq!(text.matches("for at least").count(), 1, "{text}");
+}
+
+#[test]
+fn lost_restarts_do_not_date_an_outage_before_its_cause() {
+    for (backup, job, cause) in [("night-1/backup.snap", "payments", 206), ("post-mortem/during.snap", "cart", 171)] {
+        assert_eq!(problems(backup, &[job])[0]["cause"]["index"], cause, "{job}");
+    }
+}
+
+#[test]
+fn an_outage_with_two_errors_has_both_with_their_times() {
+    tells("doctor --until 675 wiki", CHECKS_B, &["exit code 1 (from 07:59:46), and then", "(from 08:02:31)"]);
+}
+
+#[test]
+fn collected_predecessors_make_a_start_uncertain() {
+    assert_eq!(problem(LONG_NIGHT, "crash_loop indexer")["since"]["or_earlier"], true);
 }

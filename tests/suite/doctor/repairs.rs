@@ -6,8 +6,8 @@ use std::fs::File;
 use serde_json::{Value, json};
 
 use super::{
-    DOCKER, DRAIN, FLEET_OPERATIONS, HARMFUL, HARMFUL_END, LONG_NIGHT, NIGHT_1, NIGHT_2, VAULT_NIGHT, all_problems,
-    open_of, problems, problems_at, still_open,
+    CHECKS_A, CHECKS_B, DOCKER, DRAIN, FLEET_OPERATIONS, HARMFUL, HARMFUL_END, LONG_NIGHT, NIGHT_1, NIGHT_2,
+    VAULT_NIGHT, all_problems, open_of, problems, problems_at, says, still_open, tells,
 };
 use crate::support::commands::{fixture, run};
 
@@ -254,4 +254,47 @@ fn each_job_on_real_docker_gets_its_repair_or_none() {
     assert_eq!(BTreeSet::from_iter(kinds), expected);
     let catalog = all.iter().find(|problem| problem["object"] == "catalog").unwrap();
     assert!(catalog["hints"][0] == "Nomad does not try again by itself.", "{catalog}");
+}
+
+#[test]
+fn a_prestart_task_does_not_withhold_a_revert() {
+    let evidence = "reports/prestart-room/raft.tar.xz";
+    tells("doctor --until 76 web", evidence, &["etl held 1500 MB", "Repair: nomad job revert web 0"]);
+    tells("doctor --until 37 big", evidence, &["birch had 2420 MB free"]);
+}
+
+#[test]
+fn a_stopped_job_that_is_the_cause_gets_a_hint_and_a_row_in_the_post_mortem() {
+    let hint = "dev-data stopped prod/postgres. If that was a mistake, `nomad job revert -namespace=prod postgres 0`";
+    tells("doctor --until 666 orders", CHECKS_A, &[hint]);
+    tells("report --format markdown", CHECKS_A, &["\n| prod/postgres | 0 of 1 | "]);
+}
+
+#[test]
+fn an_outage_of_the_registry_does_not_hide_the_bad_deploy_before_it() {
+    let text = tells("doctor upload-gateway", "repairs/overlap.tar.xz", &["nomad job revert upload-gateway 0"]);
+    assert!(!text.contains("job scale"), "{text}");
+}
+
+#[test]
+fn a_failed_deployment_quotes_the_crash_that_followed_an_outside_fault() {
+    let parts = ["web: task app ended with exit code 3", "before: web was updated", "Repair: nomad job revert web 0"];
+    assert!(!tells("doctor web", "repairs/hidden-crash.tar.xz", &parts).contains("job scale"));
+}
+
+#[test]
+fn a_repair_waits_for_the_registry_and_a_job_that_was_given_up_gets_one_afterwards() {
+    let during = tells("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
+    assert!(!during.contains("Repair:"), "{during}");
+    // These reverts keep the image, which the nodes already have.
+    for job in ["api", "cleanup"] {
+        let problem = open_of(job, problems_at(CHECKS_B, 675)).remove(0);
+        assert_eq!(problem["repair"]["command"], format!("nomad job revert -namespace=prod {job} 0"));
+    }
+    let media = Value::from(open_of("media", problems_at(CHECKS_B, 675)));
+    says(&media[0], "failed to find plugin");
+    assert!(!media.to_string().contains("job revert"), "{media}");
+    let later = open_of("accounts", problems_at(CHECKS_B, 1321)).remove(0);
+    let command = later["repair"]["command"].as_str().unwrap();
+    assert!(command.starts_with("nomad job scale -detach -namespace=prod accounts"), "{command}");
 }

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::{
-    HARMFUL, ORDINARY_DAY, RENAMED_GROUP, SILENT_OUTAGES, all_of, all_problems, names, open_of, problem, problems,
-    problems_at, report, says, still_open,
+    EARLY_NIGHT, HARMFUL, LONG_NIGHT, ORDINARY_DAY, RENAMED_GROUP, SILENT_OUTAGES, all_of, all_problems, names,
+    open_of, problem, problems, problems_at, report, says, still_open,
 };
 use crate::support::commands::fixture;
 
@@ -131,4 +131,12 @@ fn a_long_day_has_errors_for_its_faults_alone_and_lists_every_outage() {
         assert!(all.iter().any(|problem| is_about(problem, outage) && covers(problem)), "{outage}");
     }
     assert_eq!(severities(&problems(LOG, &["--until=02:01:00", "backup"])), ["error"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_worker_that_exits_with_0_never_has_a_problem() {
+    for log in [EARLY_NIGHT, LONG_NIGHT] {
+        assert_eq!(names(&all_of("queue-consumer", all_problems(log))), [""; 0]);
+    }
 }

@@ -1,4 +1,4 @@
-//! `doctor` expects a job where and when Nomad does.
+//! `doctor` expects a system job on the same nodes as Nomad does.
 
 use serde_json::Value;
 
@@ -39,11 +39,4 @@ fn distinct_property_and_read_only_volumes_leave_nodes_out() {
 fn a_job_still_belongs_on_the_node_where_it_was_stopped() {
     assert_eq!(counts("system-alloc-stopped", "net-green"), [0, 1]);
     says(&problems_of("system-alloc-stopped", "net-green")[0], "alpha");
-}
-
-#[test]
-fn a_range_of_weekdays_up_to_sunday_misses_no_launch_on_sunday() {
-    for job in ["everyday", "weekend"] {
-        assert!(problems_of("cron-sunday-range", job).iter().all(|own| own["check"] != "launches_missed"), "{job}");
-    }
 }

@@ -1,7 +1,7 @@
 //! What the text of `doctor` puts first, adds and leaves out.
 
-use super::{VAULT_NIGHT, doctor_text, problem};
-use crate::support::commands::{fixture, run_to};
+use super::{OUTAGES_AFTER_12M, VAULT_NIGHT, answer, doctor_text, problem};
+use crate::support::commands::{fixture, run, run_to};
 
 #[test]
 fn a_threat_to_the_quorum_comes_first() {
@@ -29,4 +29,27 @@ fn a_failed_deployment_says_that_nomad_has_stopped_trying() {
     let log = fixture("reports/not-replaced-after-failed-deployment/raft.tar.xz");
     let text = run_to(1, &["doctor", "shop", &log]).stdout;
     assert!(text.contains("Hint: Nomad does not try again by itself."), "{text}");
+}
+
+#[test]
+fn only_a_verbose_answer_has_defaults_and_repetitions() {
+    for (evidence, job, words) in [
+        (OUTAGES_AFTER_12M, "billing", "reschedule.delay = 30s"),
+        (OUTAGES_AFTER_12M, "payments", "It undoes"),
+        ("reports/unmet-needs/backup.snap", "typo", "Next: raftscope history"),
+    ] {
+        assert!(!answer(&["doctor", job], evidence).stdout.contains(words), "{job}");
+        assert!(answer(&["doctor", "-v", job], evidence).stdout.contains(words), "{job}");
+    }
+}
+
+#[test]
+fn the_command_of_a_hint_is_one_piece_of_code() {
+    let command = "nomad job eval -force-reschedule billing";
+    let markdown = &answer(&["report", "--format", "markdown", "billing"], OUTAGES_AFTER_12M).stdout;
+    assert!(markdown.contains(&format!(", `{command}` retries")), "{markdown}");
+    let folder = tempfile::tempdir().unwrap();
+    let page = folder.path().join("report.html");
+    run(&["report", "--output", page.to_str().unwrap(), &fixture(OUTAGES_AFTER_12M)]);
+    assert!(std::fs::read_to_string(page).unwrap().contains(&format!("<code>{command}</code>")));
 }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::doctor::{
     CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, problem, says, still_open,
+    tells,
 };
 use crate::support::cases::{self, read_text};
 
@@ -168,4 +169,10 @@ fn the_log_names_the_guilty_act_or_none() {
     // made them hang. The label of the third has the node's next registration after the one that changed its meta.
     assert_eq!(missed, ["dispatch-burst", "hung-runs", "meta"]);
     assert_eq!(of_object(&all, "infer")["cause"]["index"], 1250);
+}
+
+#[test]
+fn two_drains_that_took_one_allocation_each_are_both_causes() {
+    let parts = ["Cause: ops started a drain of node alder", "Cause: ops started a drain of node birch"];
+    tells("doctor --all web", "reports/two-drains-at-once/raft.tar.xz", &parts);
 }

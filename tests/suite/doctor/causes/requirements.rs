@@ -1,8 +1,8 @@
-//! Causes in what a job depends on.
+//! The cause can lie in something that a job requires: a node, a driver, a port, a volume or a service.
 
 use serde_json::Value;
 
-use crate::doctor::{DEPENDENCIES, DRAIN, POST_MORTEM, all_problems, open_of, problem, says};
+use crate::doctor::{DEPENDENCIES, DRAIN, LONG_NIGHT, POST_MORTEM, all_problems, open_of, problem, says};
 
 fn cause(problem: &Value) -> &Value {
     &problem["cause"]
@@ -66,4 +66,11 @@ fn a_volume_that_is_taken_names_its_holder() {
 fn a_version_is_not_blamed_once_its_working_allocation_is_collected() {
     let mailer = problem("servers/production/good-run-collected.snap", "template_waiting mailer");
     assert_eq!(cause(&mailer), &Value::Null);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_lost_driver_comes_before_the_submission_of_the_job_that_needs_it() {
+    let (node, job) = (problem(LONG_NIGHT, "driver_unhealthy dogwood"), problem(LONG_NIGHT, "unplaceable edge-probe"));
+    assert_eq!((&job["cause"]["index"], &job["incident"]), (&3432.into(), &node["incident"]));
 }
