@@ -24,6 +24,7 @@ mod retention;
 mod revisions;
 mod schema;
 mod sql;
+mod stored_json;
 mod summary;
 mod unrecorded;
 mod writer;

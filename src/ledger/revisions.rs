@@ -8,6 +8,7 @@ use rusqlite::{Connection, Result, Row, params};
 use serde::{Deserialize, Serialize};
 
 use super::sql::{CachedQueries, int};
+use super::stored_json;
 use crate::doctor::{Problem, ProblemRevision, RunningCounts};
 use crate::types::Index;
 
@@ -136,7 +137,7 @@ fn encode(revisions: &[ProblemRevision]) -> io::Result<Vec<u8>> {
         stored.push(StoredRevision { at: *at, problem, counts: *counts });
         previous = Some(description);
     }
-    zstd::bulk::compress(&serde_json::to_vec(&stored)?, 1)
+    zstd::bulk::compress(stored_json::to_string(&stored)?.as_bytes(), 1)
 }
 
 fn decode(block: &[u8]) -> io::Result<Vec<ProblemRevision>> {

@@ -230,15 +230,19 @@ impl Problem {
         self.seconds.map(seconds_in_words)
     }
 
-    /// As a ledger keeps it: with its facts, and with what groups it.
-    pub(crate) fn serialize_stored<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+    /// Returns the problem as a ledger keeps it: with its facts, and with what groups it.
+    pub(crate) fn as_stored(&self) -> impl Serialize {
         #[derive(Serialize)]
         struct StoredProblem<'p> {
             #[serde(flatten)]
             problem: &'p Problem,
             links: &'p ProblemLinks,
         }
-        StoredProblem { problem: self, links: &self.links }.serialize(serializer)
+        StoredProblem { problem: self, links: &self.links }
+    }
+
+    pub(crate) fn serialize_stored<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.as_stored().serialize(serializer)
     }
 
     /// Sets the durations; an open problem lasts until `now`.

@@ -1,14 +1,14 @@
 //! Saves the doctor's checkpoints, and finds the one that a later run can resume from.
 
-use std::io::{self, BufWriter};
+use std::io;
 
 use rusqlite::{Result as Sqlite, params};
 use serde::Serialize;
 
 use super::LedgerWriter;
 use super::entries::EntryRow;
-use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
+use crate::ledger::{LedgerError, stored_json};
 use crate::replay::Replay;
 use crate::types::Index;
 
@@ -18,9 +18,9 @@ const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+6");
 
 /// The text is compressed while it is written, because it is more than ten times as large as the result.
 fn compressed_json(checkpoint: &impl Serialize) -> io::Result<Vec<u8>> {
-    let mut text = BufWriter::new(zstd::Encoder::new(Vec::new(), 1)?);
-    serde_json::to_writer(&mut text, checkpoint)?;
-    text.into_inner()?.finish()
+    let mut encoder = zstd::Encoder::new(Vec::new(), 1)?;
+    stored_json::write(&mut encoder, checkpoint)?;
+    encoder.finish()
 }
 
 impl LedgerWriter<'_> {

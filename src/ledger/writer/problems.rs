@@ -9,6 +9,7 @@ use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, cross_chec
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
+use crate::ledger::stored_json;
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, revisions};
 use crate::types::Index;
@@ -345,8 +346,7 @@ impl LedgerWriter<'_> {
                           p ->> '$.cause.text', ?4, p, ?6, p ->> '$.cause.basis'
                      FROM (SELECT ?5 AS p)";
         // Texts and numbers always become JSON.
-        let json =
-            problem.serialize_stored(serde_json::value::Serializer).map(|json| json.to_string()).unwrap_or_default();
+        let json = stored_json::to_string(&problem.as_stored()).unwrap_or_default();
         let (until_time, closed) =
             (until.and_then(|until| until.time).map(time_text), problem.closed().map(|at| int(at.0)));
         conn.run(sql, params![id, time, until_time, found, json, closed]).map(drop)
