@@ -166,7 +166,7 @@ impl HealthRecord {
     }
 
     pub fn allocs_on(&self, node: &Id) -> impl Iterator<Item = &Id> + use<'_> {
-        self.on_node.get(node).into_iter().flatten()
+        self.on_node.get(node).map(|allocs| allocs.iter()).unwrap_or_default()
     }
 
     /// The allocations of a job that still run although they were told to stop.

@@ -3,6 +3,7 @@
 //! Each sign of overload halves the number of connections. With one connection left, it doubles a pause between the
 //! requests, which is what a limit on the rate asks for. Successes slowly undo both.
 
+use std::ops::ControlFlow;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -36,25 +37,35 @@ pub(super) fn each_together<I: Sync, T: Send, E: Send>(
     items: &[I],
     read: impl Fn(&I) -> Result<T, E> + Sync,
 ) -> Result<Vec<T>, E> {
+    let results = Mutex::new(Vec::from_iter(items.iter().map(|_| None)));
+    visit_positions(items.len(), &|position| {
+        let result = read(&items[position]);
+        let flow = if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) };
+        locked(&results)[position] = Some(result);
+        flow
+    });
+    results.into_inner().unwrap_or_else(PoisonError::into_inner).into_iter().map_while(|result| result).collect()
+}
+
+/// Visits the positions below `count` on several threads. It is not generic, so that it is compiled only once.
+fn visit_positions(count: usize, visit: &(dyn Fn(usize) -> ControlFlow<()> + Sync)) {
     let next = AtomicUsize::new(0);
     let work = || {
-        let mut done = Vec::new();
         loop {
             let position = next.fetch_add(1, Ordering::Relaxed);
-            let Some(item) = items.get(position) else { return done };
-            let result = read(item);
-            if result.is_err() {
-                next.store(items.len(), Ordering::Relaxed);
+            if position >= count {
+                return;
             }
-            done.push((position, result));
+            if visit(position).is_break() {
+                next.store(count, Ordering::Relaxed);
+            }
         }
     };
-    let mut results = thread::scope(|scope| {
-        let workers = Vec::from_iter((1..items.len().min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)));
-        Vec::from_iter(work().into_iter().chain(workers.into_iter().flat_map(result_of)))
+    thread::scope(|scope| {
+        let workers = Vec::from_iter((1..count.min(MOST_CONNECTIONS)).map(|_| scope.spawn(work)));
+        work();
+        workers.into_iter().for_each(result_of);
     });
-    results.sort_by_key(|(position, _)| *position);
-    results.into_iter().map(|(_, result)| result).collect()
 }
 
 #[derive(Default)]

@@ -2,6 +2,11 @@
 
 /// The candidate most like `typed`, if any is like enough to be what was meant.
 pub fn nearest<'c>(typed: &str, candidates: impl IntoIterator<Item = &'c str>) -> Option<&'c str> {
+    nearest_among(typed, &mut candidates.into_iter())
+}
+
+/// Finds the nearest candidate. It is not generic, so that it is compiled only once.
+fn nearest_among<'c>(typed: &str, candidates: &mut dyn Iterator<Item = &'c str>) -> Option<&'c str> {
     const LIKE_ENOUGH: f64 = 0.8;
     // The dashes of an option would make all options alike.
     let word = |text: &str| text.trim_start_matches('-').to_lowercase();
@@ -13,7 +18,6 @@ pub fn nearest<'c>(typed: &str, candidates: impl IntoIterator<Item = &'c str>) -
         strsim::jaro_winkler(&typed, &candidate).max(if is_slip { LIKE_ENOUGH } else { 0.0 })
     };
     candidates
-        .into_iter()
         .map(|c| (likeness(c), c))
         .filter(|(likeness, _)| *likeness >= LIKE_ENOUGH)
         // The first of equals, so that the answer does not depend on anything but the order given.

@@ -36,6 +36,14 @@ impl CheckedJob<'_> {
         group: &str,
         read: impl FnOnce(&NextAlloc<'_, '_>) -> T,
     ) -> Option<T> {
+        let mut read = Some(read);
+        let mut answer = None;
+        self.visit_next_alloc(version, group, &mut |next| answer = read.take().map(|read| read(next)))?;
+        answer
+    }
+
+    /// Builds the next allocation of a group. It is not generic, so that it is compiled only once.
+    fn visit_next_alloc(&self, version: Origin, group: &str, visit: &mut dyn FnMut(&NextAlloc<'_, '_>)) -> Option<()> {
         let cluster = self.cluster;
         let needs = if version == self.row.origin { self.needs() } else { cluster.stored.needs(version) };
         let (needs, spec) = (needs.group(group)?, cluster.stored.job(version)?);
@@ -75,7 +83,8 @@ impl CheckedJob<'_> {
                 HashSet::default()
             },
         };
-        Some(read(&next))
+        visit(&next);
+        Some(())
     }
 
     /// Returns true if one of the changes makes a difference to the comparison of a group with its node.

@@ -218,7 +218,7 @@ impl ProblemFacts {
 impl Problem {
     /// The facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
     pub(crate) fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
-        self.links.facts.iter().flat_map(|facts| &facts.stages)
+        self.links.facts.as_ref().map(|facts| facts.stages.iter()).unwrap_or_default()
     }
 
     /// Returns true if the problem is only that a new version, which still has time, does not pass a health check.

@@ -41,7 +41,7 @@ pub fn complete_operations(problems: &mut [Problem]) {
         (cause.operation.as_ref() != Some(operation)).then(|| operation.clone())
     };
     for problem in problems {
-        problem.revise_stages(|stage| {
+        problem.revise_stages(&|stage| {
             let cause = stage.cause()?;
             stage.explanation.with_operation(&operation_of(cause)?, |act| act == cause.index)
         });

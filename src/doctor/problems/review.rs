@@ -42,7 +42,7 @@ const REVIEW_EVIDENCE: [CauseEvidence; 5] = [
 
 pub fn review(problems: &mut [Problem]) {
     for problem in problems.iter_mut() {
-        problem.revise_stages(|stage| without_review(&stage.explanation));
+        problem.revise_stages(&|stage| without_review(&stage.explanation));
     }
     add_late_reports(problems);
     weigh_shared_failures(problems);
@@ -82,7 +82,7 @@ fn weigh_shared_failures(problems: &mut [Problem]) {
     for (position, evidence) in found {
         let Some(problem) = problems.get_mut(position) else { continue };
         let blamed = problem.cause.as_ref().map(|cause| cause.index);
-        problem.revise_stages(|stage| {
+        problem.revise_stages(&|stage| {
             let is_blamed = stage.cause().is_some_and(|cause| Some(cause.index) == blamed && is_open_to_doubt(cause));
             if is_blamed { against_updates(stage, evidence) } else { None }
         });
@@ -204,7 +204,7 @@ impl Problem {
     }
 
     /// Replaces the explanation of each stage for which `revise` returns one. The problem's cause follows its stage.
-    pub(super) fn revise_stages(&mut self, revise: impl Fn(&StageFacts) -> Option<CauseExplanation>) {
+    pub(super) fn revise_stages(&mut self, revise: &dyn Fn(&StageFacts) -> Option<CauseExplanation>) {
         let revised = Vec::from_iter(
             self.stage_facts().enumerate().filter_map(|(position, stage)| Some((position, revise(stage)?))),
         );

@@ -113,7 +113,8 @@ pub struct JobRows<'s> {
 
 impl<'s> JobRows<'s> {
     pub fn children(self) -> impl Iterator<Item = &'s Arc<Job>> {
-        self.slot.into_iter().flat_map(|slot| &slot.children).filter_map(|key| self.state.job(key))
+        let keys = self.slot.map(|slot| slot.children.iter()).unwrap_or_default();
+        keys.filter_map(|key| self.state.job(key))
     }
 }
 
@@ -136,7 +137,9 @@ macro_rules! rows_with_ids {
 
         impl<'s> JobRows<'s> {$($(
             pub fn $of_job(self) -> impl Iterator<Item = &'s Arc<$Row>> {
-                self.slot.into_iter().flat_map(|slot| &slot.$all.ids).filter_map(|id| self.state.$all.get(id))
+                // Flattening the `Option` would compile several copies of each caller's loop.
+                let ids = self.slot.map(|slot| slot.$all.ids.iter()).unwrap_or_default();
+                ids.filter_map(|id| self.state.$all.get(id))
             }
         )?)*}
     };
@@ -244,7 +247,7 @@ impl State {
 
     /// Sorted by key.
     pub fn rows(&self, table: TableName) -> impl Iterator<Item = (&RowKey, &Arc<TableRow>)> {
-        self.rows.get(&table).into_iter().flatten()
+        self.rows.get(&table).map(BTreeMap::iter).unwrap_or_default()
     }
 
     /// The keys of the allocation's service registrations.

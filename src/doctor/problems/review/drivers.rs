@@ -29,7 +29,7 @@ pub fn add_late_reports(problems: &mut [Problem]) {
         {
             continue;
         }
-        problem.revise_stages(|stage| {
+        problem.revise_stages(&|stage| {
             stage.symptom.failure()?;
             let report = own
                 .iter()

@@ -61,7 +61,7 @@ pub fn weigh_failing_systems(problems: &mut [Problem]) {
     }
     for problem in problems {
         let nodes = problem.evidence.nodes.clone();
-        problem.revise_stages(|stage| {
+        problem.revise_stages(&|stage| {
             stage.cause()?;
             let kind = stage
                 .error_kind
