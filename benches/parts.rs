@@ -1,4 +1,4 @@
-//! The parts of a replay, each by itself: `cargo bench --bench parts`.
+//! The parts of a replay, each by itself: `cargo bench --bench parts --features bench-parts`.
 //!
 //! Compare figures of one run with each other; machines differ, and so does one machine from hour to hour. `audit`
 //! should stay below 1.3 times `replay`, which is the same loop with nobody listening.

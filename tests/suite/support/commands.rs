@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::support::cases;
 pub use crate::support::run::Output;
 use crate::support::run::raftscope;
+pub use crate::support::schemas::{check_sarif, check_schema};
 
 /// A path below `fixtures/`.
 pub fn fixture(name: &str) -> String {
@@ -36,26 +37,6 @@ pub fn refused(args: &[&str], words: &[&str]) {
     for word in words {
         assert!(error.contains(word), "{args:?}: {word:?} is not in {:?}", ran.stderr);
     }
-}
-
-/// Checks a document against `docs/schema/NAME.schema.json`.
-pub fn check_schema(name: &str, document: &Value) {
-    check_against(&format!("docs/schema/{name}.schema.json"), document);
-}
-
-/// Checks a SARIF log against the schema that OASIS published.
-pub fn check_sarif(document: &Value) {
-    check_against("fixtures/sarif-2.1.0.schema.json", document);
-}
-
-fn check_against(name: &str, document: &Value) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
-    // SARIF's pattern for a language, which we do not print, ends a class that it never began: fine in JavaScript alone.
-    let text = std::fs::read_to_string(path).unwrap().replace("[a-zA-Z]{2}]?$", "[a-zA-Z]{2}\\\\]?$");
-    let schema: Value = serde_json::from_str(&text).unwrap();
-    let validator = jsonschema::validator_for(&schema).unwrap();
-    let errors: Vec<String> = validator.iter_errors(document).map(|e| format!("{}: {e}", e.instance_path())).collect();
-    assert!(errors.is_empty(), "{name}: {errors:#?}");
 }
 
 /// Every secret that was put into the case `secrets`.

@@ -18,6 +18,8 @@ pub mod restart_log;
 pub mod rows;
 pub mod run;
 pub mod sampled_shares;
+pub mod sampling;
+pub mod schemas;
 pub mod scrape;
 pub mod served_ui;
 pub mod story;
@@ -25,13 +27,9 @@ pub mod suggestions;
 pub mod synth;
 pub mod table_judge;
 
-/// `RAFTSCOPE_FULL=1`, as in `.ci/run`: every test tries everything. A plain `cargo test` takes samples of versions, damage,
-/// random inputs and widths of the browser.
-pub fn full() -> bool {
-    std::env::var_os("RAFTSCOPE_FULL").is_some()
-}
+pub use sampling::full;
 
-/// `whole` with [`full`], else a tenth of it.
+/// Returns `whole` in a full run, and otherwise a tenth of it.
 pub fn sample(whole: u64) -> u64 {
-    if full() { whole } else { (whole / 10).max(1) }
+    sampling::size((whole / 10).max(1), whole)
 }
