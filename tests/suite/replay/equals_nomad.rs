@@ -49,23 +49,20 @@ impl Subscriber for Watch {
 #[test]
 #[ignore = "slow"]
 fn built_cases_and_real_clusters_replay_as_recorded() {
-    compare_all(&cases::all(), false);
+    compare_all(&cases::all());
 }
 
 #[test]
 #[ignore = "slow"]
 fn random_histories_replay_as_recorded() {
     let random = cases::random();
-    compare_all(&cases::below(random.path()), !crate::support::full());
+    compare_all(&cases::below(random.path()));
 }
 
-fn compare_all(cases: &[Case], sample: bool) {
+fn compare_all(cases: &[Case]) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    let recordings = cases.iter().enumerate().flat_map(|(place, case)| {
-        let all = case.recordings().into_iter().enumerate();
-        all.filter(move |(version, _)| !sample || (version + place).is_multiple_of(3)).map(|(_, recording)| recording)
-    });
+    let recordings = cases.iter().flat_map(Case::recordings);
     for recording in recordings.filter(|recording| recording.stores == [Store::Bolt]) {
         compared += 1;
         if let Some(first) = compare(&recording).into_iter().next() {

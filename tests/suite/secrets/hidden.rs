@@ -355,12 +355,8 @@ const HANG: Duration = Duration::from_secs(120);
 #[ignore = "slow"]
 fn no_secret_is_in_anything_that_any_command_says_or_writes() {
     let (scene, prefixes) = (Scene::new(), prefixes());
-    // All of them where there is time; else a sample of each kind, with more about the case that has most secrets.
-    let step = |line: &Line| if line.iter().any(|word| word.ends_with("planted.ndjson")) { 4 } else { 12 };
     let required = required_lines(&scene);
-    let lines = lines(&scene).into_iter().enumerate();
-    let lines = lines.filter(|(at, line)| crate::support::full() || at % step(line) == 0).map(|(_, line)| line);
-    let lines: BTreeSet<Line> = lines.chain(required.iter().cloned()).collect();
+    let lines: BTreeSet<Line> = lines(&scene).into_iter().chain(required.iter().cloned()).collect();
     let (next, faults) = (Mutex::new(lines.iter()), Mutex::new(Vec::new()));
     std::thread::scope(|scope| {
         for _ in 0..8 {

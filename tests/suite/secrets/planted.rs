@@ -210,5 +210,11 @@ fn assert_planted_credentials_are_hidden(rounds: usize) {
 
 #[test]
 fn random_credentials_that_a_deploy_changes_are_hidden() {
-    assert_planted_credentials_are_hidden(if crate::support::full() { 8 } else { 1 });
+    assert_planted_credentials_are_hidden(1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn many_random_credentials_are_hidden() {
+    assert_planted_credentials_are_hidden(8);
 }
