@@ -32,7 +32,7 @@ jobs:
           path: raftscope-*.tar.gz
 
   debian:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     # The package needs the C library that it was built with, or a newer one. An image outlasts a hosted runner.
     container: ubuntu:22.04
     steps:
@@ -51,7 +51,7 @@ jobs:
           path: dist
 
   install:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
         with:
@@ -60,7 +60,7 @@ jobs:
 
   draft:
     needs: [programs, debian, install]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
