@@ -8,7 +8,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::http;
-use crate::process::{AgentProcess, Ports, Role, Settings, program};
+use crate::process::{AgentProcess, Ports, RARE_GO_GC, Role, Settings, program};
+use crate::sampling;
 
 pub struct Agent {
     pub version: String,
@@ -20,11 +21,16 @@ pub struct Agent {
 }
 
 /// Polls for up to two minutes.
-pub fn eventually<T>(mut poll: impl FnMut() -> Option<T>) -> Option<T> {
+pub fn eventually<T>(poll: impl FnMut() -> Option<T>) -> Option<T> {
+    poll_with_pause(Duration::from_millis(200), poll)
+}
+
+/// Polls for up to two minutes. A long pause suits a costly question about a state that lasts.
+pub fn poll_with_pause<T>(pause: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
     let start = Instant::now();
     loop {
         match poll() {
-            None if start.elapsed() < Duration::from_secs(120) => std::thread::sleep(Duration::from_millis(200)),
+            None if start.elapsed() < Duration::from_secs(120) => std::thread::sleep(pause),
             found => return found,
         }
     }
@@ -74,6 +80,12 @@ impl Agent {
         (process, id.expect("the client does not join"))
     }
 
+    /// Returns all cases in a full run. Otherwise the two versions of Nomad take alternate cases, and swap each turn.
+    pub fn share_of<I: IntoIterator>(&self, cases: I, turn: usize) -> impl Iterator<Item = I::Item> {
+        let first = (turn + usize::from(self.version == "1.7.7")) % 2;
+        sampling::every_nth(2, cases.into_iter().skip(sampling::size(first, 0)))
+    }
+
     pub fn path(&self, name: &str) -> String {
         self.dir.path().join(name).to_str().unwrap().to_owned()
     }
@@ -96,6 +108,7 @@ impl Agent {
         let mut command = Command::new(program(&self.version));
         command
             .env_clear()
+            .envs([RARE_GO_GC])
             .env("NOMAD_ADDR", format!("http://127.0.0.1:{}", self.ports.http))
             .env("NOMAD_TOKEN", secret);
         command.args(line.split_whitespace()).current_dir(self.dir.path()).stdin(Stdio::null());

@@ -11,6 +11,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::agent::stdout_of;
+use crate::process::RARE_GO_GC;
 
 #[test]
 #[ignore = "needs promtool and amtool"]
@@ -23,7 +24,7 @@ fn the_rules_pass_their_tests() {
         "amtool check-config alertmanager.yml",
     ];
     for (tool, args) in lines.iter().filter_map(|line| line.split_once(' ')) {
-        stdout_of(Command::new(monitoring::tool(tool)).args(args.split(' ')).current_dir(&folder));
+        stdout_of(Command::new(monitoring::tool(tool)).envs([RARE_GO_GC]).args(args.split(' ')).current_dir(&folder));
     }
 }
 

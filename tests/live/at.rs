@@ -9,6 +9,7 @@ use regex_lite::Regex;
 use serde_json::Value;
 
 use crate::agent::{Agent, eventually, stdout_of, text};
+use crate::process::RARE_GO_GC;
 
 /// A word in capitals stands for the first characters of an ID, or for the token of a second page.
 const EVERY_MOMENT: &str = "job status -namespace *
@@ -113,6 +114,7 @@ fn with_ids(agent: &Agent, lines: &str) -> String {
 /// Runs `nomad` once for each line, in a shell that `launcher` starts. Returns the output and exit code of each.
 fn transcript(launcher: &mut Command, version: &str, lines: &str) -> Vec<String> {
     let script: String = lines.lines().map(|line| format!("nomad {line} 2>&1; echo \"exit $?\u{1e}\"\n")).collect();
+    launcher.envs([RARE_GO_GC]);
     // The hints are links to the web UI at NOMAD_ADDR.
     launcher.env("PATH", nomad_folder(version)).env("NOMAD_CLI_SHOW_HINTS", "false").stdin(Stdio::null());
     let output = String::from_utf8(stdout_of(launcher.args(["/bin/sh", "-fc", &script]))).unwrap();
@@ -173,20 +175,21 @@ struct Moment {
 }
 
 impl Moment {
-    fn record(agent: &Agent, further_lines: &str) -> Self {
-        Self::record_with(agent, further_lines, || {})
+    fn record(agent: &Agent, turn: usize, further_lines: &str) -> Self {
+        Self::record_with(agent, turn, further_lines, || {})
     }
 
     /// Also runs `also` while the log stands still. Raft writes an empty entry every minute, which spoils an attempt, so
     /// `also` must be safe to repeat.
-    fn record_with(agent: &Agent, further_lines: &str, also: impl Fn()) -> Self {
+    fn record_with(agent: &Agent, turn: usize, further_lines: &str, also: impl Fn()) -> Self {
+        let lines = Vec::from_iter(agent.share_of(EVERY_MOMENT.lines().chain(further_lines.lines()), turn)).join("\n");
         let attempt = |_| {
             let index = eventually(|| {
                 let index = agent.last_index();
                 std::thread::sleep(std::time::Duration::from_millis(1500));
                 (agent.last_index() == index).then_some(index)
             })?;
-            let lines = with_ids(agent, &format!("{EVERY_MOMENT}\n{further_lines}"));
+            let lines = with_ids(agent, &lines);
             let outputs = transcript(&mut real(agent), &agent.version, &lines);
             also();
             (agent.last_index() == index).then_some(Moment { index, lines, outputs })
@@ -202,6 +205,9 @@ impl Moment {
         for ((line, real), replayed) in self.lines.lines().zip(&self.outputs).zip(replayed) {
             let should_fail = line.ends_with(" nothing") || line.ends_with(" we");
             assert_eq!(real.ends_with("exit 0"), !should_fail, "{line}\n{real}");
+            if *real == replayed {
+                continue;
+            }
             agent.write("real", masked(real));
             agent.write("replayed", masked(&replayed));
             let diff =
@@ -280,14 +286,14 @@ fn never_dials_the_node(agent: Agent, backup: &str) {
 fn prints_the_same(version: &str) {
     let agent = Agent::start(version);
     populate(&agent);
-    let first = Moment::record(&agent, FIRST_MOMENT);
+    let first = Moment::record(&agent, 0, FIRST_MOMENT);
     submit(&agent, "web", "-var release=2");
     let mut differences = first.differences(&agent, &agent.copy_raft("first"));
 
     submit(&agent, "rich", "-var n=1");
     submit(&agent, "rich", "-var n=2");
     wait_for(&agent, "job/web/allocations", 3, "/DeploymentStatus/Healthy", true);
-    let second = Moment::record(&agent, SECOND_MOMENT);
+    let second = Moment::record(&agent, 1, SECOND_MOMENT);
     act(&agent, "var purge app/mail");
     let log = agent.copy_raft("second");
     differences.extend(second.differences(&agent, &log));
@@ -299,9 +305,9 @@ fn prints_the_same(version: &str) {
     act(&agent, "job stop -detach crash");
     wait_for(&agent, "job/web/deployments", 2, "/Status", "successful");
     wait_for(&agent, "allocations?namespace=*", 2, "/ClientStatus", "running");
-    let third = Moment::record(&agent, THIRD_MOMENT);
+    let third = Moment::record(&agent, 2, THIRD_MOMENT);
     differences.extend(third.differences(&agent, &agent.copy_raft("third")));
-    let saved = Moment::record_with(&agent, THIRD_MOMENT, || drop(agent.save_backup("third.snap")));
+    let saved = Moment::record_with(&agent, 3, THIRD_MOMENT, || drop(agent.save_backup("third.snap")));
     let backup = agent.path("third.snap");
     differences.extend(saved.differences(&agent, &backup));
     assert!(differences.is_empty(), "{}", differences.join("\n"));

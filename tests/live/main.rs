@@ -29,6 +29,8 @@ mod recorder;
 mod repairs;
 #[path = "../suite/support/sampled_shares.rs"]
 mod sampled_shares;
+#[path = "../suite/support/sampling.rs"]
+mod sampling;
 mod schedules;
 mod script;
 mod secrets;
@@ -58,7 +60,9 @@ fn agrees_with(version: &str, seed: u64) {
         let copy = checks.log(&script.acts);
         if round % 4 == 0 {
             let backup = checks.backup(&script.acts);
-            checks.specs(&[&copy, &backup, &checks.ledger()]);
+            if sampling::full() || round % 8 == 0 {
+                checks.specs(&[&copy, &backup, &checks.ledger()]);
+            }
         }
     }
     checks.coverage(&script.acts);

@@ -8,6 +8,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::agent::{eventually, stdout_of};
 
+/// With this variable, a short-lived Go program collects less garbage, which is much of the cost of starting `nomad`.
+pub const RARE_GO_GC: (&str, &str) = ("GOGC", "600");
+
 pub fn program(version: &str) -> PathBuf {
     let program = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("target/nomad-{version}/bin/nomad"));
     assert!(program.exists(), "{} is missing; run .ci/tools", program.display());

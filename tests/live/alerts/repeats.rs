@@ -4,12 +4,13 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use serde_json::json;
 
 use super::jobs::{self, SERVES};
 use super::monitoring::Monitoring;
-use crate::agent::{Agent, eventually, stdout_of};
+use crate::agent::{Agent, eventually, poll_with_pause, stdout_of};
 
 const DEAD_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/reports/node-stays-dead/raft.tar.xz");
 
@@ -75,9 +76,13 @@ fn break_two_jobs(agent: &Agent) {
 fn a_dead_node_and_the_timer_repeat_no_page() {
     let agent = Agent::start("1.11.3");
     break_two_jobs(&agent);
-    let live = eventually(|| Some(metrics(&agent, &["--live"])).filter(|live| errors(live) == 2)).expect("no errors");
-    let logged = eventually(|| Some(metrics(&agent, &[&agent.copy_raft("copy")])).filter(|logged| errors(logged) == 1))
-        .expect("the log shows no error");
+    let pause = Duration::from_secs(2);
+    let live = poll_with_pause(pause, || Some(metrics(&agent, &["--live"])).filter(|live| errors(live) == 2))
+        .expect("no errors");
+    let logged = poll_with_pause(pause, || {
+        Some(metrics(&agent, &[&agent.copy_raft("copy")])).filter(|logged| errors(logged) == 1)
+    })
+    .expect("the log shows no error");
     let early = metrics(&agent, &["--until", "2026-12-30T09:43:30Z", DEAD_NODE]);
     let late = metrics(&agent, &[DEAD_NODE]);
     assert_eq!([errors(&early), errors(&late)], [1, 2], "the node's error comes after the job's");

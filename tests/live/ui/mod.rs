@@ -172,7 +172,8 @@ fn shows_the_same(version: &str) {
     populate(&agent);
     let mut pair = Pair::new(&agent);
     let mut first_page = None;
-    for (path, words) in [PAGES, if version == "1.7.7" { OLD_STORAGE_PAGES } else { STORAGE_PAGES }].concat() {
+    let storage_pages = if version == "1.7.7" { OLD_STORAGE_PAGES } else { STORAGE_PAGES };
+    for (path, words) in PAGES[..1].iter().chain(agent.share_of(&PAGES[1..], 0)).chain(storage_pages) {
         let text = pair.at_rest(|pair| pair.same_text(path, words));
         first_page.get_or_insert((pair.index, text));
     }
