@@ -29,10 +29,11 @@ use std::path::{Path, PathBuf};
 
 use rayon::prelude::*;
 
+use crate::sampling;
 use crate::seeds::{SeededTest, recording};
 use verdict::{Score, Verdict};
 
-const USUAL_SEEDS: [u64; 2] = [1, 2];
+const USUAL_SEEDS: &[u64] = &[1, 2];
 
 /// The runs mostly wait, but more than these would starve each other on a small machine.
 const SIDE_BY_SIDE: usize = 4;
@@ -53,8 +54,8 @@ fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
 fn agrees_with_the_api() {
-    let test =
-        SeededTest { usual_seeds: &USUAL_SEEDS, side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
+    let usual_seeds = sampling::size(&USUAL_SEEDS[..1], USUAL_SEEDS);
+    let test = SeededTest { usual_seeds, side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
     let failed = test.run();
     assert!(failed.is_empty(), "doctor disagrees with the API; the logs and records are in {failed:#?}");
 }

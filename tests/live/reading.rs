@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::agent::{eventually, stdout_of, text};
+use crate::sampling;
 use cluster::{Cluster, JobFile, Reply};
 
 /// The jobs that have a problem which a backup shows too.
@@ -190,7 +191,7 @@ fn nomad_1_11_3() {
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
 fn a_busy_cluster_gives_no_false_finding() {
-    let runs = std::env::var("RAFTSCOPE_RUNS").map_or(25, |runs| runs.parse().unwrap());
+    let runs = std::env::var("RAFTSCOPE_RUNS").map_or(sampling::size(10, 25), |runs| runs.parse().unwrap());
     let (cluster, is_done) = (Cluster::start("1.11.3"), AtomicBool::new(false));
     let web = |version: usize| {
         cluster.with_check(JobFile::service("web", &format!("exec sleep {}", 9000 + version)), "/ok").patient()

@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 
 use crate::agent::Agent;
 use crate::dice::{self, Dice};
-
-const SCHEDULES: usize = 1000;
+use crate::sampling;
 
 /// Their clocks change at midnight, at night, or by two hours.
 const CHANGING_ZONES: [&str; 9] = [
@@ -199,7 +198,8 @@ fn the_next_launch_is_the_one_that_nomad_plans() {
     let year = TimeZone::UTC.to_datetime(Timestamp::now()).year() as usize;
     let mut generator = Generator { dice: Dice(dice::seed(0x5eed_c407)), year };
     let (mut accepted, mut launching, mut mismatches) = (0, 0, Vec::new());
-    for _ in 0..SCHEDULES {
+    let schedules = sampling::size(400, 1000);
+    for _ in 0..schedules {
         let periodic = generator.periodic();
         let Some(Planned { now, launch }) = plan(&agent, &periodic) else { continue };
         accepted += 1;
@@ -211,5 +211,5 @@ fn the_next_launch_is_the_one_that_nomad_plans() {
     }
     println!("{} of {accepted} schedules agree", accepted - mismatches.len());
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
-    assert!(launching > SCHEDULES / 2, "only {launching} schedules have a next launch");
+    assert!(launching > schedules / 2, "only {launching} schedules have a next launch");
 }

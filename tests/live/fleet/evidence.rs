@@ -4,6 +4,7 @@ use std::fmt::{self, Display, Formatter};
 use std::path::{Path, PathBuf};
 
 use super::truth::Truth;
+use crate::sampling;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Evidence {
@@ -34,7 +35,12 @@ impl Evidence {
     pub fn moments(self, truth: &Truth) -> Vec<Option<u64>> {
         let mut moments = truth.moments.iter().copied();
         match self {
-            Evidence::WholeLog => moments.map(Some).collect(),
+            Evidence::WholeLog => {
+                // The score is taken at the last moment, so a sample must include it.
+                let mut chosen = Vec::from_iter(sampling::every_nth(2, moments.rev()).map(Some));
+                chosen.reverse();
+                chosen
+            }
             Evidence::CompactedLog => {
                 let first = moments.find(|index| *index > truth.compacted_from);
                 first.into_iter().chain(moments.next_back()).map(Some).collect()

@@ -10,8 +10,9 @@ use super::answer::{Answer, Downtime, Problem, Question};
 use super::judge::{self, Contradiction, Rule};
 use super::record::{JobRecord, Record, SECOND, Tick};
 use super::truth::{State, Truth};
+use crate::sampling;
 
-/// The time between two moments that `doctor` is asked about.
+/// The time between two moments that `doctor` is asked about in a full run.
 const BETWEEN_MOMENTS: i64 = 16 * SECOND;
 
 /// Counts of situations, and sums of time at the end of the log.
@@ -108,9 +109,10 @@ impl<'a> Moment<'a> {
 
 /// Returns the numbers of the ticks to ask about, in order. The last one is the end of the run.
 fn ticks_to_ask_about(record: &Record) -> Vec<usize> {
+    let interval = sampling::size(2, 1) * BETWEEN_MOMENTS;
     let mut chosen = vec![record.ticks.len() - 1];
     for tick in (record.ready_tick + 1..record.ticks.len()).rev() {
-        if record.ticks[chosen[0]].to - record.ticks[tick].to >= BETWEEN_MOMENTS {
+        if record.ticks[chosen[0]].to - record.ticks[tick].to >= interval {
             chosen.insert(0, tick);
         }
     }
