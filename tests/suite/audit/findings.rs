@@ -1,10 +1,11 @@
 //! `audit` finds what the `case.json` of every case expects, and no other finding of the kinds that cases record.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::support::cases::{self, Recording, Store};
 use crate::support::findings::{all, differences, expected, misjudged, printed};
-use crate::support::run::raftscope;
+use crate::support::run::{Output, raftscope};
 use raftscope::audit::Audit;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;
@@ -19,8 +20,7 @@ fn audit_finds_what_each_case_expects_and_nothing_else() {
     compare_all(
         |_| true,
         |recording| {
-            let evidence = recording.evidence.to_str().unwrap();
-            let audit = raftscope(["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"]);
+            let audit = shared_audit(recording);
             let report = audit.json();
             let told = misjudged(&report, audit.code);
             assert!(told.is_empty(), "{}\n{}\n{}", audit.line, told.join("\n"), audit.stderr);
@@ -37,8 +37,17 @@ fn the_audit_itself_finds_them_under_every_recorded_version() {
 
 /// What `audit --all` prints for a recording, as the whole report.
 fn report(recording: &Recording) -> Value {
+    shared_audit(recording).json()
+}
+
+/// Runs `audit --all` only once for each recording, because several tests read its output.
+fn shared_audit(recording: &Recording) -> Arc<Output> {
+    static OUTPUTS: Mutex<BTreeMap<(String, String), Arc<Output>>> = Mutex::new(BTreeMap::new());
     let evidence = recording.evidence.to_str().unwrap();
-    raftscope(["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"]).json()
+    let arguments = ["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"];
+    let key = (recording.label.clone(), recording.rules.clone());
+    let mut outputs = OUTPUTS.lock().unwrap_or_else(PoisonError::into_inner);
+    outputs.entry(key).or_insert_with(|| Arc::new(raftscope(arguments))).clone()
 }
 
 #[test]

@@ -58,10 +58,9 @@ fn scene(of: &str) -> tempfile::TempDir {
     }
     // The parent of the investigation under the name that the examples have.
     let log = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("horizontal_hey")]).stdout;
-    let mut entries: Vec<serde_json::Value> =
-        log.replace("horizontal_hey", "web").lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    entries.iter_mut().for_each(|entry| entry["AppendedAt"] = "2026-11-30T14:05:00Z".into());
-    let log: String = entries.iter().map(|entry| format!("{entry}\n")).collect();
+    let with_time =
+        |entry: &str| entry.strip_suffix('}').unwrap().to_owned() + ",\"AppendedAt\":\"2026-11-30T14:05:00Z\"}\n";
+    let log: String = log.replace("horizontal_hey", "web").lines().map(with_time).collect();
     fs::write(path("server/raft"), log).unwrap();
     for server in ["s1", "s2", "s3"] {
         fs::create_dir_all(path(server).join("raft")).unwrap();

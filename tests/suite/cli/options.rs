@@ -106,8 +106,9 @@ fn an_offset_counts_east_and_is_its_own_label() {
     has(&ask("why 346 --tz CET+1 acl.tar.xz").expect_code(2).stderr, "ambiguous time zone");
     has(&ask("why 346 --tz UTC+15 acl.tar.xz").expect_code(2).stderr, "time zone");
     let at = |options: &str| ask(&format!("doctor --json {options} acl.tar.xz")).json()["at"].clone();
+    let in_utc = at("--until 18:19");
     for options in ["--tz UTC+1 --until 19:19", "--until '19:19 UTC+1'", "--until '2026-12-25 12:49 GMT-05:30'"] {
-        assert_eq!(at(options), at("--until 18:19"), "{options}");
+        assert_eq!(at(options), in_utc, "{options}");
     }
     for (variables, shown) in [
         ([("RAFTSCOPE_TZ", "UTC+1"), ("TZ", "UTC")], "19:22:54 +01,"),

@@ -94,7 +94,7 @@ fn without_the_incident_a_page_gets_the_verdict_on_its_job() {
 #[test]
 fn an_unknown_id_is_refused() {
     for command in ["doctor", "why"] {
-        refused(&[command, "abcdefabcdef", &fixture(POST_MORTEM)], &["nothing in this log has the name or ID"]);
+        refused(&[command, "abcdefabcdef", &fixture(REPAIR)], &["nothing in this log has the name or ID"]);
     }
     refused(&["history", &page(&["--until", "54"], REPAIR), &fixture(REPAIR)], &["nothing in this log"]);
 }

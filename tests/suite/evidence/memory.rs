@@ -78,7 +78,7 @@ fn json_that_does_not_end_is_not_held() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("logs.json");
     let mut text = br#"[{"LogType":"LogNoop","Index":1,"Term":1},{"LogType":"LogCommand","Index":2,"Body":""#.to_vec();
-    text.resize(72 << 20, b'x');
+    text.extend(vec![b'x'; 72 << 20]);
     fs::write(&path, text).unwrap();
     let most = most_memory(&["info", path.to_str().unwrap()], None, 3);
     assert!(most < BOUND, "{} MiB", most >> 20);

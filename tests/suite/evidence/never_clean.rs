@@ -101,7 +101,11 @@ fn is_complete(source: &Source, dir: &Path) -> bool {
 }
 
 /// The length up to the last byte that is not zero.
-fn used(bytes: &[u8]) -> usize {
+pub(super) fn used(mut bytes: &[u8]) -> usize {
+    // Tests are not optimised, so it is much faster to skip a segment's zeros a page at a time.
+    while bytes.ends_with(&[0; PAGE]) {
+        bytes = &bytes[..bytes.len() - PAGE];
+    }
     bytes.iter().rposition(|byte| *byte != 0).map_or(1, |at| at + 1)
 }
 

@@ -1,6 +1,7 @@
 //! Real write-ahead logs with bytes flipped, zeroed, cut off and overwritten at seeded places: never a
 //! panic, never an entry of a damaged batch, every entry of an undamaged one.
 
+use super::never_clean::used;
 use crate::support::cases::fixture;
 use crate::support::dice::Dice;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,11 +68,6 @@ enum Harm {
     Zero,
     Cut,
     Splice,
-}
-
-/// The end of what a file holds, so that harm does not go into the zeros behind it.
-fn used(bytes: &[u8]) -> usize {
-    bytes.iter().rposition(|&byte| byte != 0).map_or(1, |at| at + 1)
 }
 
 fn harm(bytes: &mut Vec<u8>, harm: Harm, dice: &mut Dice) {
