@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::ui::{Site, VAULT_NIGHT};
 use crate::support::commands::fixture;
+use crate::support::sampling::every_nth;
 
 fn doctor(evidence: &str, until: impl ToString, arguments: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
@@ -62,7 +63,9 @@ fn the_list_has_the_incidents_of_doctor_at_moments_in_any_order() {
         let site = Site::start(evidence, &[]);
         let bar = site.get("", "/raftscope/bar").json();
         let [first, last] = ["first", "last"].map(|end| bar[end]["index"].as_u64().unwrap());
-        for tenths in [7, 10, 0, 3] {
+        // The night takes longest to replay, so its sample has only one step forward and one step back.
+        let step = if evidence == VAULT_NIGHT { 3 } else { 1 };
+        for tenths in every_nth(step, [7, 10, 0, 3]) {
             let index = first + (last - first) * tenths / 10;
             assert_same(&diagnosis(&site, index, ""), &doctor(evidence, index, &[]));
         }

@@ -9,6 +9,7 @@ use tempfile::{TempDir, tempdir};
 
 use crate::support::commands::run_to;
 use crate::support::run::{kill_at_file_size, runs_until, send_signal, stamps};
+use crate::support::sampling;
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::write_bolt;
@@ -52,7 +53,8 @@ impl WritingRun {
 
 fn generated_log(folder: &TempDir) -> PathBuf {
     let log = folder.path().join("raft.db");
-    write_bolt(&log, Layout::default(), &mut History::new(Plot { seed: 12, ..Plot::default() }), 2000).unwrap();
+    let entries = sampling::size(500, 2000);
+    write_bolt(&log, Layout::default(), &mut History::new(Plot { seed: 12, ..Plot::default() }), entries).unwrap();
     log
 }
 

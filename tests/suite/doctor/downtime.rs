@@ -15,6 +15,7 @@ use crate::report::markdown::markdown;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::recordings;
 use crate::support::sampled_shares::review_cells;
+use crate::support::sampling;
 
 const GROUP_DOWN: &str = "reports/group-down/raft.tar.xz";
 
@@ -107,7 +108,8 @@ fn a_ledger_that_grows_in_steps_has_the_corrected_shortfalls_of_the_log() {
         let own = lines.iter().filter(|line| line["kind"] == "shortfall");
         BTreeSet::from_iter(own.map(|line| format!("{} {} {}", line["index"], line["job"], line["text"])))
     };
-    for (evidence, step) in [(SERVING, 70), (CHECKS_A, 250), (CHECKS_B, 350)] {
+    let logs = [(SERVING, 70), (CHECKS_A, sampling::size(500, 250)), (CHECKS_B, 350)];
+    for (evidence, step) in logs.into_iter().take(sampling::size(2, logs.len())) {
         let (dir, log) = (TempDir::new().unwrap(), fixture(evidence));
         let last = recordings::open(log.as_ref(), Purpose::History).unwrap().last().0;
         for until in (step..last).step_by(step as usize) {

@@ -10,12 +10,14 @@ use serde_json::Value;
 use super::{FIRST_WEEK, NIGHT_1, problems};
 use crate::support::cases::fixtures;
 use crate::support::commands::{fixture, run, run_to};
-use crate::support::full;
+use crate::support::{full, sampling};
 
 /// Without `RAFTSCOPE_FULL`, so many commands of each recording are run.
 const SAMPLE: usize = 3;
 /// A fleet has the same command for each of hundreds of jobs, so even a full run takes a sample.
 const FULL_SAMPLE: usize = 12;
+/// Each command replays its recording again, so a sample has only the first night and the files up to this size.
+const MAX_SAMPLED_BYTES: u64 = 50_000;
 
 /// Returns every archive and backup below a folder.
 fn recordings(folder: &Path) -> Vec<PathBuf> {
@@ -27,6 +29,10 @@ fn recordings(folder: &Path) -> Vec<PathBuf> {
         }
     };
     fs::read_dir(folder).unwrap().flat_map(|entry| below(entry.unwrap().path())).collect()
+}
+
+fn is_in_sample(recording: &Path) -> bool {
+    recording.ends_with(NIGHT_1) || recording.metadata().unwrap().len() <= MAX_SAMPLED_BYTES
 }
 
 /// Bash splits the command, because a name with control characters is quoted as `$'…'`.
@@ -53,7 +59,7 @@ fn adds_to_cause(output: &str, cause: u64) -> bool {
 #[ignore = "slow"]
 fn the_next_command_shows_more_than_the_cause() {
     let (mut checked, mut misses) = (0, Vec::new());
-    for recording in recordings(&fixtures()) {
+    for recording in recordings(&fixtures()).into_iter().filter(|path| full() || is_in_sample(path)) {
         let ran = run(&["doctor", "--all", "--format", "json", recording.to_str().unwrap()]);
         // Some archives hold several servers, or are damaged on purpose.
         let Ok(report) = serde_json::from_str::<Value>(&ran.stdout) else { continue };
@@ -69,7 +75,7 @@ fn the_next_command_shows_more_than_the_cause() {
         }
     }
     assert!(misses.is_empty(), "{}", misses.join("\n"));
-    assert!(checked > 100, "only {checked} causes were checked");
+    assert!(checked > sampling::size(45, 100), "only {checked} causes were checked");
 }
 
 #[test]

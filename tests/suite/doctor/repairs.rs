@@ -10,6 +10,7 @@ use super::{
     VAULT_NIGHT, all_problems, open_of, problems, problems_at, says, still_open, tells,
 };
 use crate::support::commands::{fixture, run};
+use crate::support::sampling;
 
 const RETRIED: &str = "repairs/retried.tar.xz";
 const CLOCKS: &str = "repairs/client-clock.tar.xz";
@@ -82,7 +83,10 @@ fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
     for (evidence, entries) in [(DRAIN, 262..=292), (NIGHT_2, 494..=497), (HARMFUL, 286..=291)] {
         let (log, dir) = (fixture(evidence), tempfile::tempdir().unwrap());
         let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
-        run(&["audit", "--db", &ledger, &log]);
+        // A sample stops recording soon after the entries that it asks about.
+        let soon_after = (entries.end() + 100).to_string();
+        let range = sampling::size(vec!["--until", &soon_after], Vec::new());
+        run(&[vec!["audit", "--db", &ledger, &log], range].concat());
         let mut answers = Vec::<Value>::new();
         for entry in entries {
             let until = entry.to_string();

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::support::commands::{Output, check_schema, fixture, run};
-use crate::support::recordings;
+use crate::support::{full, recordings};
 
 /// Returns the entries of a log at which tests may call [`report_at`].
 fn entries_to_keep(log: &str) -> BTreeSet<u64> {
@@ -29,7 +29,8 @@ fn entries_to_keep(log: &str) -> BTreeSet<u64> {
         DRAIN => [171, 190, 250, 402].into_iter().chain(262..=292).collect(),
         EARLY_NIGHT => vec![540, 1019],
         FLEET_60 => vec![800, 950, 1100, 1268],
-        FLEET_OPERATIONS => vec![4000, 4400, 4500, 4800, 5600, 7200, 10700],
+        FLEET_OPERATIONS if full() => vec![4000, 4400, 4500, 4800, 5600, 7200, 10700],
+        FLEET_OPERATIONS => vec![4000, 4400, 4500, 4800, 5600],
         HARMFUL => [174, 274, 399, 473, 555, 850, HARMFUL_END].into_iter().chain(286..=291).collect(),
         NIGHT_2 => vec![1098],
         SERVING => vec![457, 520, SERVING_END],

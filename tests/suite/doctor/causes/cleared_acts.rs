@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::doctor::{CHECKS_A, CLIENT_UPGRADE, all_problems, open_of, problem, problems, says, tells};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
+use crate::support::sampling::every_nth;
 
 const INNOCENT_ACTS: &str = "incidents/innocent-acts/raft.tar.xz";
 const LATE_ARRIVAL: &str = "incidents/late-arrival/raft.tar.xz";
@@ -49,19 +50,22 @@ fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
 #[test]
 #[ignore = "slow"]
 fn the_reasoning_says_what_cleared_a_deploy() {
-    for (evidence, job, reason) in [
+    let cleared = [
         (INNOCENT_ACTS, "resizer", "the error names a fault of the node"),
         (INNOCENT_ACTS, "invoices", "a system does not answer"),
         (INNOCENT_ACTS, "quotes", "it was undone"),
         (INNOCENT_ACTS, "reports", "the task has worked since"),
         ("incidents/late-arrival/after-gc.snap", "sms-sender", "the job was already failing before it"),
-    ] {
+    ];
+    for (evidence, job, reason) in cleared {
         assert_eq!(open_error(evidence, job)["cause"], Value::Null, "{job}");
         let reasoning = text(&["-v", job], evidence);
         assert!(
             reasoning.contains("  Cleared: ") && reasoning.contains(&format!("    Against: {reason}")),
             "{reasoning}"
         );
+    }
+    for (evidence, job, _) in every_nth(4, cleared) {
         assert!(!text(&[job], evidence).contains("Cleared"), "{job}");
     }
 }

@@ -9,6 +9,7 @@ use crate::doctor::{
     says, still_open, texts, truth,
 };
 use crate::support::commands::{fixture, run_to};
+use crate::support::sampling;
 
 const FLAPPING: &str = "incidents/flapping-datacenter/raft.tar.zst";
 const MASS_STOP: &str = "mass-stop/raft.tar.zst";
@@ -191,11 +192,16 @@ fn two_missing_keys_are_two_incidents() {
 #[test]
 #[ignore = "slow"]
 fn a_ledger_has_the_incidents_of_a_fleet() {
-    for (log, entries) in [(FLEET_OPERATIONS, [4400, 7200, 10700]), (CLIENT_UPGRADE, [700, 1000, 1380])] {
+    // A sample records the larger fleet only until shortly after its first moment.
+    let operations: (&str, &[&str], &[u64]) = sampling::size(
+        (FLEET_OPERATIONS, &["--until", "4800"], &[4400]),
+        (FLEET_OPERATIONS, &[], &[4400, 7200, 10700]),
+    );
+    for (log, range, entries) in [operations, (CLIENT_UPGRADE, &[], &[700, 1000, 1380])] {
         let dir = tempfile::tempdir().unwrap();
         let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
-        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(log)]);
-        for entry in entries {
+        run_to(0, &[&["audit", "--exit-zero", "--db", &ledger, &fixture(log)], range].concat());
+        for &entry in entries {
             let of_log = report_at(log, entry);
             let of_ledger =
                 run_to(exit_code(of_log), &["doctor", "--all", "--json", "--until", &entry.to_string(), &ledger]);

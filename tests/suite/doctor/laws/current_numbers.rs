@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use super::less_evidence::with_later_snapshots;
 use super::support::copy::LogCopy;
-use super::support::recording::{Effort, all_recordings};
+use super::support::recording::{Effort, all_recordings, recordings};
 use super::support::score::{Rule, Score};
 use crate::follow::recordings::Playback;
 use crate::support::commands::run;
@@ -62,8 +62,11 @@ impl Verdicts {
 #[ignore = "slow"]
 fn a_log_and_its_snapshots_give_each_job_the_same_numbers() {
     let mut score = Score::new(&[WANTED, RUNNING, RUNS]);
-    let effort = if Effort::of_run() == Effort::Sample { Effort::Full } else { Effort::of_run() };
-    for recording in all_recordings(effort) {
+    let chosen = match Effort::of_run() {
+        Effort::Sample => recordings(Effort::Sample, |one| !with_later_snapshots(one).snapshots.is_empty()),
+        effort => all_recordings(effort),
+    };
+    for recording in chosen {
         let snapshots = with_later_snapshots(&recording).snapshots;
         if snapshots.is_empty() {
             continue;
