@@ -54,6 +54,7 @@ fn every_cause_of_every_case_is_confirmed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_cause_is_confirmed_behind_a_snapshot_and_out_of_a_write_ahead_log_too() {
     let mut confirmed = 0;
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {

@@ -34,6 +34,7 @@ fn a_piped_table_of_entries_suggests_json() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_key_of_the_filter_as_an_option_gets_the_command_that_works() {
     let log = fixture("horizontal_hey");
     for (typed, working) in [

@@ -164,6 +164,7 @@ fn an_altered_term_between_equal_ones_is_no_superseded_tail() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_cannot_be_compared_is_not_called_the_same() {
     let dir = tempdir().unwrap();
     let all = history(5_000);

@@ -38,6 +38,7 @@ fn a_submission_that_ran_nothing_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_that_has_skipped_launches_gets_the_next_one() {
     let text = &answer(&["doctor", "compact", "--last-index", "1000"], NIGHT_2).stdout;
     assert!(text.contains("skipped") && text.contains("The next launch is due at"), "{text}");

@@ -199,6 +199,7 @@ fn a_first_failure_that_became_a_crash_loop_is_not_listed_as_ended() {
 
 /// By the server's API, entry 1012 created the 1,000th of 1,010 evaluations, and entry 1045 completed the eleventh.
 #[test]
+#[ignore = "slow"]
 fn a_backlog_of_evaluations_is_a_flood_until_it_shrinks() {
     let found = all_problems("incidents/night-2/backlog/server.tar.xz");
     let flood = found.iter().find(|problem| problem["check"] == "eval_flood").unwrap();

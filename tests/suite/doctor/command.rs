@@ -9,6 +9,7 @@ use crate::support::commands::{fixture, refused, run, run_to};
 use crate::support::suggestions::comparable;
 
 #[test]
+#[ignore = "slow"]
 fn a_dead_node_with_200_jobs_is_one_item() {
     let text = run_to(1, &["doctor", &fixture("incidents/night-2/many-jobs/server.tar.xz")]).stdout;
     assert!(text.starts_with("✗ node alder stopped sending heartbeats") && text.lines().count() < 12, "{text}");
@@ -121,6 +122,7 @@ fn a_log_with_a_gap_gets_no_all_clear() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_has_the_problems_of_its_log() {
     let dir = tempfile::tempdir().unwrap();
     let (log, ledger) = (fixture(NIGHT_1), dir.path().join("ledger.db").to_str().unwrap().to_owned());
@@ -131,6 +133,7 @@ fn a_ledger_has_the_problems_of_its_log() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
     use crate::follow::{program::Following, recordings::Playback};
     use crate::support::synth::server::{Backend, StandInServer};

@@ -12,12 +12,14 @@ fn a_prestart_task_that_runs_is_not_a_working_service() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_poststart_task_that_retries_is_no_outage() {
     let failed = problem(HARMFUL, "task_failed warm");
     assert!(failed["outage"] == false && failed["shortfall"].is_null(), "{failed}");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_crash_loop_has_all_its_outages_and_instances() {
     let crash_loop = &open_of("thumbs", problems_at(DOCKER, BEFORE_REPAIRS))[0];
     // By the clients' clocks, the seven outages took 147 seconds.

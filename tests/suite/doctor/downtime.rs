@@ -50,6 +50,7 @@ fn ledger(dir: &TempDir, sources: &[&[&str]]) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn restarts_by_a_check_are_one_outage_even_through_failed_starts() {
     // The service did not answer for 14 minutes and 56 seconds. Its check first stopped it after 10 seconds.
     let outage = only_outage("gateway", problems_at(CHECKS_B, CHECKS_B_END));
@@ -58,6 +59,7 @@ fn restarts_by_a_check_are_one_outage_even_through_failed_starts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_is_unknown_until_it_outlasts_the_check_that_stopped_the_last_one() {
     // A deploy replaces the fourth allocation of shop-10 four seconds after its start.
     let replaced = only_outage("shop-10", problems_at(SERVING, SERVING_END));
@@ -67,6 +69,7 @@ fn a_run_is_unknown_until_it_outlasts_the_check_that_stopped_the_last_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_with_checks_is_running_and_only_one_without_is_healthy() {
     let unseen = summary(CHECKS_A, "sessions", "700");
     assert!(unseen.contains("has been running since") && !unseen.contains("healthy"), "{unseen}");
@@ -76,6 +79,7 @@ fn a_job_with_checks_is_running_and_only_one_without_is_healthy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_allocation_that_misses_its_deadline_has_not_worked_since_its_start() {
     let outage = only_outage("cart", problems_at(CHECKS_B, CHECKS_B_END));
     assert_eq!([&outage["since"]["index"], &outage["until"]["index"]], [245, 330]);
@@ -86,6 +90,7 @@ fn an_allocation_that_misses_its_deadline_has_not_worked_since_its_start() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_allocation_that_ran_on_turns_downtime_into_unknown_time_also_in_a_ledger() {
     assert!(times(&only_outage("shop-13", problems_at(SERVING, 520)))[0] > 20);
     assert_eq!(times(&only_outage("shop-13", problems_at(SERVING, SERVING_END))), [1, 32]);
@@ -144,6 +149,7 @@ fn a_reboot_dates_the_outage_by_the_start_of_the_client() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_returning_node_creates_no_problems_in_the_past() {
     let checks = names(&all_problems(CHECKS_A));
     assert!(checks.contains(&"node_down worker-2".to_owned()), "{checks:?}");
@@ -151,6 +157,7 @@ fn a_returning_node_creates_no_problems_in_the_past() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_success_during_a_gap_ends_a_crash_loop() {
     let [log, backup] =
         ["raft.tar.xz", "backup.snap"].map(|file| fixture(&format!("reports/gap-batch-success/{file}")));

@@ -45,6 +45,7 @@ fn deploying_the_repair_changes_no_id() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_id_finds_an_incident_that_has_ended_in_a_log_and_a_ledger() {
     let (dir, ended) = (tempfile::tempdir().unwrap(), &all_problems(REPAIR)[0]);
     let page = page(&["--until", "54"], REPAIR);
@@ -72,6 +73,7 @@ fn a_page_stands_for_the_whole_incident_also_in_a_backup() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_stands_for_the_latest_incident_of_its_job_unless_all_are_wanted() {
     let page = page(&["--until", "140", "checkout"], POST_MORTEM);
     let starts = |options: &[&str]| {

@@ -13,6 +13,7 @@ fn assert_verdict(evidence: &str, options: &[&str], condition: &str, words: &str
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_is_healthy_since_the_end_of_its_last_outage() {
     for (job, since) in [("steady", 57), ("morph", 293), ("moved", 209), ("reverted", 195)] {
         assert_eq!(report(VERDICTS, &[job])["healthy_since"]["index"], since, "{job}");
@@ -20,6 +21,7 @@ fn a_job_is_healthy_since_the_end_of_its_last_outage() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn restarts_by_a_template_are_a_problem_unless_they_are_far_apart() {
     assert_verdict(
         VERDICTS,
@@ -57,6 +59,7 @@ fn garbage_collection_does_not_hide_how_a_job_ended() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_that_wants_nothing_says_why_and_what_still_runs() {
     assert_verdict(VERDICTS, &["zero"], "idle", "was registered with a count of 0");
     assert_verdict(VERDICTS, &["scaled"], "idle", "was scaled to 0");

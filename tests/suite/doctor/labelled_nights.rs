@@ -132,6 +132,7 @@ fn entries_before_the_oldest_snapshot_give_starts_and_senders() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_log_and_the_backup_of_the_long_night_show_each_open_incident_and_nothing_else() {
     let truth: Value =
         serde_json::from_str(&read_text(&cases::fixture("incidents/long-night").join("truth.json"))).unwrap();

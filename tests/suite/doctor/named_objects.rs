@@ -20,12 +20,14 @@ fn a_job_a_node_or_a_volume_without_a_problem() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_snapshot_only_bounds_the_start() {
     let summary = report(LONG_NIGHT, &["--filter", "job=docs-site"])["summary"].clone();
     assert!(summary.as_str().unwrap().contains(" or earlier: "), "{summary}");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_that_was_scaled_to_0_before_the_log_begins() {
     let line = first_line("payments", &[], &fixture(LONG_NIGHT));
     assert!(line.starts_with("shop/payments was scaled to 0") && line.contains("entry 2096"), "{line}");

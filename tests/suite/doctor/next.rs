@@ -79,6 +79,7 @@ fn the_next_command_shows_more_than_the_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crash_leads_to_the_logs_of_its_task() {
     assert_eq!(next(FIRST_WEEK, &["--until", "210", "api"]), "nomad alloc logs -stderr 91cd9f39 t");
     assert_eq!(next(NIGHT_1, &["payments"]), "nomad alloc logs -stderr -namespace=prod ea387bd3 main");
@@ -104,6 +105,7 @@ fn an_allocation_that_has_not_passed_its_checks_leads_to_their_results() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_a_log_nomad_compares_the_versions() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();

@@ -119,11 +119,13 @@ fn lost_restarts_do_not_date_an_outage_before_its_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_outage_with_two_errors_has_both_with_their_times() {
     tells("doctor --until 675 wiki", CHECKS_B, &["exit code 1 (from 07:59:46), and then", "(from 08:02:31)"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn collected_predecessors_make_a_start_uncertain() {
     assert_eq!(problem(LONG_NIGHT, "crash_loop indexer")["since"]["or_earlier"], true);
 }

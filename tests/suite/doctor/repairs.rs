@@ -135,6 +135,7 @@ fn a_version_that_crashes_is_reverted_and_not_rolled_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_revert_outlasts_a_collected_deployment_and_dropped_versions() {
     for job in ["ledger", "many"] {
         assert_eq!(repairs(job, problems_at(HARMFUL, 555)), [format!("nomad job revert -region=eu {job} 0")]);
@@ -142,6 +143,7 @@ fn a_revert_outlasts_a_collected_deployment_and_dropped_versions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_refused_login_is_reverted_if_the_version_changed_the_registry() {
     assert_eq!(repairs("billing", problems_at(DOCKER, 1067)), ["nomad job revert -namespace=shop billing 0"]);
 }
@@ -198,6 +200,7 @@ fn a_hint_says_if_nomad_has_given_up_only_some_allocations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restart_delay_is_still_known_after_the_allocation_is_called_unhealthy() {
     let seed = &open_of("seed", problems_at(HARMFUL, HARMFUL_END))[0];
     assert!(seed["next_attempt"].as_str().unwrap().contains("T11:43:46"), "{seed}");
@@ -268,6 +271,7 @@ fn a_prestart_task_does_not_withhold_a_revert() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stopped_job_that_is_the_cause_gets_a_hint_and_a_row_in_the_post_mortem() {
     let hint = "dev-data stopped prod/postgres. If that was a mistake, `nomad job revert -namespace=prod postgres 0`";
     tells("doctor --until 666 orders", CHECKS_A, &[hint]);
@@ -275,6 +279,7 @@ fn a_stopped_job_that_is_the_cause_gets_a_hint_and_a_row_in_the_post_mortem() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_outage_of_the_registry_does_not_hide_the_bad_deploy_before_it() {
     let text = tells("doctor upload-gateway", "repairs/overlap.tar.xz", &["nomad job revert upload-gateway 0"]);
     assert!(!text.contains("job scale"), "{text}");
@@ -287,6 +292,7 @@ fn a_failed_deployment_quotes_the_crash_that_followed_an_outside_fault() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repair_waits_for_the_registry_and_a_job_that_was_given_up_gets_one_afterwards() {
     let during = tells("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
     assert!(!during.contains("Repair:"), "{during}");

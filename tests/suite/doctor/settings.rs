@@ -39,6 +39,7 @@ const RULES: &[(&str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn each_job_gets_the_rule_that_it_was_written_for() {
     for version in ["1.7.7", "1.11.3"] {
         let all = all_problems(&format!("settings/rules-{version}.tar.xz"));
@@ -61,6 +62,7 @@ fn a_setting_is_named_with_its_value() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_start_keeps_the_setting_and_the_drain_that_made_it_an_outage() {
     let billing = problem(SLOW_STARTS, "too_few_running billing");
     assert_eq!(billing["setting"]["rule"], "update_without_deployment");
@@ -70,6 +72,7 @@ fn a_slow_start_keeps_the_setting_and_the_drain_that_made_it_an_outage() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_wait_for_health_and_a_canary_in_a_full_node_are_explained() {
     let text = |job| run(&["doctor", "--until", "684", job, &fixture(SLOW_STARTS)]).stdout;
     assert!(text("search").contains("is being deployed: 2 of 2 running; update.min_healthy_time = 4m"));

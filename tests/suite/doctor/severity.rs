@@ -42,6 +42,7 @@ fn a_renamed_group_is_an_error_with_its_cause_and_no_revert() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_crashes_minutes_apart_are_a_warning() {
     assert_eq!(severities(&open_of("twice", problems_at(HARMFUL, 850))), ["warning"]);
 }

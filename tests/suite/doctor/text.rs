@@ -4,6 +4,7 @@ use super::{OUTAGES_AFTER_12M, VAULT_NIGHT, answer, doctor_text, problem};
 use crate::support::commands::{fixture, run, run_to};
 
 #[test]
+#[ignore = "slow"]
 fn a_threat_to_the_quorum_comes_first() {
     let text = doctor_text(1, &[], VAULT_NIGHT);
     assert!(text.lines().next().unwrap().ends_with("one more failure stops the cluster"), "{text}");

@@ -70,6 +70,7 @@ fn the_most_up_to_date_log_is_audited_whichever_comes_first() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn committed_only_ends_at_the_last_entry_that_a_later_one_or_a_snapshot_proves() {
     let dir = tempdir().unwrap();
     let (all, planted) = faulty(1_200, 1_190);

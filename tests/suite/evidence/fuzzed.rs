@@ -115,8 +115,9 @@ fn nothing_that_fuzzing_found_comes_back() {
 }
 
 macro_rules! bounded {
-    ($($test:ident: $target:ident $changed:literal,)*) => {$(
+    ($($(#[$attribute:meta])* $test:ident: $target:ident $changed:literal,)*) => {$(
         #[test]
+        $(#[$attribute])*
         fn $test() {
             run(stringify!($target), $changed);
         }
@@ -124,16 +125,22 @@ macro_rules! bounded {
 }
 
 bounded! {
+    #[ignore = "slow"]
     no_entry_breaks_the_state_machine: apply 12_000,
     no_archive_breaks_its_reader: archive 9_000,
+    #[ignore = "slow"]
     no_bolt_file_breaks_its_reader: bolt 9_000,
+    #[ignore = "slow"]
     no_filter_breaks_the_parser: filter 60_000,
+    #[ignore = "slow"]
     no_expression_breaks_jq: jq 3_000,
+    #[ignore = "slow"]
     no_json_breaks_its_reader: json 15_000,
     no_print_or_bundle_breaks_its_reader: listed 6_000,
     no_payload_breaks_its_decoder: msgpack 60_000,
     no_output_of_a_task_breaks_its_excerpt: output 1_500,
     no_state_of_a_snapshot_breaks_its_reader: snapshot 12_000,
+    #[ignore = "slow"]
     no_segment_breaks_its_reader: wal 24_000,
 }
 

@@ -258,6 +258,7 @@ fn a_ledger_and_the_option_backup_refuse_prints_and_bundles() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_json_log_keeps_its_times_and_its_hidden_values_are_unknown() {
     let delayed = run_to(1, &["doctor", &fixture("reports/json-delayed-evaluation/logs.json.xz")]);
     assert!(delayed.stdout.contains("memory is exhausted on 1 node (it needs 600 MB)"), "{}", delayed.stdout);

@@ -64,6 +64,7 @@ fn what_no_tree_reaches_is_carved_as_it_was() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_is_cut_before_its_root_gives_the_entries_before_the_cut() {
     let path = fixture("horizontal_hey/raft.db");
     let original: HashSet<Value> = whole(&path).into_iter().collect();

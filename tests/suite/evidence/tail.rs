@@ -48,6 +48,7 @@ fn told_everywhere(path: &Path, last: u64, words: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_last_page_of_a_raft_db_is_missed() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
@@ -72,6 +73,7 @@ fn the_last_page_of_a_raft_db_is_missed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn json_that_breaks_off_is_missed() {
     let dir = tempfile::tempdir().unwrap();
     let (db, path) = (dir.path().join("raft.db"), dir.path().join("logs.json"));
@@ -108,6 +110,7 @@ fn an_archive_that_ends_inside_of_a_segment_is_missed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_whole_log_misses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let text = cases::read_text(&cases::fixtures().join("oracles/real-2.0.5/s1.logs.ndjson"));

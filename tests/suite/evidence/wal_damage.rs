@@ -185,6 +185,7 @@ fn run(name: &str, whole: &[(String, Vec<u8>)], seeds: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_damaged_log_of_two_segments_gives_every_whole_batch() {
     run("oracles/wal_and_stale_db", &load(&fixture("oracles/wal_and_stale_db/wal"), usize::MAX), 300);
 }

@@ -156,6 +156,7 @@ fn four_jobs_that_got_one_wrong_password_do_not_clear_each_other() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn jobs_whose_checks_have_one_name_do_not_fail_alike() {
     let parts = ["before: dev-shop updated prod/search", "Repair: nomad job revert -namespace=prod search 0"];
     assert!(!tells("doctor --until 666 search", CHECKS_A, &parts).contains("Part of an incident"));

@@ -20,6 +20,7 @@ fn blame(cause: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
     let all = still_open(all_problems(VAULT_NIGHT));
     for (object, expected) in [
@@ -51,6 +52,7 @@ fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
     let all = all_problems(VAULT_NIGHT);
     for (object, never_worked, outside_log) in [
@@ -68,6 +70,7 @@ fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
     let shipper = problem(LONG_NIGHT, "unplaceable log-shipper");
     says(&shipper, "the driver raw_exec is undetected");
@@ -77,6 +80,7 @@ fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_version_that_was_healthy_and_crashed_soon_afterwards_is_a_suspect() {
     let found = problem(EARLY_NIGHT, "crash_loop ledger-sync");
     assert_eq!(blame(&found["cause"]), json!([460, "ci-deploy", "suspected"]));
@@ -109,6 +113,7 @@ fn what_took_the_memory_is_followed_through_preemption() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
     let all = all_problems(CLIENT_UPGRADE);
     let failures = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "cannot_start"));

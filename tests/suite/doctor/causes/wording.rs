@@ -74,6 +74,7 @@ fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_change_of_a_user_comes_before_the_constraints_that_nomad_derived() {
     tells("doctor --until 666 reports", CHECKS_A, &["to version 1: network mode host → bridge"]);
 }

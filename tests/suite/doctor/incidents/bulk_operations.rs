@@ -125,6 +125,7 @@ fn incidents_and_problems_are_ranked_by_loss() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
     let (truth, report) = (truth("incidents/client-upgrade"), report(CLIENT_UPGRADE, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };

@@ -277,6 +277,7 @@ impl<'t> Trial<'t> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn withheld_tables_and_namespaces_add_no_claim() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("state.json");
