@@ -12,18 +12,17 @@ use super::record::{Job, JobKey, Record, SECOND};
 use super::spans::{self, JobSpans};
 use super::verdict::{Outcome, Rule, Verdict, clock, require};
 use super::{conditions, reports};
-use crate::sampling;
 
 /// 90 seconds, and a few for polling.
 const OVERDUE: i64 = 94 * SECOND;
 const BETWEEN_MOMENTS: i64 = 3 * SECOND;
+/// Each verdict costs a run of the program, so a job gets its turn only at one moment in this many.
+const TURNS: usize = 4;
 
 /// Judges the recording in `dir`.
 pub fn judge(dir: &Path) -> Verdict {
     let (record, mut verdict) = (Record::read(dir), Verdict::default());
-    // Each verdict costs a run of the program, so a job gets its turn only at one moment in this many.
-    let period = sampling::size(8, 4);
-    let (raft, mut turns) = (dir.join("raft"), (0..period).cycle());
+    let (raft, mut turns) = (dir.join("raft"), (0..TURNS).cycle());
     let mut last_time = 0;
     let mut last_answer: Option<(Answer, Vec<usize>)> = None;
     for length in 1..=record.samples.len() {
@@ -52,7 +51,7 @@ pub fn judge(dir: &Path) -> Verdict {
             moment.ids_are_stable(earlier);
             moment.outages_keep_their_start(earlier, outages);
         }
-        for job in history.job_keys().iter().skip(turns.next().unwrap()).step_by(period) {
+        for job in history.job_keys().iter().skip(turns.next().unwrap()).step_by(TURNS) {
             moment.verdict_is_true(&raft, job);
         }
         last_answer = Some((answer, outages));
