@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use memchr::memmem;
 use raftscope::fsm::table::TableName;
 use regex_lite::Regex;
 use serde_json::Value;
@@ -31,7 +32,7 @@ fn prefixes() -> Vec<String> {
 
 /// The part of a text that begins with a secret.
 fn leak(text: &str, prefixes: &[String]) -> Option<String> {
-    let at = prefixes.iter().find_map(|prefix| text.find(prefix.as_str()))?;
+    let at = prefixes.iter().find_map(|prefix| memmem::find(text.as_bytes(), prefix.as_bytes()))?;
     Some(text[at..].chars().take(60).collect())
 }
 
@@ -334,7 +335,7 @@ impl Said {
         };
         let code = status.code().unwrap_or_else(|| panic!("{line:?}: {status}"));
         let texts = readable_files(out.path());
-        let panicked = texts.iter().find(|(_, text)| text.contains("panicked at"));
+        let panicked = texts.iter().find(|(_, text)| memmem::find(text.as_bytes(), b"panicked at").is_some());
         assert!(panicked.is_none(), "{line:?}: {panicked:?}");
         Said { code, texts }
     }

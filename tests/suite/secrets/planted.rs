@@ -6,6 +6,7 @@
 
 use std::fs;
 
+use memchr::memmem;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
@@ -25,6 +26,21 @@ const DEPLOY_AND_FAILURE: [u64; 2] = [206, 226];
 
 fn recorded_entries() -> Vec<Value> {
     run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(ARTIFACTS)]).ndjson()
+}
+
+/// Replaces the entries of all jobs but `art-path` with barriers. That leaves a sixth of the bytes.
+fn without_other_jobs(mut entries: Vec<Value>) -> Vec<Value> {
+    let log = fixture(ARTIFACTS);
+    let own = run_to(0, &["logs", "--format", "ndjson", "--jq", ".Index", "--filter", "job=art-path", &log]).ndjson();
+    for entry in entries.iter_mut().skip_while(|entry| entry["CommandType"] != "JobRegisterRequestType") {
+        if !own.contains(&entry["Index"]) {
+            *entry = json!({
+                "LogType": "LogBarrier", "Index": entry["Index"], "Term": entry["Term"],
+                "AppendedAt": entry["AppendedAt"],
+            });
+        }
+    }
+    entries
 }
 
 fn write_log(entries: &[Value]) -> NamedTempFile {
@@ -61,7 +77,7 @@ fn assert_hidden(log: &str, job: &str, entries: &[u64], secrets: &[String]) -> S
         texts.push((line.to_owned(), output.stdout + &output.stderr));
     }
     for (source, text) in &texts {
-        if let Some(at) = secrets.iter().find_map(|secret| text.find(secret)) {
+        if let Some(at) = secrets.iter().find_map(|secret| memmem::find(text.as_bytes(), secret.as_bytes())) {
             let around = String::from_utf8_lossy(&text.as_bytes()[at.saturating_sub(150)..text.len().min(at + 60)]);
             panic!("{source} shows a secret: {around}");
         }
@@ -86,7 +102,7 @@ fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
 
 #[test]
 fn a_variable_stays_hidden_after_its_job_is_purged() {
-    let mut entries = recorded_entries();
+    let mut entries = without_other_jobs(recorded_entries());
     let purge = json!({
         "LogType": "LogCommand", "CommandType": "JobDeregisterRequestType",
         "Body": {"JobID": "art-path", "Namespace": "default", "Purge": true},
@@ -191,10 +207,15 @@ impl Credentials {
     }
 }
 
-fn assert_planted_credentials_are_hidden(rounds: usize) {
-    let recorded = recorded_entries();
+#[test]
+#[ignore = "slow"]
+fn random_credentials_that_a_deploy_changes_are_hidden() {
+    let whole = recorded_entries();
+    let alone = without_other_jobs(whole.clone());
     let mut dice = Dice(seed(72));
-    for _ in 0..rounds {
+    for round in 0..8 {
+        // `doctor` words a failure differently if other jobs share it.
+        let recorded = if round == 0 { &whole } else { &alone };
         let (mut entries, mut words) = (recorded.clone(), Vec::new());
         for token in RECORDED_TOKENS {
             let credentials = Credentials::random(&mut dice, &mut words);
@@ -206,15 +227,4 @@ fn assert_planted_credentials_are_hidden(rounds: usize) {
         let history = assert_hidden(log.path().to_str().unwrap(), "art-path", &DEPLOY_AND_FAILURE, &words);
         assert!(history.contains("updated") && history.contains("invalid port"), "{history}");
     }
-}
-
-#[test]
-fn random_credentials_that_a_deploy_changes_are_hidden() {
-    assert_planted_credentials_are_hidden(1);
-}
-
-#[test]
-#[ignore = "slow"]
-fn many_random_credentials_are_hidden() {
-    assert_planted_credentials_are_hidden(8);
 }

@@ -8,18 +8,37 @@ use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD};
 
 /// The bytes as text, followed by all base64 in them, decoded.
 pub fn readable(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(bytes);
-    let coded = |c: char| c.is_ascii_alphanumeric() || "+/-_".contains(c);
-    let mut all = text.clone().into_owned();
-    for word in text.split(|c| !coded(c)).filter(|word| word.len() >= 10) {
+    let mut all = String::from_utf8_lossy(bytes).into_owned();
+    for word in base64_words(bytes) {
         for engine in [&BASE64_STANDARD_NO_PAD, &BASE64_URL_SAFE_NO_PAD] {
             if let Ok(inner) = engine.decode(word) {
                 all += "\n";
                 all += &String::from_utf8_lossy(&inner);
+                // A word that fits both alphabets means the same in both.
+                break;
             }
         }
     }
     all
+}
+
+/// Returns each run of ten or more letters of base64. Tests are not optimised, so `split` would be slow on a ledger.
+fn base64_words(bytes: &[u8]) -> Vec<&[u8]> {
+    let mut words = Vec::new();
+    let mut at = 0;
+    while at < bytes.len() {
+        let start = at;
+        while at < bytes.len()
+            && matches!(bytes[at], b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'+' | b'/' | b'-' | b'_')
+        {
+            at += 1;
+        }
+        if at - start >= 10 {
+            words.push(&bytes[start..at]);
+        }
+        at += 1;
+    }
+    words
 }
 
 /// The name and the readable text of every file below a folder. That includes the compressed parts of Parquet files
