@@ -1,6 +1,7 @@
 //! Tests that a change is named with its values, and that a request is not taken for its result.
 
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::memo::Memo;
 
 const FIRST_WEEK: &str = "incidents/first-week/raft.tar.xz";
 
@@ -14,9 +15,14 @@ fn assert_says(arguments: &[&str], path: &str, phrases: &[&str]) {
 
 #[track_caller]
 fn assert_log_and_ledger_say(arguments: &[&str], recording: &str, phrases: &[&str]) {
+    static LEDGERS: Memo<Vec<u8>> = Memo::new();
     let dir = tempfile::tempdir().unwrap();
     let (log, ledger) = (fixture(recording), dir.path().join("ledger.db").display().to_string());
-    run_to(0, &["audit", "--exit-zero", "--db", &ledger, &log]);
+    let bytes = LEDGERS.get(recording, || {
+        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &log]);
+        std::fs::read(&ledger).unwrap()
+    });
+    std::fs::write(&ledger, bytes).unwrap();
     assert_says(arguments, &log, phrases);
     assert_says(arguments, &ledger, phrases);
 }

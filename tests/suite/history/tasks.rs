@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::history::command::history;
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::memo::Memo;
 use crate::support::restart_log::RestartLog;
 
 const WHOLE: &str = "reports/task-outcomes/1.11.3.tar.xz";
@@ -15,9 +16,15 @@ fn text(event: &Value) -> String {
     event["text"].as_str().unwrap().to_owned()
 }
 
+/// The history of an object in a recording.
+fn events_of(name: &str, case: &str) -> Vec<Value> {
+    static HISTORIES: Memo<Vec<Value>> = Memo::new();
+    HISTORIES.get(&format!("{name} {case}"), || history(&[name, &fixture(case)]))
+}
+
 /// The texts of the events of one kind in a history.
 fn texts(name: &str, kind: &str, case: &str) -> Vec<String> {
-    let events = history(&[name, &fixture(case)]);
+    let events = events_of(name, case);
     events.iter().filter(|event| event["kind"].as_str().unwrap().starts_with(kind)).map(text).collect()
 }
 
@@ -82,7 +89,7 @@ fn a_restart_names_no_write_that_came_before_the_previous_restart() {
 #[test]
 fn a_failed_deployment_has_the_reason_of_the_client() {
     for case in [WHOLE, COMPACTED] {
-        let events = history(&["sick", &fixture(case)]);
+        let events = events_of("sick", case);
         let failed = events.iter().find(|event| event["kind"] == "deployment").unwrap();
         for name in ["sick", failed["object"].as_str().unwrap()] {
             assert_all(&texts(name, "task_unhealthy", case), 1, "by healthy_deadline of 8s");
@@ -164,7 +171,7 @@ fn a_ledger_has_the_same_histories() {
         let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
         run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(case)]);
         for job in ["shop", "probed", "crasher", "sick", "bad", "evicted", "drained", "export", "renew"] {
-            assert_eq!(history(&[job, &ledger]), history(&[job, &fixture(case)]), "{job} in {case}");
+            assert_eq!(history(&[job, &ledger]), events_of(job, case), "{job} in {case}");
         }
     }
 }

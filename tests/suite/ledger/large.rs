@@ -1,5 +1,7 @@
 //! A ledger with more events than one page.
 
+use std::sync::LazyLock;
+
 use jiff::{SignedDuration, Timestamp};
 use raftscope::ledger::{LedgerFile, LedgerReader};
 use raftscope::replay::range::Range;
@@ -10,8 +12,17 @@ use crate::support::commands::{fixture, refused, run_to};
 const FIRST: u64 = 438;
 const LAST: u64 = 120_000;
 
-/// Continues a real ledger with an entry a second. Every tenth has three events, and the last of them names a new job.
+/// Returns a private copy of the large ledger.
 fn ledger() -> (TempDir, String) {
+    static BYTES: LazyLock<Vec<u8>> = LazyLock::new(ledger_bytes);
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    std::fs::write(&path, &*BYTES).unwrap();
+    (dir, path)
+}
+
+/// Continues a real ledger with an entry a second. Every tenth has three events, and the last of them names a new job.
+fn ledger_bytes() -> Vec<u8> {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--db", &path, &fixture("night-1/server.tar.gz")]);
@@ -25,7 +36,7 @@ fn ledger() -> (TempDir, String) {
          UPDATE source SET last_idx = {LAST}"
     );
     rusqlite::Connection::open(&path).unwrap().execute_batch(&more).unwrap();
-    (dir, path)
+    std::fs::read(path).unwrap()
 }
 
 #[test]

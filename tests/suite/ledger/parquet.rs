@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use parquet::basic::{Compression, LogicalType, TimeUnit};
 use parquet::file::reader::{FileReader, SerializedFileReader};
@@ -35,11 +36,24 @@ fn export(code: i32, fleet: &Path, [cluster, server]: [&str; 2], evidence: &str)
 
 /// Two clusters in one folder, as `docs/recorder.md` has them.
 fn two_clusters() -> (tempfile::TempDir, PathBuf) {
+    static FILES: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(export_two_clusters);
+    let dir = tempfile::tempdir().unwrap();
+    let fleet = dir.path().join("fleet");
+    for (name, bytes) in &*FILES {
+        let file = fleet.join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, bytes).unwrap();
+    }
+    (dir, fleet)
+}
+
+/// Returns the name and the content of each exported file.
+fn export_two_clusters() -> Vec<(String, Vec<u8>)> {
     let dir = tempfile::tempdir().unwrap();
     let fleet = dir.path().join("fleet");
     export(0, &fleet, ["prod-eu", "s1"], &fixture("horizontal_hey"));
     export(0, &fleet, ["prod-us", "s2"], &fixture("oracles/real-1.0.4/s2"));
-    (dir, fleet)
+    files(&fleet).keys().map(|name| (name.clone(), fs::read(fleet.join(name)).unwrap())).collect()
 }
 
 /// Every file below a folder, by its path in it.

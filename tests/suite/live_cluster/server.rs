@@ -168,8 +168,11 @@ pub fn plain(path: &str) -> String {
 }
 
 pub fn recorded_answer(token: Token, path: &str) -> Answer {
-    let answers = &token.recording()["answers"];
-    let answer = answers.as_object().unwrap().iter().find(|(known, _)| plain(known) == plain(path)).map(|(_, own)| own);
+    let answers = token.recording()["answers"].as_object().unwrap();
+    let wanted = plain(path);
+    let endpoint = wanted.split(['?', '&']).next().unwrap();
+    let answer =
+        answers.iter().find(|(known, _)| known.starts_with(endpoint) && plain(known) == wanted).map(|(_, own)| own);
     let headers = vec![format!("Date: {}", token.cluster()["date"].as_str().unwrap())];
     let (status, body) = match answer {
         Some(answer) => (answer["status"].as_u64().unwrap() as u16, answer["body"].as_str().unwrap().to_owned()),

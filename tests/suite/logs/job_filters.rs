@@ -16,6 +16,7 @@ use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::dice::{Dice, seed};
+use crate::support::memo::Memo;
 use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::server::{Backend, StandInServer};
 use crate::support::{cases, full};
@@ -89,6 +90,11 @@ impl Subscriber for Oracle<'_> {
 }
 
 fn expected(name: &str) -> Expected {
+    static ANSWERS: Memo<Expected> = Memo::new();
+    ANSWERS.get(name, || ask_oracle(name))
+}
+
+fn ask_oracle(name: &str) -> Expected {
     let source = ReplaySource::open(&cases::fixture(name), ()).unwrap();
     let mut replay = source.replay(&ReplayPlan::default(), ()).unwrap().unwrap();
     let evidence = replay.evidence.clone();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
@@ -43,8 +44,16 @@ const MODULES: &[&str] = &[
     "cli",
 ];
 
-/// Each source file, with its top-level module and its lines without comments. The aliases in `src/moved/` are left out.
-fn files() -> Vec<(PathBuf, String, Vec<String>)> {
+/// A file's path, its top-level module, and its lines without comments.
+type SourceFile = (PathBuf, String, Vec<String>);
+
+/// Returns every source file, apart from the aliases in `src/moved/`.
+fn files() -> &'static [SourceFile] {
+    static FILES: LazyLock<Vec<SourceFile>> = LazyLock::new(read_files);
+    &FILES
+}
+
+fn read_files() -> Vec<SourceFile> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let (mut folders, mut found) = (vec![root.join("engine/src"), root.join("src")], Vec::new());
     while let Some(folder) = folders.pop() {
@@ -223,8 +232,7 @@ fn the_model_reads_neither_files_nor_the_state() {
 #[test]
 fn only_the_decision_proves_a_cause() {
     let proves = |line: &String| line.replace("== CauseBasis::Proven", "").contains("CauseBasis::Proven");
-    let provers =
-        Vec::from_iter(files().into_iter().filter(|(.., lines)| lines.iter().any(proves)).map(|(file, ..)| file));
+    let provers = Vec::from_iter(files().iter().filter(|(.., lines)| lines.iter().any(proves)).map(|(file, ..)| file));
     assert_eq!(provers, [Path::new("src/doctor/causes/decision.rs")]);
 }
 

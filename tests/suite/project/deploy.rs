@@ -106,7 +106,7 @@ fn recorders() -> [Deployment; 2] {
 #[ignore = "slow"]
 fn each_deployed_audit_fails_where_a_count_is_wrong_and_only_there() {
     for audit in audits() {
-        audit.exits(1, &fixture("horizontal_hey"));
+        audit.exits(1, &fixture("oracles/waiting_child_stopped"));
         audit.exits(0, &fixture("oracles/healthy"));
     }
 }

@@ -52,14 +52,15 @@ fn history(seed: u64) -> History {
 
 #[test]
 fn every_layout_reads_back_entry_by_entry() {
-    let entries: Vec<_> = history(3).take(700).map(|entry| expected(&entry)).collect();
+    let generated = Vec::from_iter(history(3).take(700));
+    let entries = Vec::from_iter(generated.iter().map(expected));
     for page_size in [1024, 4096, 16_384, 65_536] {
         for order in [Order::Little, Order::Big] {
             for stores_freelist in [true, false] {
                 let dir = tempdir().unwrap();
                 let path = dir.path().join("raft.db");
                 let layout = Layout { page_size, order, stores_freelist };
-                write_bolt(&path, layout, &mut history(3), 700).unwrap();
+                write_bolt(&path, layout, &mut generated.iter().cloned(), 700).unwrap();
                 assert!(read(&path) == entries, "{layout:?}");
             }
         }

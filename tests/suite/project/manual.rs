@@ -6,6 +6,7 @@
 //! The other command lines show no output. Each of them must parse. Those in blocks are also run, unless they need a
 //! cluster or never end.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -190,13 +191,16 @@ fn parses(arguments: &[String]) -> bool {
 #[test]
 fn every_command_line_in_the_manual_parses() {
     let mut parsed = 0;
+    let mut tried = BTreeSet::new();
     for Example { page, arguments, .. } in examples() {
         let is_pattern = |word: &String| ["COMMAND", "VERSION", "$last"].contains(&word.as_str());
         let has_no_command = arguments.first().is_none_or(|first| first == "PATH");
         if has_no_command || arguments.iter().any(is_pattern) {
             continue;
         }
-        assert!(parses(&arguments), "{}: {arguments:?}", page.display());
+        if tried.insert(arguments.clone()) {
+            assert!(parses(&arguments), "{}: {arguments:?}", page.display());
+        }
         parsed += 1;
     }
     assert!(parsed > 100, "{parsed}");

@@ -104,7 +104,7 @@ fn script(data: &TempDir, rest: &str) -> String {
 #[test]
 #[ignore = "slow"]
 fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
-    for (case, code) in [("oracles/healthy", 0), ("horizontal_hey", 1), ("oracles/unknown_types", 3)] {
+    for (case, code) in [("oracles/healthy", 0), ("oracles/waiting_child_stopped", 1), ("oracles/unknown_types", 3)] {
         let (runner, data) = (Runner::new(), data_dir(case));
         // The second time the ledger is there.
         for _ in 0..2 {
@@ -121,9 +121,9 @@ fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
 #[test]
 #[ignore = "slow"]
 fn the_script_fails_once_for_each_fault_if_asked_to() {
-    let (runner, hey) = (Runner::new(), data_dir("horizontal_hey"));
+    let (runner, data) = (Runner::new(), data_dir("oracles/waiting_child_stopped"));
     for code in [1, 0] {
-        runner.run_to(code, &script(&hey, "--fail-on new"), "");
+        runner.run_to(code, &script(&data, "--fail-on new"), "");
         runner.check_reports();
         // All four reports know what was known.
         let sarif: Value = serde_json::from_slice(&fs::read(runner.path("reports/audit.sarif")).unwrap()).unwrap();

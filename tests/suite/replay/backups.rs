@@ -76,7 +76,7 @@ fn state_at(source: ReplaySource, at: u64, purpose: Purpose) -> (Value, Version)
     let version = replay.chosen.rules.version;
     let text =
         whole_state(replay.state(), &LogBodies::of(&replay.evidence), &saved_tables(version), Redactor::showing());
-    (serde_json::from_str(&text).unwrap(), version)
+    (text.parse().unwrap(), version)
 }
 
 #[test]

@@ -82,13 +82,14 @@ fn compare(recording: &Recording) -> Vec<String> {
 
     let bounds = Bounds { base: 0, first_reconcile: watch.first_reconcile };
     let mut told = differences(recording.rows().iter().map(recorded).collect(), watch.rows, bounds);
-    let refusals: Vec<_> = recording.results().iter().filter_map(recorded_refusal).collect();
+    let results = recording.results();
+    let refusals: Vec<_> = results.iter().filter_map(recorded_refusal).collect();
     if refusals != watch.refusals {
         let missing: Vec<_> = refusals.iter().filter(|refusal| !watch.refusals.contains(refusal)).collect();
         let extra: Vec<_> = watch.refusals.iter().filter(|refusal| !refusals.contains(refusal)).collect();
         told.push(format!("  refusals not met: {missing:?}\n  refusals not expected: {extra:?}"));
     }
-    for result in recording.results().iter().filter(|result| recorded_refusal(result).is_some()) {
+    for result in results.iter().filter(|result| recorded_refusal(result).is_some()) {
         let Some(error) = result["error"].as_str() else { continue };
         let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
         let reason = watch.reasons.get(&result["i"].as_u64().unwrap());

@@ -85,7 +85,7 @@ fn judge(path: &Path) -> Verdict {
         let [replayed, saved] =
             [(&state, &replay.evidence), (&saved[&at].state, &saved[&at].evidence)].map(|(state, evidence)| {
                 let text = whole_state(state, &LogBodies::of(evidence), &tables, Redactor::showing());
-                serde_json::from_str::<Value>(&text).unwrap()
+                text.parse::<Value>().unwrap()
             });
         verdict.comparisons += 1;
         verdict.filled_tables.extend(tables.iter().filter(|table| saved[table.name()][0].is_object()));

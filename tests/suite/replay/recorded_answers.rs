@@ -7,11 +7,15 @@ use std::path::Path;
 
 use crate::support::answers::{Bounds, differences, printed, recorded};
 use crate::support::cases::{self, Case, Recording};
+use crate::support::memo::Memo;
 use crate::support::run::raftscope;
 use serde_json::{Value, json};
 
 /// More differences than these for one recording say nothing new.
 const SHOWN: usize = 5;
+
+/// Each log has answers from several versions, and its first reconcile is the same for all of them.
+static FIRST_RECONCILES: Memo<Option<u64>> = Memo::new();
 
 #[test]
 #[ignore = "slow"]
@@ -55,7 +59,8 @@ fn compare(recording: &Recording, options: &[&str]) -> Vec<String> {
     if timeline.code != 0 && timeline.code != 3 {
         return vec![format!("  {} ended with {}: {}", timeline.line, timeline.code, timeline.stderr)];
     }
-    let bounds = Bounds { base: base(&recording.results()), first_reconcile: first_reconcile(&recording.evidence) };
+    let first_reconcile = FIRST_RECONCILES.get(&recording.label, || first_reconcile(&recording.evidence));
+    let bounds = Bounds { base: base(&recording.results()), first_reconcile };
     let printed = timeline.ndjson().iter().map(printed).collect();
     differences(recording.rows().iter().map(recorded).collect(), printed, bounds)
 }

@@ -112,9 +112,10 @@ fn logs() -> Vec<(String, Box<dyn Log>)> {
 fn bodies_that_went_to_json_and_back_replay_alike() {
     for (label, log) in logs() {
         let real = label.starts_with("real-");
+        let want = told(&*log, "2.0.5");
         for with_original in [true, false].into_iter().filter(|with| real || !with) {
             let back = ToJsonAndBack { log: &*log, with_original };
-            let (want, got) = (told(&*log, "2.0.5"), told(&back, "2.0.5"));
+            let got = told(&back, "2.0.5");
             assert!(want.0 == got.0, "{label}: the timeline differs");
             if want.1 != got.1 {
                 let at = want.1.bytes().zip(got.1.bytes()).take_while(|(a, b)| a == b).count();

@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::report::page::log_of;
+use crate::report::page::{log_of, page};
 use crate::support::browser::Browser;
-use crate::support::commands::{fixture, run_to};
+use crate::support::commands::fixture;
 
 /// The page of a log as a file.
 fn page_of(code: i32, path: &str, more: &[&str]) -> (TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("report.html");
-    run_to(code, &[&["report", "-q", "-o", file.to_str().unwrap(), path], more].concat());
+    std::fs::write(&file, page(code, path, more)).unwrap();
     (dir, file)
 }
 

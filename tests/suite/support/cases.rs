@@ -199,7 +199,7 @@ pub fn read_ndjson(path: &Path) -> Vec<Value> {
 
 /// One JSON value a line.
 pub fn parse_ndjson(text: &str) -> Vec<Value> {
-    text.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"))).collect()
+    text.lines().map(|line| line.parse::<Value>().unwrap_or_else(|error| panic!("{error}: {line}"))).collect()
 }
 
 /// The random histories, unpacked: a directory with one folder a seed.

@@ -9,6 +9,7 @@ pub mod commands;
 pub mod declared;
 pub mod dice;
 pub mod findings;
+pub mod memo;
 pub mod memory;
 pub mod readable;
 pub mod recorded_entry;

@@ -36,7 +36,8 @@ impl Output {
     /// Its standard output as one JSON document.
     #[track_caller]
     pub fn json(&self) -> Value {
-        serde_json::from_str(&self.stdout).unwrap_or_else(|error| {
+        // `parse` is compiled with serde_json, which is optimised. `from_str` is generic, and the tests are not optimised.
+        self.stdout.parse::<Value>().unwrap_or_else(|error| {
             panic!("{}: {error}\nstdout: {}\nstderr: {}", self.line, head(&self.stdout), self.stderr)
         })
     }

@@ -16,11 +16,14 @@ mod review;
 mod running_counts;
 mod same_answers;
 
+use std::fs::{self, Permissions};
+
 use rusqlite::Connection;
 use tempfile::TempDir;
 
 use crate::ledger::queries::rows;
 use crate::support::commands::{Output, fixture, run_to};
+use crate::support::memo::Memo;
 
 /// Every event that stands for one entry.
 const ACTS: &str = "SELECT idx, term, time, kind, done_by, accessor, namespace, job, object, text, scope
@@ -47,10 +50,31 @@ impl TestLedger {
         TestLedger { path: dir.path().join("ledger.db").to_str().unwrap().to_owned(), dir }
     }
 
-    fn of(copies: &[&str]) -> Self {
+    /// Returns a private copy of the ledger that `record` writes. Only the first call with a key runs `record`.
+    fn recorded_once(key: &str, record: impl FnOnce(&TestLedger)) -> Self {
+        static FILES: Memo<(Vec<u8>, Permissions)> = Memo::new();
+        let (bytes, permissions) = FILES.get(key, || {
+            let original = TestLedger::new();
+            record(&original);
+            (fs::read(&original.path).unwrap(), fs::metadata(&original.path).unwrap().permissions())
+        });
         let ledger = TestLedger::new();
-        copies.iter().for_each(|name| _ = ledger.add(&[&copy(name)]));
+        fs::write(&ledger.path, bytes).unwrap();
+        fs::set_permissions(&ledger.path, permissions).unwrap();
         ledger
+    }
+
+    /// Returns the ledger of a log that never changes.
+    fn of_fixture(path: &str) -> Self {
+        TestLedger::recorded_once(path, |ledger| _ = ledger.add(&[path]))
+    }
+
+    fn of(copies: &[&str]) -> Self {
+        TestLedger::recorded_once(&copies.join(" "), |ledger| {
+            for name in copies {
+                ledger.add(&[&copy(name)]);
+            }
+        })
     }
 
     fn add(&self, args: &[&str]) -> Output {

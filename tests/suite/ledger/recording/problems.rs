@@ -43,7 +43,7 @@ fn a_ledger_that_grew_has_the_problems_of_the_log() {
 fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
     let (log, backup) = (fixture(NIGHT), fixture("night-1/backup.snap"));
     let [early, late] = [&["--until", "420", &log][..], &[&backup]];
-    let whole = ledger_of(&[&[&log]]);
+    let whole = TestLedger::of_fixture(&log);
     let payments = "crash_loop|payments|228||206|contractor";
     assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
     for runs in [[early, late], [late, early]] {
@@ -62,7 +62,7 @@ fn open_problems_continue_in_a_compacted_copy() {
     (1..1090_u64).for_each(|index| compaction.delete("logs", &index.to_be_bytes()));
     Db::open(&store).unwrap().commit(compaction).unwrap();
     let [early, late] = [&["--until", "1200", &log][..], &[store.parent().unwrap().to_str().unwrap()]];
-    let (whole, open) = (ledger_of(&[&[&log]]), PROBLEMS.replace("ORDER", "WHERE lasts ORDER"));
+    let (whole, open) = (TestLedger::of_fixture(&log), PROBLEMS.replace("ORDER", "WHERE lasts ORDER"));
     for runs in [[early, late], [late, early]] {
         assert_eq!(ledger_of(&runs).ask(&open), whole.ask(&open));
     }

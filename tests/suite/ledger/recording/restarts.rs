@@ -31,10 +31,18 @@ fn diagnosis(ledger: &TestLedger, until: u64) -> Vec<Value> {
 /// Records a log in one run for each stop. Each run gets the most compacted log that still has the state at the stop
 /// before it. `between` is called after each run.
 fn record_with_stops(playback: &Playback, stops: &[u64], dice: &mut Dice, between: impl Fn(&TestLedger)) -> TestLedger {
-    let (ledger, mut reached) = (TestLedger::new(), 0);
+    let (mut ledger, mut reached) = (TestLedger::new(), 0);
     for &stop in stops {
         let base = playback.snapshot_indexes().into_iter().rfind(|index| *index <= reached).unwrap_or(0);
-        add(&ledger, playback.compacted(base, [0, 1, 150][dice.below(3)], stop).path());
+        let trailing = [0, 1, 150][dice.below(3)];
+        let record = |ledger: &TestLedger| add(ledger, playback.compacted(base, trailing, stop).path());
+        if reached == 0 {
+            // The first run reads the log from its start, so it depends only on the recording and the stop.
+            let key = format!("{:?} {} until {stop}", playback.snapshot_indexes(), playback.last_index());
+            ledger = TestLedger::recorded_once(&key, record);
+        } else {
+            record(&ledger);
+        }
         between(&ledger);
         reached = stop;
     }
@@ -95,10 +103,12 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
         let open = problems.filter(|one| one["open"] == true && one["severity"] == "error");
         BTreeSet::from_iter(open.map(|one| format!("{} {} {}", one["object"], one["id"], one["since"])))
     };
-    for pair in stops.windows(2) {
-        let lasting = &errors(&unstopped, pair[0]) & &errors(&unstopped, pair[1]);
-        let known = &errors(&stopped, pair[0]) & &lasting;
-        let lost = &known - &errors(&stopped, pair[1]);
+    let expected = Vec::from_iter(stops.iter().map(|stop| errors(&unstopped, *stop)));
+    let found = Vec::from_iter(stops.iter().map(|stop| errors(&stopped, *stop)));
+    for (at, pair) in stops.windows(2).enumerate() {
+        let lasting = &expected[at] & &expected[at + 1];
+        let known = &found[at] & &lasting;
+        let lost = &known - &found[at + 1];
         assert!(lost.is_empty(), "from entry {} to {}, with stops at {stops:?}: {lost:?}", pair[0], pair[1]);
     }
     let objects =

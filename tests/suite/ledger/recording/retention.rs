@@ -50,8 +50,7 @@ fn a_fault_that_lasts_outlives_the_period() {
 #[test]
 #[ignore = "slow"]
 fn each_object_keeps_the_health_that_it_had_at_the_start_unless_it_was_idle() {
-    let ledger = TestLedger::new();
-    ledger.add(&[&fixture("horizontal_hey")]);
+    let ledger = TestLedger::of_fixture(&fixture("horizontal_hey"));
     ledger.ask(
         "INSERT INTO health (idx, object_kind, namespace, object, condition, facts)
          SELECT column1, column2, '', column3, column4, '{}'

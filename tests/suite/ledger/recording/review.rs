@@ -15,9 +15,7 @@ const HEADING: &str = "Review of the period";
 const LONG_DAY: &str = "incidents/long-day/raft.tar.xz";
 
 fn long_day() -> TestLedger {
-    let ledger = TestLedger::new();
-    ledger.add(&[&fixture(LONG_DAY)]);
-    ledger
+    TestLedger::of_fixture(&fixture(LONG_DAY))
 }
 
 fn report(ledger: &TestLedger, args: &[&str]) -> String {
@@ -208,8 +206,7 @@ fn a_job_with_health_checks_is_marked() {
         ("reports/node-stays-dead/raft.tar.xz", "cache", "checks not seen"),
         ("post-mortem/acl.tar.xz", "orders-db", "none"),
     ] {
-        let ledger = TestLedger::new();
-        ledger.add(&[&fixture(log)]);
+        let ledger = TestLedger::of_fixture(&fixture(log));
         let report = report(&ledger, &["--since", "2min"]);
         assert!(report.contains("| Job | Ran |") && cells(&report, job)[6] == mark, "{report}");
     }

@@ -27,8 +27,8 @@ fn problems_at(entry: u64, path: &str) -> Value {
 }
 
 fn assert_recounts_are_exact(log: &str, count: &str) {
-    let (log, ledger) = (fixture(log), TestLedger::new());
-    ledger.add(&[&log]);
+    let log = fixture(log);
+    let ledger = TestLedger::of_fixture(&log);
     let entries = recounted_entries(&ledger, count);
     assert!(entries.len() >= 5, "{entries:?}");
     for entry in [entries[0] - 1, entries[0], entries[entries.len() / 2], entries[entries.len() - 1]] {

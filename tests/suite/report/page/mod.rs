@@ -19,13 +19,15 @@ use tempfile::TempDir;
 
 use crate::support::cases;
 use crate::support::commands::{fixture, planted_secrets, refused, run, run_to};
+use crate::support::memo::Memo;
 
 mod post_mortem;
 
-/// The page of a log, made with these further arguments.
-#[track_caller]
-fn page(code: i32, path: &str, more: &[&str]) -> String {
-    run_to(code, &[&["report", "-o", "-", path], more].concat()).stdout
+/// The page of a log, made with these further arguments. Each page is made once, so the log must not change.
+pub fn page(code: i32, path: &str, more: &[&str]) -> String {
+    static PAGES: Memo<String> = Memo::new();
+    let arguments = [&["report", "-o", "-", path], more].concat();
+    PAGES.get(&format!("{code} {arguments:?}"), || run_to(code, &arguments).stdout)
 }
 
 /// The text of a page: no tags, no scripts, entities resolved.
@@ -41,9 +43,9 @@ pub fn text(page: &str) -> String {
     for tag in ["</a>", "<code>", "</code>"] {
         rest = rest.replace(tag, "");
     }
-    while let Some(from) = rest.find("<a ") {
-        rest.replace_range(from..from + rest[from..].find('>').unwrap() + 1, "");
-    }
+    let mut parts = rest.split("<a ");
+    let mut rest = parts.next().unwrap().to_owned();
+    rest.extend(parts.map(|link| link.split_once('>').unwrap().1));
     let text: String =
         rest.split('<').skip(1).filter_map(|part| part.split_once('>')).map(|(_, after)| format!("{after} ")).collect();
     let text = text.replace("&lt;", "<").replace("&gt;", ">").replace("&quot;", "\"").replace("&amp;", "&");
@@ -326,8 +328,9 @@ fn a_long_log_makes_no_large_page_and_what_is_thinned_is_told() {
     crate::support::synth::write_bolt(&file, Layout::default(), &mut history, entries).unwrap();
     let page = page(0, file.to_str().unwrap(), &["--rules", "1.0.4"]);
     assert!(page.len() < 2_000_000, "{} bytes", page.len());
-    let says = |words: &str| text(&page).contains(words);
-    assert!(says("are simplified") && says("prints every change."), "{}", &text(&page)[..1000]);
+    let text = text(&page);
+    let says = |words: &str| text.contains(words);
+    assert!(says("are simplified") && says("prints every change."), "{}", &text[..1000]);
     let at = history.planted().unwrap().index;
     assert!(says(&format!("Entry {at} registered the child")) && page.contains(&format!("id=\"entry-{at}\"")), "{at}");
 }
