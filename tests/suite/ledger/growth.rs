@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::support::commands::fixture;
+use crate::support::sampling::size;
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, Plot};
 use crate::support::synth::{put, write_bolt};
@@ -74,7 +75,7 @@ fn raft_db(dir: &Path, seed: u64, entries: u64) -> Evidence {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(8) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(size(3, 8)) })]
 
     #[test]
     #[ignore = "slow"]

@@ -18,6 +18,7 @@ use tempfile::{TempDir, tempdir};
 use crate::follow::recordings::Playback;
 use crate::support::cases;
 use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::sampling::every_nth;
 use crate::support::synth::server::{Backend, StandInServer, describe_state};
 
 const RECORDED: [&str; 9] = ["1.3.14", "1.4.9", "1.5.0", "1.5.6", "1.6.3", "1.7.7", "1.9.7", "1.11.2", "1.11.3"];
@@ -261,7 +262,7 @@ fn every_range_of_versions_is_true_wherever_the_log_ends() {
         for command in ["info", "audit"] {
             check_schema(command, &run_to(0, &[command, "--json", &fixture(name)]).json());
         }
-        for last in 2..=inferred(name).0.last().0 {
+        for last in every_nth(3, 2..=inferred(name).0.last().0) {
             let mut cut = source(name);
             cut.evidence.log = Box::new(Altered::up_to(cut.evidence.log, Index(last)));
             assert_true_ranges(&json!(replayed(cut, RulesName::Auto).0.chosen.stretches), truth, 1..=last);
@@ -277,7 +278,7 @@ fn every_range_of_versions_is_true_wherever_the_log_begins() {
     for (name, truth) in UPGRADED {
         let export = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(name)]).stdout;
         let lines: Vec<&str> = export.lines().collect();
-        for skipped in 1..lines.len() {
+        for skipped in every_nth(3, 1..lines.len()) {
             fs::write(&tail, lines[skipped..].join("\n") + "\n").unwrap();
             let replay = replayed(ReplaySource::open(&tail, ()).unwrap(), RulesName::Auto).0;
             assert_true_ranges(&json!(replay.chosen.stretches), truth, skipped as u64 + 1..=lines.len() as u64);

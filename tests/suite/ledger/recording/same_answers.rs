@@ -5,10 +5,9 @@ use serde_json::Value;
 use super::TestLedger;
 use crate::support::commands::{fixture, run};
 use crate::support::dice::{Dice, seed};
-use crate::support::full;
+use crate::support::sampling::size;
 use crate::support::suggestions::comparable;
 
-const MOMENTS: usize = 6;
 const MOST_JOBS: usize = 40;
 const WITH_JOBS: [&str; 12] = [
     "night-1/server.tar.gz",
@@ -26,8 +25,8 @@ const WITH_JOBS: [&str; 12] = [
 ];
 
 fn assert_same_answers(name: &str) {
-    let (log, ledger) = (fixture(name), TestLedger::new());
-    ledger.add(&[&log]);
+    let log = fixture(name);
+    let ledger = TestLedger::of_fixture(&log);
     let number = |sql| ledger.ask(sql).trim().parse::<usize>().unwrap();
     let (base, last) = (number("SELECT min(idx) FROM snapshot"), number("SELECT max(idx) FROM entry"));
     // Only these moments and jobs can show a difference that the last entry hides.
@@ -37,7 +36,7 @@ fn assert_same_answers(name: &str) {
     let busy = ledger.ask(busy);
     let busy: Vec<_> = busy.lines().map(|line| line.split_once('|').unwrap()).collect();
     let mut dice = Dice(seed(0x5eed_0043));
-    for round in 0..MOMENTS {
+    for round in 0..size(3, 6) {
         let (at, job) = busy[dice.below(busy.len())];
         let at = if round % 2 == 0 {
             at.parse::<usize>().unwrap() + dice.below(3)
@@ -65,18 +64,17 @@ fn assert_same_answers(name: &str) {
     }
 }
 
-/// Asks about each job, at a moment around one of the changes in its health or at any later one. A plain `cargo test`
+/// Asks about each job, at a moment around one of the changes in its health or at any later one. A sampled run
 /// asks about three jobs.
 fn assert_same_verdicts(log: &str, dice: &mut Dice) {
-    let ledger = TestLedger::new();
-    ledger.add(&[log]);
+    let ledger = TestLedger::of_fixture(log);
     let last: usize =
         ledger.ask("SELECT max(idx) FROM (SELECT idx FROM entry UNION SELECT idx FROM health)").trim().parse().unwrap();
     let sql = "SELECT group_concat(idx), namespace || '/' || object FROM health WHERE object_kind = 'job' GROUP BY 2";
     let jobs = ledger.ask(sql);
     let mut jobs = Vec::from_iter(jobs.lines().map(|line| line.split_once('|').unwrap()));
     assert!(!jobs.is_empty(), "{log}");
-    for _ in 0..if full() { MOST_JOBS } else { 3 }.min(jobs.len()) {
+    for _ in 0..size(3, MOST_JOBS).min(jobs.len()) {
         let (changes, job) = jobs.swap_remove(dice.below(jobs.len()));
         let changes = Vec::from_iter(changes.split(',').map(|index| index.parse::<usize>().unwrap()));
         let change = changes[dice.below(changes.len())];
@@ -106,8 +104,8 @@ fn every_job_has_the_same_verdict() {
 /// A node joins, which outdates the reason why a run of `pidle` fits nowhere. At entry 1476, another run joins its problem.
 #[test]
 fn a_reason_follows_the_nodes_when_another_run_shares_the_problem() {
-    let (log, ledger) = (fixture("servers/disasters/frozen-leader-other-server.tar.xz"), TestLedger::new());
-    ledger.add(&[&log]);
+    let log = fixture("servers/disasters/frozen-leader-other-server.tar.xz");
+    let ledger = TestLedger::of_fixture(&log);
     for path in [&log, &ledger.path] {
         let text = run(&["doctor", "--until", "1476", "pidle", path]).stdout;
         assert!(text.contains("it asks for ${node.class} = none, and s4 has"), "{text}");
@@ -118,8 +116,8 @@ fn a_reason_follows_the_nodes_when_another_run_shares_the_problem() {
 #[test]
 #[ignore = "slow"]
 fn a_drain_follows_the_jobs_that_hold_it_up() {
-    let (log, ledger) = (fixture("night-1/server.tar.gz"), TestLedger::new());
-    ledger.add(&[&log]);
+    let log = fixture("night-1/server.tar.gz");
+    let ledger = TestLedger::of_fixture(&log);
     for path in [&log, &ledger.path] {
         let json = run(&["doctor", "--json", "--until", "391", "worker-b", path]).stdout;
         assert!(json.contains("data/kafka (its replacement cannot be placed)"), "{json}");
@@ -146,8 +144,8 @@ fn of_runs_of_nomad_restart() {
 
 #[test]
 fn a_node_has_a_history() {
-    let (log, ledger) = (fixture("post-mortem/acl.tar.xz"), TestLedger::new());
-    ledger.add(&[&log]);
+    let log = fixture("post-mortem/acl.tar.xz");
+    let ledger = TestLedger::of_fixture(&log);
     assert_eq!(
         ledger.run(0, &["history", "--json", "worker-b"]).stdout,
         run(&["history", "--json", "worker-b", &log]).stdout
@@ -158,8 +156,7 @@ fn a_node_has_a_history() {
 #[ignore = "slow"]
 fn readers_render_the_facts_and_ignore_the_stored_text() {
     for log in ["night-1/server.tar.gz", "post-mortem/acl.tar.xz", "reports/role-lost-policy/raft.tar.gz"] {
-        let ledger = TestLedger::new();
-        ledger.add(&[&fixture(log)]);
+        let ledger = TestLedger::of_fixture(&fixture(log));
         let before = ledger.run(0, &["history", "--all", "--json"]).stdout;
         ledger.ask("UPDATE event SET text = 'reworded'");
         assert_eq!(ledger.run(0, &["history", "--all", "--json"]).stdout, before, "{log}");
