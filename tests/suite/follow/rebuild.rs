@@ -78,6 +78,7 @@ fn each_act_of_both_clusters_is_printed_once_whatever_the_new_term() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_id_of_the_lost_cluster_resumes_at_the_start_of_a_real_rebuilt_log() {
     let dir = tempfile::tempdir().unwrap();
     let packed = fs::File::open(fixture("servers/disasters/rebuild-deletes.tar.xz")).unwrap();

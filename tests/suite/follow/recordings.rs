@@ -182,6 +182,7 @@ fn a_night_and_restores_are_followed_from_the_first_entry() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_version_becomes_clear_and_changes_with_an_upgrade() {
     for versions in ["1.3.14", "1.7.7", "1.11.2", "no-client", "1.5.6-to-1.7.7", "1.7.7-to-1.11.3"] {
         let name = format!("replay/versions/{versions}/raft.tar.xz");

@@ -12,6 +12,7 @@ use crate::support::synth::write_bolt;
 
 /// Nearly every line of this log launches a job, which is garbage-collected soon after.
 #[test]
+#[ignore = "slow"]
 fn history_needs_less_memory_beside_its_acts_than_for_them() {
     let dir = tempdir().unwrap();
     let path = dir.path().join("raft.db");

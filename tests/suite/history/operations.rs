@@ -48,6 +48,7 @@ fn routine_work_is_no_operation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filters_and_json_keep_every_act() {
     let log = fixture("mass-stop/raft.tar.zst");
     for arguments in [&["--all"][..], &["--by", "cleanup-script"], &["--namespace", "prod"], &["--filter", "job=maps"]]

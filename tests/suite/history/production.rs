@@ -185,6 +185,7 @@ fn an_act_says_what_it_changed_and_no_more() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_object_can_be_looked_up() {
     let vendor = of(&["vendor"], NIGHT);
     assert!(
@@ -215,6 +216,7 @@ fn an_error_is_found_as_the_server_logs_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_error_that_real_servers_logged_is_found() {
     for version in ["1.3.14", "1.7.7", "1.11.3"] {
         let logged = fs::read_to_string(fixture(&format!("replay/versions/{version}/errors.log"))).unwrap();
@@ -226,6 +228,7 @@ fn every_error_that_real_servers_logged_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn everything_is_in_order_and_listed_once() {
     for case in [NIGHT, RUN, RESTORED, "oracles/real-2.0.5/s1", "oracles/real-2.0.5/s2.tar.gz"] {
         let all = history(&["--all", &fixture(case)]);

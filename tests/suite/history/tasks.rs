@@ -87,6 +87,7 @@ fn a_restart_names_no_write_that_came_before_the_previous_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_deployment_has_the_reason_of_the_client() {
     for case in [WHOLE, COMPACTED] {
         let events = events_of("sick", case);

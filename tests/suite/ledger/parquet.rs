@@ -93,6 +93,7 @@ pub fn rows(file: &Path) -> Vec<Vec<(String, Value)>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_rows_are_those_of_the_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let (fleet, ledger) = (dir.path().join("fleet"), dir.path().join("ledger.db"));

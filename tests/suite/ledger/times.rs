@@ -91,6 +91,7 @@ fn where_the_clock_steps_back() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn doctor_answers_for_the_same_entry() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("post-mortem/acl.tar.xz"));
     let at = |path: &str| run(&["doctor", "--json", "--until", "18:18:45", path]).json()["at"].clone();

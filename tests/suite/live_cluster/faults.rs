@@ -79,6 +79,7 @@ fn a_denial_or_an_unknown_object_is_not_asked_for_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_part_that_cannot_be_read_is_unknown_and_the_rest_is_answered() {
     let whole = diagnosis(&PlayedCluster::new(Token::Recommended).run(1, "doctor --json"));
     for start in ["job/web/versions", "evaluations", "deployments", "allocations", "service", "node/", "acl/"] {

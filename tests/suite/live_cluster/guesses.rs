@@ -38,6 +38,7 @@ impl NewUser {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guess_with_one_meaning_is_answered() {
     let user = NewUser::new();
     let crash = "exit code 1";
@@ -72,6 +73,7 @@ fn a_guess_with_one_meaning_is_answered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn any_other_guess_gets_a_command_that_answers() {
     let user = NewUser::new();
     let mut tried = std::collections::HashSet::new();

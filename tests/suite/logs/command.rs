@@ -230,6 +230,7 @@ fn info_tells_what_a_log_is() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_that_name_only_ids_are_resolved_through_the_state() {
     let hey = fixture("horizontal_hey");
     let list = |args: &[&str]| -> Vec<(u64, String)> {

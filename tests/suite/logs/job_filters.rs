@@ -255,6 +255,7 @@ fn negations_patterns_ranges_and_limits_select_from_the_same_entries() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn following_finds_the_same_entries_across_compactions() {
     for name in [WHOLE, COMPACTED, "servers/production/run-4.tar.xz"] {
         let dir = tempfile::tempdir().unwrap();

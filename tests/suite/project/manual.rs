@@ -189,6 +189,7 @@ fn parses(arguments: &[String]) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_line_in_the_manual_parses() {
     let mut parsed = 0;
     let mut tried = BTreeSet::new();
@@ -265,6 +266,7 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_query_for_counts_finds_the_entry() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("counts.db");

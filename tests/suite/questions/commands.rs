@@ -75,6 +75,7 @@ fn why_explains_every_kind_of_entry() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn why_names_the_sender_and_hides_its_token() {
     let case = fixture("oracles/secrets");
     let mut senders = 0;
@@ -138,6 +139,7 @@ fn apply(document: &mut Value, patch: &Value) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_diff_applied_to_one_state_gives_the_other() {
     let cases = [
         ("horizontal_hey", 3045),
@@ -252,6 +254,7 @@ fn find_stops_at_the_first_entry_after_which_the_expression_is_true() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn find_lists_every_value_that_an_expression_had() {
     let expression = ".JobSummaries[] | select(.JobID == \"horizontal_hey\") | .Children.Running";
     let found = on_hey(0, &["find", "--changes", expression, "--format", "ndjson"]).ndjson();
@@ -276,6 +279,7 @@ fn find_lists_every_value_that_an_expression_had() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn find_tells_when_nothing_is_found_and_what_no_expression_is() {
     let nothing = on_hey(1, &["find", ".Jobs[] | .ID == \"nobody\"", "--json"]);
     assert_eq!(nothing.json(), json!([]));

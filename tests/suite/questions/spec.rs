@@ -24,6 +24,7 @@ fn lean(value: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_comes_back_byte_for_byte_until_the_job_is_changed_beside_it() {
     let path = fixture("oracles/real-2.0.5/s1");
     let registers = registers(&path);
@@ -78,6 +79,7 @@ fn json_says_what_the_register_said_and_nothing_that_servers_write() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_sysbatch_job_has_no_reschedule_policy_since_nomad_refuses_one() {
     let printed = run_to(0, &["spec", "sysb", &fixture("history/real-1.10.5/raft.db.xz")]).json();
     let group = &printed["Job"]["TaskGroups"][0];

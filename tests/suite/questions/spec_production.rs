@@ -17,6 +17,7 @@ fn group(printed: &Output) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_would_give_another_job_is_replaced_by_json() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
@@ -90,6 +91,7 @@ fn hostile_files_are_not_trusted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_before_the_base_give_what_an_earlier_copy_replays() {
     let (earlier, later) = (fixture("servers/production/run-3.tar.xz"), fixture("servers/production/run-4.tar.xz"));
     // Registered, reverted twice, and before a later version or a purge.

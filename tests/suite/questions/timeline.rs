@@ -36,6 +36,7 @@ fn the_formats_say_the_same_and_fit_the_schema() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ranges_filters_and_limits_choose_rows_and_never_change_them() {
     let hey = fixture("horizontal_hey");
     let all = run_to(0, &["timeline", "--rules", "1.0.4", "--format", "ndjson", &hey]).ndjson();

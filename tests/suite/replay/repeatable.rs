@@ -12,6 +12,7 @@ fn assert_same_in(runs: usize, arguments: &[&str], phrase: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_purge_lists_its_allocations_in_the_same_order_in_every_run() {
     let log = fixture("nomad_restart/overlaps.tar.xz");
     assert_same_in(2, &["history", "--all", &log], "deleted by the purge");

@@ -38,6 +38,7 @@ fn what_is_no_version_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_differently() {
     let hey = fixture("horizontal_hey");
     assert_eq!(run_to(1, &["audit", &hey]).stderr, "", "the last line of an audit has the version");

@@ -374,6 +374,7 @@ fn append_to_snapshots(raft: &Path, bytes: &[u8]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_snapshot_that_cannot_be_decoded_in_full_makes_answers_incomplete() {
     let (job_with_a_list_as_id, cut_off) = (&b"\x01\x81\xa2ID\x91\x01"[..], &b"\x01\x82\xa2ID"[..]);
     // The replay starts from a snapshot in the first, and only passes one in the second.

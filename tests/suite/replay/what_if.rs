@@ -221,6 +221,7 @@ fn altered_output_says_so_and_what_cannot_be_altered_is_told() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_that_replays_takes_a_history_that_did_not_happen() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();

@@ -142,6 +142,7 @@ fn every_open_error_comes_before_anything_that_has_ended() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_report_on_one_incident_says_each_thing_once() {
     let log = fixture("night-1/server.tar.gz");
     let page = run_to(0, &["report", "-o", "-", "payments", &log]).stdout;

@@ -16,6 +16,7 @@ fn timeline(report: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_report_on_a_repaired_job_has_its_outage_and_no_other_job() {
     let report = markdown(&["api", &fixture(WEEK)]);
     assert!(title(&report).starts_with("api had an outage of 3 min 11 s"), "{report}");

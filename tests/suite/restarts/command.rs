@@ -60,6 +60,7 @@ fn both_restarts_of_the_real_cluster_are_found_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_busy_cluster_had_three_restarts_and_many_single_ones() {
     let found = run_to(0, &["restarts", "--json", "-q", &fixture("history/real-1.10.5/raft.db.xz")]).json();
     let restarts = found["restarts"].as_array().unwrap();

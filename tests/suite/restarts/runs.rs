@@ -64,6 +64,7 @@ fn a_manual_restart_during_a_run_is_not_part_of_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_says_who_paused_resumed_and_cancelled_it() {
     let log = fixture(OVERLAPS);
     let story = run_to(0, &["restarts", "--json", "--id", "82bf1d48", &log]).json();

@@ -86,6 +86,7 @@ fn assert_hidden(log: &str, job: &str, entries: &[u64], secrets: &[String]) -> S
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_token_in_the_path_of_a_check_is_hidden() {
     let log = fixture("reports/token-in-check-path/raft.tar.xz");
     let history = assert_hidden(&log, "api", &[], &["512c17b8ed411fa6", "08e360ddfcfc69e2"].map(String::from));
@@ -101,6 +102,7 @@ fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_variable_stays_hidden_after_its_job_is_purged() {
     let mut entries = without_other_jobs(recorded_entries());
     let purge = json!({

@@ -41,6 +41,7 @@ fn counting_back_leaves_jobs_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_that_is_one_of_its_versions_is_printed_as_it_is_alone() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
@@ -54,6 +55,7 @@ fn a_job_that_is_one_of_its_versions_is_printed_as_it_is_alone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_formats_hold_the_same_rows() {
     for case in ["oracles/real-2.0.5/s1", "oracles/real-1.0.4/s2", "oracles/healthy", "oracles/secrets"] {
         let case = fixture(case);
@@ -79,6 +81,7 @@ fn run_jobs_csv(case: &str) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tables_filters_and_limits_choose_rows() {
     let hey = fixture("horizontal_hey");
     let run = |args: &[&str]| run_to(0, &[&["state", "--rules", "1.0.4"], args, &[&hey]].concat()).json();

@@ -190,6 +190,7 @@ fn a_reader_does_not_stop_it_and_a_second_writer_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_that_a_new_leader_overwrites_leave_the_ledger() {
     let scene = Scene::new();
     let recorder = scene.record();

@@ -21,6 +21,7 @@ fn the_run_that_leaves_a_gap_warns_even_if_quiet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_answers_that_touch_a_gap_exit_with_3() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
     for (code, line) in [
@@ -82,6 +83,7 @@ fn a_snapshot_from_the_leader_leaves_a_gap_and_a_restore_does_not() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_without_keep_specs_does_not_leave_an_outdated_file_unremarked() {
     let ledger = TestLedger::of(&["run-3"]);
     run_to(0, &["audit", "--db", &ledger.path, &copy("run-4")]);

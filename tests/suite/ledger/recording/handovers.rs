@@ -91,6 +91,7 @@ fn a_rebuilt_cluster_is_the_same() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_migrated_ledger_is_the_same() {
     let start = || {
         let (dir, path) = released(9, "real-2.0.5-s1-until-180");

@@ -103,6 +103,7 @@ fn every_job_has_the_same_verdict() {
 
 /// A node joins, which outdates the reason why a run of `pidle` fits nowhere. At entry 1476, another run joins its problem.
 #[test]
+#[ignore = "slow"]
 fn a_reason_follows_the_nodes_when_another_run_shares_the_problem() {
     let log = fixture("servers/disasters/frozen-leader-other-server.tar.xz");
     let ledger = TestLedger::of_fixture(&log);

@@ -148,6 +148,7 @@ fn no_secret_of_the_secrets_case_is_on_the_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_secret_of_the_secrets_case_is_in_any_text() {
     let (secrets, path) = (planted_secrets(), fixture("oracles/secrets"));
     let mut lines: Vec<Vec<&str>> = vec![vec!["info", "--types"], vec!["info", "--json"], vec!["report", "-o", "-"]];

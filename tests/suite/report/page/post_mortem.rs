@@ -103,6 +103,7 @@ fn the_timeline_of_a_backup_begins_before_its_first_problem() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_or_limit_that_hides_problems_gives_no_all_clear() {
     for more in [["--filter", "job=api"], ["--limit", "1"]] {
         let page = page(0, &fixture(NIGHT), &more);

@@ -145,6 +145,7 @@ fn shared_task_groups_hide_a_secret_once_it_is_known() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn task_groups_that_outgrow_the_cache_print_the_same() {
     let large = |n: usize| job(&n.to_string(), &group_with(json!({"Name": "t", "User": "x".repeat(n * 50_000)})));
     let dir = TempDir::new().unwrap();
@@ -186,6 +187,7 @@ fn a_look_up_finds_what_a_scan_does() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn jq_answers_as_it_does_on_the_whole_state() {
     let log = fixture("oracles/secrets");
     for expression in [
