@@ -185,7 +185,7 @@ impl Promise {
 #[ignore = "slow"]
 fn released_command_lines_keep_their_exit_codes_and_keys() {
     let promises = promises();
-    assert!(promises.len() >= 682);
+    assert!(promises.len() >= 710);
     let is_sampled = |(n, promise): &(usize, &Promise)| full() || n % 13 == 0 || has_metrics(&promise.line);
     let waiting = Mutex::new(promises.iter().enumerate().filter(is_sampled).map(|(_, promise)| promise));
     let next = || waiting.lock().unwrap().next();
