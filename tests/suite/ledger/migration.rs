@@ -1,8 +1,9 @@
 //! A migrated ledger has the schema of a new one, and all that it had before.
 
+use std::collections::BTreeSet;
 use std::fs;
 
-use raftscope::ledger::Ledger;
+use raftscope::ledger::{Ledger, SCHEMA_VERSION};
 use rusqlite::Connection;
 
 use crate::ledger::file::released;
@@ -21,6 +22,11 @@ fn every_ledger() -> Vec<(i64, String)> {
     ledgers
 }
 
+/// The schemas of the released ledgers. Each has a ledger called `real-2.0.5-s1`.
+fn every_schema() -> BTreeSet<i64> {
+    every_ledger().into_iter().map(|(schema, _)| schema).collect()
+}
+
 fn ask(db: &str, sql: &str) -> String {
     rows(&Connection::open(db).unwrap(), sql)
 }
@@ -35,29 +41,37 @@ fn shape(conn: &Connection) -> [String; 2] {
     [columns, "SELECT name, sql FROM sqlite_schema WHERE type != 'table' ORDER BY 1"].map(|sql| rows(conn, sql))
 }
 
+/// A released ledger of today's schema is not migrated, so this also fails if the schema changes without a new number.
 #[test]
-fn every_migrated_ledger_has_the_tables_columns_indexes_and_views_of_a_new_one() {
+fn a_migrated_ledger_of_each_schema_has_the_tables_columns_indexes_and_views_of_a_new_one() {
     let new = shape(Ledger::temporary().unwrap().connection());
     assert!(new[0].contains("closed_idx") && new[1].contains("health_by_idx"));
-    for (schema, name) in every_ledger() {
-        let (_dir, db) = released(schema, &name);
-        assert_eq!(shape(Ledger::open(db.as_ref()).unwrap().connection()), new, "{schema} {name}");
+    for schema in every_schema() {
+        let (_dir, db) = released(schema, "real-2.0.5-s1");
+        assert_eq!(shape(Ledger::open(db.as_ref()).unwrap().connection()), new, "{schema}");
     }
 }
 
 #[test]
 #[ignore = "slow"]
-fn a_migration_keeps_every_stored_value() {
-    // Schema 4 also stored what views now derive. `released.rs` compares those views.
+fn every_migrated_ledger_has_the_shape_of_a_new_one_and_keeps_every_stored_value() {
+    let new = shape(Ledger::temporary().unwrap().connection());
     let selects = "SELECT format('SELECT %s FROM %s', group_concat('quote(' || c.name || ')'), t.name)
                      FROM sqlite_schema t, pragma_table_info(t.name) c
                     WHERE t.type = 'table' AND t.name != 'meta' GROUP BY t.name";
-    for (schema, name) in every_ledger().into_iter().filter(|(schema, _)| *schema > 4) {
+    for (schema, name) in every_ledger() {
         let (_dir, db) = released(schema, &name);
         let selects = ask(&db, selects);
         let values = || Vec::from_iter(selects.lines().map(|sql| ask(&db, &format!("{sql} NOT INDEXED"))));
         let before = values();
-        migrate(&db);
+        let ledger = Ledger::open(db.as_ref()).unwrap();
+        assert_eq!(shape(ledger.connection()), new, "{schema} {name}");
+        if schema == 4 {
+            // Schema 4 also stored what views now derive. `released.rs` compares those views.
+            continue;
+        }
+        ledger.connection().execute_batch("COMMIT").unwrap();
+        drop(ledger);
         assert!(values() == before, "{schema} {name}");
         if schema >= 11 {
             // Since schema 11, ledgers record health and `closed_idx`, so a migration derives neither.
@@ -74,7 +88,7 @@ fn a_migration_keeps_every_stored_value() {
 #[test]
 #[ignore = "slow"]
 fn an_older_ledger_answers_alike_before_and_after_its_migration() {
-    for schema in [4, 7, 8, 9, 10, 11, 12] {
+    for schema in every_schema().into_iter().filter(|schema| *schema < SCHEMA_VERSION) {
         let (_dir, db) = released(schema, "real-2.0.5-s1");
         let questions: [&[&str]; 5] =
             [&["history", "--all"], &["history", "etl"], &["doctor", "--all"], &["why", "162"], &["spec", "web"]];
