@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::ops::RangeBounds;
 
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::ledger::{Ledger, SCHEMA_VERSION};
@@ -15,40 +16,26 @@ use crate::support::synth::bolt::{Db, Transaction};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::put;
 
-/// The schema and name of each ledger, and the log it was written from.
-const LEDGERS: [(i64, &str, &str); 4] = [
-    (4, "horizontal_hey", "horizontal_hey"),
-    (7, "horizontal_hey", "horizontal_hey"),
-    (4, "real-2.0.5-s1", "oracles/real-2.0.5/s1"),
-    (7, "real-2.0.5-s1", "oracles/real-2.0.5/s1"),
-];
+/// The released schemas. The last one can be today's, which needs no migration.
+const SCHEMAS: [i64; 9] = [4, 7, 8, 9, 10, 11, 12, 13, 14];
 
-/// It lacks neither events nor accessors.
-const SCHEMA_8: (i64, &str, &str) = (8, "real-2.0.5-s1", "oracles/real-2.0.5/s1");
+/// The names of the ledgers that date back to the first release, and the logs they were written from.
+const FIRST_LOGS: [(&str, &str); 2] =
+    [("horizontal_hey", "horizontal_hey"), ("real-2.0.5-s1", "oracles/real-2.0.5/s1")];
 
-const SCHEMA_9: [(i64, &str, &str); 2] =
-    [(9, "horizontal_hey", "horizontal_hey"), (9, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
-
-const SCHEMA_10: [(i64, &str, &str); 2] =
-    [(10, "horizontal_hey", "horizontal_hey"), (10, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
-
-const SCHEMA_11: [(i64, &str, &str); 2] =
-    [(11, "horizontal_hey", "horizontal_hey"), (11, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
-
-const SCHEMA_12: [(i64, &str, &str); 2] =
-    [(12, "horizontal_hey", "horizontal_hey"), (12, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
-
-const SCHEMA_13: [(i64, &str, &str); 2] =
-    [(13, "horizontal_hey", "horizontal_hey"), (13, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
-
-/// Ledgers of schemas 10 to 13 with their logs. The last two have incidents with causes, and a history that a rebuild
+/// Schemas 10 and later also have these ledgers. One has incidents with causes, the other a history that a rebuild
 /// undid.
-const WITH_IDS: [(&str, &str); 4] = [
-    ("horizontal_hey", "horizontal_hey"),
-    ("real-2.0.5-s1", "oracles/real-2.0.5/s1"),
-    ("night-1", "night-1/server.tar.gz"),
-    ("one-server", "servers/disasters/one-server-new.tar.xz"),
-];
+const LATER_LOGS: [(&str, &str); 2] =
+    [("night-1", "night-1/server.tar.gz"), ("one-server", "servers/disasters/one-server-new.tar.xz")];
+
+/// The schema, name and log of each ledger of `FIRST_LOGS` in a range of schemas.
+fn ledgers(schemas: impl RangeBounds<i64>) -> impl Iterator<Item = (i64, &'static str, &'static str)> {
+    SCHEMAS
+        .into_iter()
+        .filter(move |schema| schemas.contains(schema))
+        .flat_map(|schema| FIRST_LOGS.map(|(name, log)| (schema, name, log)))
+        .filter(|&(schema, name, _)| (schema, name) != (8, "horizontal_hey"))
+}
 
 fn ask(db: &str, sql: &str) -> String {
     rows(&Connection::open(db).unwrap(), sql)
@@ -78,7 +65,7 @@ fn answers(db: &str, queries: &str) -> Vec<String> {
 
 #[test]
 fn reading_changes_nothing_and_says_what_was_not_recorded() {
-    for (schema, name, _) in LEDGERS {
+    for (schema, name, _) in ledgers(..=7) {
         let (_dir, db) = released(schema, name);
         let before = fs::read(&db).unwrap();
         let job = if name == "horizontal_hey" { name } else { "web" };
@@ -92,52 +79,47 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
     }
 }
 
+fn columns(db: &str) -> BTreeSet<String> {
+    let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
+    ask(db, sql).lines().map(String::from).collect()
+}
+
+/// Audits a ledger of `FIRST_LOGS` with its own log, and checks that every view answers as before.
+fn audit_and_compare_views(db: &str, schema: i64, name: &str, log: &str) {
+    ask(db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
+    let queries = queries(db);
+    let before = answers(db, &queries);
+    let tables_and_views = match schema {
+        ..=7 => 13,
+        8 => 14,
+        9..=13 => 15,
+        14.. => 16,
+    };
+    assert_eq!(before.len(), tables_and_views);
+    audit(db, &fixture(log));
+    assert!(answers(db, &queries) == before, "{schema} {name}");
+    let faults = "SELECT job, idx, time, until_idx, counters, cause_rule, cause_idx FROM fault";
+    assert_eq!(ask(db, faults), ask(&released(7, name).1, faults));
+    let history = run_to(0, &["history", db]);
+    assert!(history.stdout.contains("registered") && history.stderr.is_empty(), "{}", history.stderr);
+}
+
+/// `assert_keeps_views_acts_and_ids` checks the later schemas.
 #[test]
 #[ignore = "slow"]
-fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in LEDGERS
-        .into_iter()
-        .chain([SCHEMA_8])
-        .chain(SCHEMA_9)
-        .chain(SCHEMA_10)
-        .chain(SCHEMA_11)
-        .chain(SCHEMA_12)
-        .chain(SCHEMA_13)
-    {
+fn a_plain_audit_migrates_schemas_4_to_9_and_every_view_answers_as_before() {
+    for (schema, name, log) in ledgers(..=9) {
         let (_dir, db) = released(schema, name);
-        ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
-        let queries = queries(&db);
-        let before = answers(&db, &queries);
-        assert_eq!(
-            before.len(),
-            match schema {
-                9..=13 => 15,
-                8 => 14,
-                _ => 13,
-            }
-        );
-        audit(&db, &fixture(log));
-        assert!(answers(&db, &queries) == before, "{schema} {name}");
-        let faults = "SELECT job, idx, time, until_idx, counters, cause_rule, cause_idx FROM fault";
-        assert_eq!(ask(&db, faults), ask(&released(7, name).1, faults));
-        let history = run_to(0, &["history", &db]);
-        assert!(history.stdout.contains("registered") && history.stderr.is_empty(), "{}", history.stderr);
+        audit_and_compare_views(&db, schema, name, log);
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in LEDGERS
-        .into_iter()
-        .chain([SCHEMA_8])
-        .chain(SCHEMA_9)
-        .chain(SCHEMA_10)
-        .chain(SCHEMA_11)
-        .chain(SCHEMA_12)
-        .chain(SCHEMA_13)
-    {
-        let (dir, db) = released(schema, name);
+    let longer_logs = tempfile::tempdir().unwrap();
+    for (schema, name, log) in ledgers(4..) {
+        let (_dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
         let kept = format!(
@@ -147,14 +129,17 @@ fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
              {findings}"
         );
         let before = answers(&db, &kept);
-        let longer = dir.path().join("raft.db");
-        fs::write(&longer, fs::read(fixture(&format!("{log}/raft.db"))).unwrap()).unwrap();
-        let mut election = Transaction::default();
-        put(
-            &mut election,
-            &Entry { index: last + 1, term: 4, kind: LogType::Noop, data: Vec::new(), appended_at: None },
-        );
-        Db::open(&longer).unwrap().commit(election).unwrap();
+        let longer = longer_logs.path().join(name).join("raft.db");
+        if !longer.exists() {
+            fs::create_dir(longer.parent().unwrap()).unwrap();
+            fs::write(&longer, fs::read(fixture(&format!("{log}/raft.db"))).unwrap()).unwrap();
+            let mut election = Transaction::default();
+            put(
+                &mut election,
+                &Entry { index: last + 1, term: 4, kind: LogType::Noop, data: Vec::new(), appended_at: None },
+            );
+            Db::open(&longer).unwrap().commit(election).unwrap();
+        }
         audit(&db, longer.to_str().unwrap());
         assert_eq!(ask(&db, "SELECT count(*) FROM entry"), format!("{}\n", last + 1));
         assert!(answers(&db, &kept) == before, "{schema} {name}");
@@ -186,44 +171,75 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 
 #[test]
 #[ignore = "slow"]
-fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_to_13() {
-    let columns = |db: &str| {
-        let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
-        BTreeSet::from_iter(ask(db, sql).lines().map(String::from))
-    };
-    for schema in [10, 11, 12, 13] {
-        let (dir, migrated) = released(schema, "real-2.0.5-s1");
-        let promised = columns(&migrated);
+fn a_new_ledger_has_every_table_view_and_column_since_schema_10() {
+    let dir = tempfile::tempdir().unwrap();
+    let new = dir.path().join("new.db");
+    audit(new.to_str().unwrap(), &fixture("oracles/real-2.0.5/s1"));
+    let present = columns(new.to_str().unwrap());
+    for schema in SCHEMAS.into_iter().filter(|schema| *schema >= 10) {
+        let (_dir, db) = released(schema, "real-2.0.5-s1");
+        let promised = columns(&db);
         assert!(promised.len() > 300);
-        for db in [dir.path().join("new.db").to_str().unwrap(), &migrated] {
-            audit(db, &fixture("oracles/real-2.0.5/s1"));
-            assert_eq!(&promised - &columns(db), BTreeSet::new(), "{db} lacks these of schema {schema}");
-        }
+        assert_eq!(&promised - &present, BTreeSet::new(), "a new ledger lacks these of schema {schema}");
     }
 }
 
 #[test]
 #[ignore = "slow"]
-fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
-    assert_keeps_acts_and_ids(10);
+fn schema_10_keeps_its_views_acts_and_ids() {
+    assert_keeps_views_acts_and_ids(10);
 }
 
 #[test]
 #[ignore = "slow"]
-fn schema_11_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
-    assert_keeps_acts_and_ids(11);
+fn schema_11_keeps_its_views_acts_and_ids() {
+    assert_keeps_views_acts_and_ids(11);
 }
 
 #[test]
 #[ignore = "slow"]
-fn schema_12_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
-    assert_keeps_acts_and_ids(12);
+fn schema_12_keeps_its_views_acts_and_ids() {
+    assert_keeps_views_acts_and_ids(12);
 }
 
 #[test]
 #[ignore = "slow"]
-fn schema_13_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
-    assert_keeps_acts_and_ids(13);
+fn schema_13_keeps_its_views_acts_and_ids() {
+    assert_keeps_views_acts_and_ids(13);
+}
+
+#[test]
+#[ignore = "slow"]
+fn schema_14_keeps_its_views_acts_and_ids() {
+    assert_keeps_views_acts_and_ids(14);
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on() {
+    let (_dir, db) = released(14, "recorder");
+    let fields = r#".problems[] | select(.severity == "error") | "\(.object) \(.id) \(.since.index)""#;
+    let assert_errors = |errors: &str| {
+        for expected in [
+            "big d9ffcfbaccee 38",
+            "shipper 2cb24012f919 45",
+            "panel eeaf3c4f74a3 49",
+            "probe 334a7a8bf07a 53",
+            "forge e555125977d3 126",
+            "postgres e81a13570f2a 129",
+            "proxy f618187e5eb5 146",
+            "dns f1d0eed41290 151",
+            "dash a616e7691d4c 158",
+        ] {
+            assert!(errors.lines().any(|error| error == expected), "{expected} is not among {errors}");
+        }
+    };
+    assert_errors(&run_to(1, &["doctor", "-r", "--jq", fields, &db]).stdout);
+    run_to(0, &["audit", "--db", &db, &fixture("ledgers/recorder-58ecb226/raft.tar.xz")]);
+    assert_eq!(ask(&db, "SELECT max(idx) FROM entry"), "198\n");
+    let info = run_to(0, &["info", &db]).stdout;
+    assert!(Regex::new("Gaps +none").unwrap().is_match(&info), "{info}");
+    assert_errors(&run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout);
 }
 
 #[test]
@@ -284,9 +300,10 @@ fn a_recorders_ledger_of_schema_12_keeps_its_ids_senders_and_review() {
     assert_answers();
 }
 
-fn assert_keeps_acts_and_ids(schema: i64) {
+/// Audits each ledger of a schema once. Its columns, views, acts, and IDs of problems and incidents must stay.
+fn assert_keeps_views_acts_and_ids(schema: i64) {
     let recorded = fs::read_to_string(fixture(&format!("ledgers/schema-{schema}-problems.txt"))).unwrap();
-    for (name, log) in WITH_IDS {
+    for (name, log) in FIRST_LOGS.into_iter().chain(LATER_LOGS) {
         let (_dir, db) = released(schema, name);
         let expected = BTreeSet::from_iter(recorded.lines().filter_map(|line| line.strip_prefix(&format!("{name} "))));
         assert!(!expected.is_empty(), "{name}");
@@ -306,7 +323,13 @@ fn assert_keeps_acts_and_ids(schema: i64) {
         assert_eq!(acts_before.contains("undone"), name == "one-server");
         assert!(fs::read(&db).unwrap() == bytes);
 
-        audit(&db, &fixture(log));
+        let promised = columns(&db);
+        if FIRST_LOGS.contains(&(name, log)) {
+            audit_and_compare_views(&db, schema, name, log);
+        } else {
+            audit(&db, &fixture(log));
+        }
+        assert_eq!(&promised - &columns(&db), BTreeSet::new(), "{name} has lost these columns");
         assert_same_problems();
         // A later release can find more acts in the same entries. The stored ones must all stay, in their order.
         let acts_after = acts();
@@ -320,7 +343,7 @@ fn assert_keeps_acts_and_ids(schema: i64) {
 #[test]
 #[ignore = "slow"]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
-    for schema in [4, 7, 9, 10, 11, 12, 13] {
+    for schema in SCHEMAS.into_iter().filter(|schema| *schema != 8) {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("oracles/real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
@@ -361,7 +384,7 @@ fn a_fault_that_schema_4_knew_is_not_new() {
 #[test]
 #[ignore = "slow"]
 fn a_kill_during_a_migration_loses_nothing() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
+    for (schema, name, log) in ledgers(..=8) {
         let (_dir, db) = released(schema, name);
         let (queries, bytes) = (queries(&db), fs::read(&db).unwrap());
         let before = answers(&db, &queries);
