@@ -14,7 +14,6 @@ use regex_lite::Regex;
 use serde_json::Value;
 
 use crate::support::commands::{Output, fixture, run_to};
-use crate::support::full;
 use crate::support::run::interrupt;
 use crate::support::scrape::scrape_until;
 
@@ -186,8 +185,7 @@ impl Promise {
 fn released_command_lines_keep_their_exit_codes_and_keys() {
     let promises = promises();
     assert!(promises.len() >= 710);
-    let is_sampled = |(n, promise): &(usize, &Promise)| full() || n % 13 == 0 || has_metrics(&promise.line);
-    let waiting = Mutex::new(promises.iter().enumerate().filter(is_sampled).map(|(_, promise)| promise));
+    let waiting = Mutex::new(promises.iter());
     let next = || waiting.lock().unwrap().next();
     let work = || std::iter::from_fn(next).filter_map(Promise::breach).collect::<Vec<_>>();
     let mut breaches: Vec<String> = thread::scope(|scope| {
