@@ -15,6 +15,7 @@ use tempfile::TempDir;
 use super::{BACKENDS, server};
 use crate::support::cases::fixture;
 use crate::support::recorded_entry::entry_of;
+use crate::support::sampling::size;
 use crate::support::synth::history::{Entry, LogType as Kind};
 use crate::support::synth::server::{Backend, StandInServer};
 
@@ -252,7 +253,8 @@ fn an_act_has_the_same_id_without_any_state() {
 #[test]
 #[ignore = "slow"]
 fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
-    for name in ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "history/real-1.10.5/raft.db.xz"] {
+    let names = ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "history/real-1.10.5/raft.db.xz"];
+    for name in names.into_iter().take(size(2, 3)) {
         let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
         let last = playback.entries.last_key_value().unwrap().1.clone();
         // A month in which nothing happens.

@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use crate::support::commands::run_to;
 use crate::support::run::{kill_at_file_size, runs_until};
+use crate::support::sampling::every_nth;
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::{put, write_bolt};
@@ -23,8 +24,7 @@ fn size(file: &Path) -> u64 {
 
 /// Sizes between `from` and `to`, at which to kill a run.
 fn sizes_between(from: u64, to: u64) -> impl Iterator<Item = u64> {
-    let step = if crate::support::full() { 1 } else { 3 };
-    (1..=9).step_by(step).map(move |tenths| from + (to - from) * tenths / 10)
+    every_nth(6, 1..=9).map(move |tenths| from + (to - from) * tenths / 10)
 }
 
 /// The last entry in a ledger, and how many rows its tables have; checks that the file is whole.
