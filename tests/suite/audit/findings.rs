@@ -1,10 +1,11 @@
 //! `audit` finds what the `case.json` of every case expects, and no other finding of the kinds that cases record.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use crate::support::cases::{self, Recording, Store};
 use crate::support::findings::{all, differences, expected, misjudged, printed};
+use crate::support::memo::Memo;
 use crate::support::run::{Output, raftscope};
 use raftscope::audit::Audit;
 use raftscope::entry::message_type::MessageTypes;
@@ -42,12 +43,10 @@ fn report(recording: &Recording) -> Value {
 
 /// Runs `audit --all` only once for each recording, because several tests read its output.
 fn shared_audit(recording: &Recording) -> Arc<Output> {
-    static OUTPUTS: Mutex<BTreeMap<(String, String), Arc<Output>>> = Mutex::new(BTreeMap::new());
+    static OUTPUTS: Memo<Arc<Output>> = Memo::new();
     let evidence = recording.evidence.to_str().unwrap();
     let arguments = ["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"];
-    let key = (recording.label.clone(), recording.rules.clone());
-    let mut outputs = OUTPUTS.lock().unwrap_or_else(PoisonError::into_inner);
-    outputs.entry(key).or_insert_with(|| Arc::new(raftscope(arguments))).clone()
+    OUTPUTS.get(&format!("{} {}", recording.label, recording.rules), || Arc::new(raftscope(arguments)))
 }
 
 #[test]

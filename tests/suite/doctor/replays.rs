@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Mutex, OnceLock};
 
 use raftscope::doctor::{Doctor, DoctorReport};
 use raftscope::evidence::Record;
@@ -18,6 +17,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::support::commands::{Output, check_schema, fixture, run};
+use crate::support::memo::Memo;
 use crate::support::{full, recordings};
 
 /// Returns the entries of a log at which tests may call [`report_at`].
@@ -41,25 +41,11 @@ fn entries_to_keep(log: &str) -> BTreeSet<u64> {
     entries.into_iter().chain(checks::entries_in(log)).collect()
 }
 
-/// Computes each value once. A test waits only for the value that it needs.
-struct Memo<V: 'static>(Mutex<BTreeMap<String, &'static OnceLock<V>>>);
-
-impl<V> Memo<V> {
-    const fn new() -> Self {
-        Memo(Mutex::new(BTreeMap::new()))
-    }
-
-    /// If `compute` panics, the next test tries again, and so fails with the same message.
-    fn get(&self, key: String, compute: impl FnOnce() -> V) -> &'static V {
-        let cell = *self.0.lock().unwrap().entry(key).or_insert_with(|| Box::leak(Box::default()));
-        cell.get_or_init(compute)
-    }
-}
-
 /// Runs a command on a fixture. The command must not write a file, because it runs only once.
 pub fn answer(arguments: &[&str], evidence: &str) -> &'static Output {
-    static OUTPUTS: Memo<Output> = Memo::new();
-    OUTPUTS.get(format!("{arguments:?} {evidence}"), || run(&[arguments, &[&fixture(evidence)]].concat()))
+    static OUTPUTS: Memo<&Output> = Memo::new();
+    let key = format!("{arguments:?} {evidence}");
+    OUTPUTS.get(&key, || Box::leak(Box::new(run(&[arguments, &[&fixture(evidence)]].concat()))))
 }
 
 /// Returns what `doctor` prints, and checks its exit code.
@@ -78,15 +64,14 @@ pub fn exit_code(report: &Value) -> i32 {
 /// Returns the document for complete evidence. The exit code must fit it.
 pub fn report(evidence: &str, options: &[&str]) -> Value {
     static REPORTS: Memo<Value> = Memo::new();
-    let report = REPORTS.get(format!("{options:?} {evidence}"), || {
+    REPORTS.get(&format!("{options:?} {evidence}"), || {
         let ran = run(&[&["doctor", "--format", "json"], options, &[&fixture(evidence)]].concat());
         let report = ran.json();
         check_schema("doctor", &report);
         assert_eq!(report["complete"], true, "{evidence}");
         ran.expect_code(exit_code(&report));
         report
-    });
-    report.clone()
+    })
 }
 
 pub fn problems(evidence: &str, options: &[&str]) -> Vec<Value> {
@@ -101,9 +86,9 @@ pub fn all_problems(evidence: &str) -> Vec<Value> {
 /// Returns the document of `doctor --all --until ENTRY`, without the wrong counts that only an audit finds.
 #[track_caller]
 pub fn report_at(log: &str, entry: u64) -> &'static Value {
-    static REPLAYS: Memo<BTreeMap<u64, Value>> = Memo::new();
+    static REPLAYS: Memo<&BTreeMap<u64, Value>> = Memo::new();
     assert!(entries_to_keep(log).contains(&entry), "add entry {entry} of {log} to `entries_to_keep`");
-    let reports = REPLAYS.get(log.to_owned(), || replay(log));
+    let reports = REPLAYS.get(log, || Box::leak(Box::new(replay(log))));
     let Some(report) = reports.get(&entry) else { panic!("the replay of {log} has no entry {entry}") };
     check_schema("doctor", report);
     assert_eq!(report["complete"], true, "{log} at {entry}");

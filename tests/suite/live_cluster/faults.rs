@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 
 use super::server::{Answer, Delivery, PlayedCluster, Token};
 use super::{diagnosis, problem};
-use crate::support::sampling::size;
 
 type Fault = fn(&mut Answer);
 
@@ -186,11 +185,9 @@ fn random_faults_rarely_hide_a_problem_and_never_add_one() {
         assert_eq!(cluster.count(""), cluster.requests().len(), "only GET may be sent");
         found == undisturbed[seed % 2]
     };
-    let seeds = size(4, 10);
     let same: usize = std::thread::scope(|scope| {
-        let threads =
-            [0, 10, 20, 30, 40].map(|first| scope.spawn(move || (first..first + seeds).filter(is_same).count()));
+        let threads = [0, 10, 20, 30, 40].map(|first| scope.spawn(move || (first..first + 10).filter(is_same).count()));
         threads.into_iter().map(|thread| thread.join().unwrap()).sum()
     });
-    assert!(same + 2 >= 5 * seeds, "{same} of {}", 5 * seeds);
+    assert!(same >= 48, "{same} of 50");
 }

@@ -266,7 +266,6 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_query_for_counts_finds_the_entry() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("counts.db");

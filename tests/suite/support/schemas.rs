@@ -20,11 +20,12 @@ fn check_against(_file: &str, _document: &Value) {}
 
 #[cfg(feature = "schema-checks")]
 fn check_against(file: &str, document: &Value) {
-    use std::collections::BTreeMap;
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
 
-    static VALIDATORS: Mutex<BTreeMap<String, Arc<jsonschema::Validator>>> = Mutex::new(BTreeMap::new());
-    let validator = VALIDATORS.lock().unwrap().entry(file.to_owned()).or_insert_with(|| compile(file).into()).clone();
+    use super::memo::Memo;
+
+    static VALIDATORS: Memo<Arc<jsonschema::Validator>> = Memo::new();
+    let validator = VALIDATORS.get(file, || Arc::new(compile(file)));
     let errors: Vec<String> = validator.iter_errors(document).map(|e| format!("{}: {e}", e.instance_path())).collect();
     assert!(errors.is_empty(), "{file}: {errors:#?}");
 }
