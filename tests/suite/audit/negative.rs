@@ -10,6 +10,7 @@ use tempfile::{TempDir, tempdir};
 use super::production::{report, text};
 use crate::ledger::file::released;
 use crate::ledger::queries::rows;
+use crate::support::cases;
 use crate::support::commands::{check_schema, fixture, run, run_to};
 use crate::support::findings::all;
 
@@ -186,4 +187,14 @@ fn a_verdict_counts_the_runs_after_a_dispatch_and_after_a_purge() {
             assert!(verdict.contains(": 2 runs under way"), "{verdict}");
         }
     }
+}
+
+/// In this history, the purge at entry 48 leaves Pending too low. Entry 123 counts a child twice, which only raises it.
+#[test]
+fn a_negative_count_is_blamed_on_the_entry_that_made_it_too_low() {
+    let histories = cases::random();
+    let log = histories.path().join("0078");
+    let audit = run_to(1, &["audit", "--all", "--json", "--rules", "1.0.3", log.to_str().unwrap()]).json();
+    let negative = all(&audit).into_iter().find(|one| one["kind"] == "negative" && one["index"] == 130).unwrap();
+    assert_eq!(negative["cause"]["index"], 48, "{negative}");
 }

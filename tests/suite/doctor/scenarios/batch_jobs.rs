@@ -54,6 +54,19 @@ pub fn launches_blocked(check: &mut Scenario) {
     check.ends(&story, "was still running");
 }
 
+#[test]
+fn a_run_that_starts_again_blocks_only_later_launches() {
+    let mut story = Story::new();
+    story.submit(&periodic("backup", HOURLY).schedule(json!({"ProhibitOverlap": true}))).wait(1.hour());
+    let run = story.launch("backup");
+    let first = story.place(&run, "ash");
+    story.start(first).succeed(first).wait(130.minutes()).evaluate(&run);
+    let second = story.place(&run, "birch");
+    story.start(second).wait(1.hour());
+    let text = story.ask(&["doctor", "backup"]).stdout;
+    assert!(text.contains("skipped 1 launch"), "{text}");
+}
+
 pub fn launches_missed(check: &mut Scenario) {
     let mut story = Story::new();
     story.submit(&periodic("backup", HOURLY));

@@ -83,6 +83,18 @@ pub fn frequent_restarts(check: &mut Scenario) {
     check.ends(&story, "kept restarting");
 }
 
+#[test]
+fn restarts_with_several_reasons_are_not_all_given_the_last_one() {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    story.wait(15.minutes()).crash_and_restart(web);
+    for _ in 0..3 {
+        story.wait(1.minute()).restart_for_template(web);
+    }
+    let text = story.ask(&["doctor", "web"]).stdout;
+    assert!(text.contains("restarted 4 times") && text.contains("the last time because"), "{text}");
+}
+
 pub fn still_running(check: &mut Scenario) {
     let mut story = Story::new();
     let web = story.run(&service("web"));

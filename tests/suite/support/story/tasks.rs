@@ -27,7 +27,15 @@ impl Story {
 
     /// Somebody runs `nomad alloc restart`.
     pub fn restart_on_request(&mut self, alloc: Alloc) -> &mut Self {
-        let reason = "User requested running tasks to restart";
+        self.signal_restart(alloc, "User requested running tasks to restart")
+    }
+
+    /// A template of the task renders a new text, and its client restarts the task.
+    pub fn restart_for_template(&mut self, alloc: Alloc) -> &mut Self {
+        self.signal_restart(alloc, "Template with change_mode restart re-rendered")
+    }
+
+    fn signal_restart(&mut self, alloc: Alloc, reason: &str) -> &mut Self {
         self.add_event(alloc, "Restart Signaled", reason, json!({"RestartReason": reason}));
         self.exit(alloc, 130).plan_restart(alloc, 0, "").start(alloc)
     }
