@@ -122,7 +122,7 @@ fn names(problems: &[Value]) -> Vec<String> {
 
 /// Asserts that the answer has each of the `parts`, and returns it.
 #[track_caller]
-fn tells(arguments: &str, evidence: &str, parts: &[&str]) -> &'static str {
+fn assert_prints(arguments: &str, evidence: &str, parts: &[&str]) -> &'static str {
     let text = &answer(&Vec::from_iter(arguments.split(' ')), evidence).stdout;
     for part in parts {
         assert!(text.contains(part), "no {part:?} in\n{text}");

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{
     CHECKS_B, FLEET_60, LONG_NIGHT, NIGHT_1, NIGHT_2, OUTAGES_AFTER_5M, OUTAGES_AFTER_12M, OUTAGES_AFTER_40S,
-    VAULT_NIGHT, VERDICTS, all_of, all_problems, answer, names, problem, problems, problems_at, says, tells,
+    VAULT_NIGHT, VERDICTS, all_of, all_problems, answer, assert_prints, names, problem, problems, problems_at, says,
 };
 
 fn stages(problem: &Value) -> Vec<&str> {
@@ -121,7 +121,7 @@ fn lost_restarts_do_not_date_an_outage_before_its_cause() {
 #[test]
 #[ignore = "slow"]
 fn an_outage_with_two_errors_has_both_with_their_times() {
-    tells("doctor --until 675 wiki", CHECKS_B, &["exit code 1 (from 07:59:46), and then", "(from 08:02:31)"]);
+    assert_prints("doctor --until 675 wiki", CHECKS_B, &["exit code 1 (from 07:59:46), and then", "(from 08:02:31)"]);
 }
 
 #[test]

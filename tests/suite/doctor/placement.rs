@@ -4,7 +4,7 @@
 use jiff::ToSpan;
 use serde_json::{Value, json};
 
-use super::{problem, says, tells};
+use super::{assert_prints, problem, says};
 use crate::support::commands::check_schema;
 use crate::support::story::{JobSpec, Story, service, system};
 
@@ -218,14 +218,15 @@ fn a_job_that_fits_no_node_is_an_error_without_a_log_too() {
 #[test]
 fn an_unplaced_canary_is_named_and_its_wait_is_not_blamed_on_a_client() {
     let parts = ["for a canary of version 1", "ci updated exporter", "Setting: update.canary = 1"];
-    tells("doctor exporter", "reports/canary-without-a-node/raft.tar.xz", &parts);
-    let later = tells("doctor --all exporter", "reports/canary-without-a-node/after.tar.xz", &["node cedar joined"]);
+    assert_prints("doctor exporter", "reports/canary-without-a-node/raft.tar.xz", &parts);
+    let later =
+        assert_prints("doctor --all exporter", "reports/canary-without-a-node/after.tar.xz", &["node cedar joined"]);
     assert!(!later.contains("had not reported"), "{later}");
 }
 
 #[test]
 fn only_the_volume_that_is_missing_or_read_only_is_named() {
-    tells(
+    assert_prints(
         "doctor",
         "reports/which-host-volume/raft.tar.xz",
         &["the host volume cache_data, only cache-data", "the host volume certs is read-only on alder"],

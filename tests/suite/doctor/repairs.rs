@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     CHECKS_A, CHECKS_B, DOCKER, DRAIN, FLEET_OPERATIONS, HARMFUL, HARMFUL_END, LONG_NIGHT, NIGHT_1, NIGHT_2,
-    VAULT_NIGHT, all_problems, open_of, problems, problems_at, says, still_open, tells,
+    VAULT_NIGHT, all_problems, assert_prints, open_of, problems, problems_at, says, still_open,
 };
 use crate::support::commands::{fixture, run};
 use crate::support::sampling;
@@ -266,35 +266,36 @@ fn each_job_on_real_docker_gets_its_repair_or_none() {
 #[test]
 fn a_prestart_task_does_not_withhold_a_revert() {
     let evidence = "reports/prestart-room/raft.tar.xz";
-    tells("doctor --until 76 web", evidence, &["etl held 1500 MB", "Repair: nomad job revert web 0"]);
-    tells("doctor --until 37 big", evidence, &["birch had 2420 MB free"]);
+    assert_prints("doctor --until 76 web", evidence, &["etl held 1500 MB", "Repair: nomad job revert web 0"]);
+    assert_prints("doctor --until 37 big", evidence, &["birch had 2420 MB free"]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_stopped_job_that_is_the_cause_gets_a_hint_and_a_row_in_the_post_mortem() {
     let hint = "dev-data stopped prod/postgres. If that was a mistake, `nomad job revert -namespace=prod postgres 0`";
-    tells("doctor --until 666 orders", CHECKS_A, &[hint]);
-    tells("report --format markdown", CHECKS_A, &["\n| prod/postgres | 0 of 1 | "]);
+    assert_prints("doctor --until 666 orders", CHECKS_A, &[hint]);
+    assert_prints("report --format markdown", CHECKS_A, &["\n| prod/postgres | 0 of 1 | "]);
 }
 
 #[test]
 #[ignore = "slow"]
 fn an_outage_of_the_registry_does_not_hide_the_bad_deploy_before_it() {
-    let text = tells("doctor upload-gateway", "repairs/overlap.tar.xz", &["nomad job revert upload-gateway 0"]);
+    let text = assert_prints("doctor upload-gateway", "repairs/overlap.tar.xz", &["nomad job revert upload-gateway 0"]);
     assert!(!text.contains("job scale"), "{text}");
 }
 
 #[test]
 fn a_failed_deployment_quotes_the_crash_that_followed_an_outside_fault() {
     let parts = ["web: task app ended with exit code 3", "before: web was updated", "Repair: nomad job revert web 0"];
-    assert!(!tells("doctor web", "repairs/hidden-crash.tar.xz", &parts).contains("job scale"));
+    assert!(!assert_prints("doctor web", "repairs/hidden-crash.tar.xz", &parts).contains("job scale"));
 }
 
 #[test]
 #[ignore = "slow"]
 fn a_repair_waits_for_the_registry_and_a_job_that_was_given_up_gets_one_afterwards() {
-    let during = tells("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
+    let during =
+        assert_prints("doctor --until 675 accounts", CHECKS_B, &["registry 127.0.0.1:5000 must work again first"]);
     assert!(!during.contains("Repair:"), "{during}");
     // These reverts keep the image, which the nodes already have.
     for job in ["api", "cleanup"] {

@@ -31,7 +31,7 @@ fn entries_to_keep(log: &str) -> BTreeSet<u64> {
         FLEET_60 => vec![800, 950, 1100, 1268],
         FLEET_OPERATIONS if full() => vec![4000, 4400, 4500, 4800, 5600, 7200, 10700],
         FLEET_OPERATIONS => vec![4000, 4400, 4500, 4800, 5600],
-        HARMFUL => [174, 274, 399, 473, 555, 850, HARMFUL_END].into_iter().chain(286..=291).collect(),
+        HARMFUL => [174, 274, 399, 555, 850, HARMFUL_END].into_iter().chain(286..=291).collect(),
         NIGHT_2 => vec![1098],
         SERVING => vec![457, 520, SERVING_END],
         STORE_DAY => vec![2300, 2480, 2600, 2780, STORE_DAY_END],

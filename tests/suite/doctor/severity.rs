@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{
     EARLY_NIGHT, HARMFUL, LONG_NIGHT, ORDINARY_DAY, RENAMED_GROUP, SILENT_OUTAGES, all_of, all_problems, names,
-    open_of, problem, problems, problems_at, report, says, still_open,
+    open_of, problem, problems, problems_at, report, says,
 };
 use crate::support::commands::fixture;
 
@@ -51,7 +51,7 @@ fn two_crashes_minutes_apart_are_a_warning() {
 #[ignore = "slow"]
 fn the_long_prestart_task_of_a_batch_job_is_its_work() {
     for job in ["nightly", "export"] {
-        assert_eq!(names(&still_open(all_of(job, problems_at(HARMFUL, 473)))), [""; 0]);
+        assert_eq!(names(&problems(HARMFUL, &["--until=473", job])), [""; 0]);
     }
 }
 

@@ -23,7 +23,9 @@ fn run(target: &str, changed: u64) {
     assert!(!kept.is_empty());
     kept.iter().for_each(|(name, input)| tried(body, name, input));
     let mut dice = Dice(seed(0x5eed));
-    for n in 0..crate::support::sample(changed) {
+    // The target `output` searches for secrets, so it is never sampled.
+    let changed = if target == "output" { changed } else { crate::support::sample(changed) };
+    for n in 0..changed {
         let (name, input) = &kept[dice.below(kept.len())];
         let other = &kept[dice.below(kept.len())].1;
         let mut input = input.clone();
@@ -138,6 +140,7 @@ bounded! {
     no_json_breaks_its_reader: json 15_000,
     no_print_or_bundle_breaks_its_reader: listed 6_000,
     no_payload_breaks_its_decoder: msgpack 60_000,
+    #[ignore = "slow"]
     no_output_of_a_task_breaks_its_excerpt: output 1_500,
     no_state_of_a_snapshot_breaks_its_reader: snapshot 12_000,
     #[ignore = "slow"]

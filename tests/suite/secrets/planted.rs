@@ -28,21 +28,6 @@ fn recorded_entries() -> Vec<Value> {
     run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(ARTIFACTS)]).ndjson()
 }
 
-/// Replaces the entries of all jobs but `art-path` with barriers. That leaves a sixth of the bytes.
-fn without_other_jobs(mut entries: Vec<Value>) -> Vec<Value> {
-    let log = fixture(ARTIFACTS);
-    let own = run_to(0, &["logs", "--format", "ndjson", "--jq", ".Index", "--filter", "job=art-path", &log]).ndjson();
-    for entry in entries.iter_mut().skip_while(|entry| entry["CommandType"] != "JobRegisterRequestType") {
-        if !own.contains(&entry["Index"]) {
-            *entry = json!({
-                "LogType": "LogBarrier", "Index": entry["Index"], "Term": entry["Term"],
-                "AppendedAt": entry["AppendedAt"],
-            });
-        }
-    }
-    entries
-}
-
 fn write_log(entries: &[Value]) -> NamedTempFile {
     let log = NamedTempFile::with_suffix(".ndjson").unwrap();
     fs::write(&log, String::from_iter(entries.iter().map(|entry| format!("{entry}\n")))).unwrap();
@@ -104,7 +89,7 @@ fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
 #[test]
 #[ignore = "slow"]
 fn a_variable_stays_hidden_after_its_job_is_purged() {
-    let mut entries = without_other_jobs(recorded_entries());
+    let mut entries = recorded_entries();
     let purge = json!({
         "LogType": "LogCommand", "CommandType": "JobDeregisterRequestType",
         "Body": {"JobID": "art-path", "Namespace": "default", "Purge": true},
@@ -212,12 +197,9 @@ impl Credentials {
 #[test]
 #[ignore = "slow"]
 fn random_credentials_that_a_deploy_changes_are_hidden() {
-    let whole = recorded_entries();
-    let alone = without_other_jobs(whole.clone());
+    let recorded = recorded_entries();
     let mut dice = Dice(seed(72));
-    for round in 0..8 {
-        // `doctor` words a failure differently if other jobs share it.
-        let recorded = if round == 0 { &whole } else { &alone };
+    for _ in 0..8 {
         let (mut entries, mut words) = (recorded.clone(), Vec::new());
         for token in RECORDED_TOKENS {
             let credentials = Credentials::random(&mut dice, &mut words);

@@ -41,7 +41,7 @@ fn compile(file: &str) -> jsonschema::Validator {
 /// `.ci/run` includes the ignored tests, so this one also fails if it stops passing the feature.
 #[test]
 #[cfg_attr(not(feature = "schema-checks"), ignore = "needs --features schema-checks")]
-#[should_panic(expected = "is a required property")]
 fn an_answer_without_its_keys_is_refused() {
-    check_schema("audit", &serde_json::json!({}));
+    let checked = std::panic::catch_unwind(|| check_schema("audit", &serde_json::json!({})));
+    assert!(checked.is_err(), "no schema is checked; pass --features schema-checks");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::doctor::{CHECKS_A, CLIENT_UPGRADE, all_problems, open_of, problem, problems, says, tells};
+use crate::doctor::{CHECKS_A, CLIENT_UPGRADE, all_problems, assert_prints, open_of, problem, problems, says};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run};
 use crate::support::sampling::every_nth;
@@ -152,12 +152,16 @@ fn a_node_that_was_purged_twice_took_its_allocations_with_the_second_purge() {
 
 #[test]
 fn four_jobs_that_got_one_wrong_password_do_not_clear_each_other() {
-    tells("doctor --all billing", "reports/wrong-password-in-four-jobs/raft.tar.xz", &["before: ci updated billing"]);
+    assert_prints(
+        "doctor --all billing",
+        "reports/wrong-password-in-four-jobs/raft.tar.xz",
+        &["before: ci updated billing"],
+    );
 }
 
 #[test]
 #[ignore = "slow"]
 fn jobs_whose_checks_have_one_name_do_not_fail_alike() {
     let parts = ["before: dev-shop updated prod/search", "Repair: nomad job revert -namespace=prod search 0"];
-    assert!(!tells("doctor --until 666 search", CHECKS_A, &parts).contains("Part of an incident"));
+    assert!(!assert_prints("doctor --until 666 search", CHECKS_A, &parts).contains("Part of an incident"));
 }

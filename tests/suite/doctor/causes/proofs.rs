@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::doctor::{
-    CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, problem, says, still_open,
-    tells,
+    CLIENT_UPGRADE, EARLY_NIGHT, FLEET_OPERATIONS, LONG_NIGHT, VAULT_NIGHT, all_problems, assert_prints, problem, says,
+    still_open,
 };
 use crate::support::cases::{self, read_text};
 
@@ -179,5 +179,5 @@ fn the_log_names_the_guilty_act_or_none() {
 #[test]
 fn two_drains_that_took_one_allocation_each_are_both_causes() {
     let parts = ["Cause: ops started a drain of node alder", "Cause: ops started a drain of node birch"];
-    tells("doctor --all web", "reports/two-drains-at-once/raft.tar.xz", &parts);
+    assert_prints("doctor --all web", "reports/two-drains-at-once/raft.tar.xz", &parts);
 }

@@ -1,6 +1,6 @@
 //! Every output calls only a proven cause the cause, and prints each cause beside the stage that it explains.
 
-use crate::doctor::{CHECKS_A, LONG_NIGHT, VAULT_NIGHT, tells};
+use crate::doctor::{CHECKS_A, LONG_NIGHT, VAULT_NIGHT, assert_prints};
 use crate::support::commands::{fixture, run};
 
 /// Returns the terminal's text, the Markdown, the HTML without bold type, and the metrics for one job.
@@ -76,5 +76,5 @@ fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
 #[test]
 #[ignore = "slow"]
 fn the_change_of_a_user_comes_before_the_constraints_that_nomad_derived() {
-    tells("doctor --until 666 reports", CHECKS_A, &["to version 1: network mode host → bridge"]);
+    assert_prints("doctor --until 666 reports", CHECKS_A, &["to version 1: network mode host → bridge"]);
 }

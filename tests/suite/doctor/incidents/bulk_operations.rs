@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::doctor::{
     CLIENT_UPGRADE, FLEET_OPERATIONS, NIGHT_2, VAULT_NIGHT, all_problems, exit_code, list, open_of, report, report_at,
-    says, still_open, texts, truth,
+    says, texts, truth,
 };
 use crate::support::commands::{fixture, run_to};
 use crate::support::sampling;
@@ -111,7 +111,7 @@ fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
 #[test]
 #[ignore = "slow"]
 fn incidents_and_problems_are_ranked_by_loss() {
-    let report = report(FLEET_OPERATIONS, &["--all"]);
+    let report = report(FLEET_OPERATIONS, &[]);
     let rank = |id: &Value| list(&report["incidents"]).iter().position(|incident| incident["id"] == *id).unwrap();
     let order = ["model-train", "waf", "reco-ranker", "ads-web", "old-demo", "send-receipt", "spot-059"];
     let ranks = order.map(|object| rank(&incident_of(&report, object)["id"]));
@@ -121,7 +121,7 @@ fn incidents_and_problems_are_ranked_by_loss() {
         let class = [is_warning, is_new, problem["outage"] == false].iter().position(|holds| *holds).unwrap_or(3);
         (3 - class, rank(&problem["incident"]))
     };
-    assert!(still_open(all_problems(FLEET_OPERATIONS)).iter().map(place).is_sorted());
+    assert!(list(&report["problems"]).iter().map(place).is_sorted());
 }
 
 #[test]
