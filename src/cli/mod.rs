@@ -19,51 +19,29 @@ use raftscope::ledger::LedgerFile;
 use raftscope::replay;
 
 mod ask;
-mod at;
-mod audit;
 mod backup;
 mod changes;
+mod commands;
 mod commitment;
-mod compare;
-mod completions;
-mod diff;
-mod doctor;
 mod exit;
-mod export;
-mod find;
 mod flags;
-mod follow;
-mod front;
 mod guess;
 mod help;
-mod history;
-mod info;
 mod job_operand;
 mod json_out;
 mod ledger;
 mod legacy;
 mod live;
 mod live_past;
-mod logs;
-mod man;
 mod operands;
 mod pager;
 mod partial;
 mod pipe;
 mod progress;
-mod record;
-mod report;
-mod restarts;
 mod retry;
-mod rules;
 mod salvage;
-mod spec;
-mod state;
 mod terminal;
-mod timeline;
-mod ui;
 mod usage;
-mod why;
 mod zone;
 
 pub use exit::Exit;
@@ -123,28 +101,28 @@ macro_rules! commands {
 }
 
 commands! {
-    Doctor(doctor::DoctorCommand),
-    Audit(audit::AuditCommand),
-    Record(record::RecordCommand),
-    History(history::HistoryCommand),
-    Why(why::WhyCommand),
-    Spec(spec::SpecCommand),
-    State(state::StateCommand),
-    At(at::AtCommand),
-    Ui(ui::UiCommand),
-    Logs(logs::LogsCommand),
-    Timeline(timeline::TimelineCommand),
-    Diff(diff::DiffCommand),
-    Find(find::FindCommand),
+    Doctor(commands::doctor::DoctorCommand),
+    Audit(commands::audit::AuditCommand),
+    Record(commands::record::RecordCommand),
+    History(commands::history::HistoryCommand),
+    Why(commands::why::WhyCommand),
+    Spec(commands::spec::SpecCommand),
+    State(commands::state::StateCommand),
+    At(commands::at::AtCommand),
+    Ui(commands::ui::UiCommand),
+    Logs(commands::logs::LogsCommand),
+    Timeline(commands::timeline::TimelineCommand),
+    Diff(commands::diff::DiffCommand),
+    Find(commands::find::FindCommand),
     #[command(mut_arg("filter", |arg| arg.value_parser(flags::filter_of(StatusOwner::Restart))))]
-    Restarts(restarts::RestartsCommand),
-    Compare(compare::CompareCommand),
-    Report(report::ReportCommand),
-    Export(export::ExportCommand),
-    Info(info::InfoCommand),
-    Rules(rules::RulesCommand),
-    Completions(completions::CompletionsCommand),
-    Man(man::ManCommand),
+    Restarts(commands::restarts::RestartsCommand),
+    Compare(commands::compare::CompareCommand),
+    Report(commands::report::ReportCommand),
+    Export(commands::export::ExportCommand),
+    Info(commands::info::InfoCommand),
+    Rules(commands::rules::RulesCommand),
+    Completions(commands::completions::CompletionsCommand),
+    Man(commands::man::ManCommand),
     #[command(hide = true)]
     Watch(legacy::audit::WatchCommand),
     #[command(hide = true)]
@@ -236,10 +214,10 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             finished(&reporter, result)
         }
         Err(e) if front_page_path(&e, &args).is_some_and(|path| is_log_or_ledger(&path)) => {
-            match front::FrontPage::try_parse_from(&args) {
+            match commands::front::FrontPage::try_parse_from(&args) {
                 Ok(page) => {
                     let reporter = Reporter::new(&page.messages);
-                    let run = || parse_again::<front::FrontPage>(&args)?.run(&reporter);
+                    let run = || parse_again::<commands::front::FrontPage>(&args)?.run(&reporter);
                     finished(&reporter, retry::past_compactions(&reporter, run))
                 }
                 Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
@@ -265,7 +243,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
 /// the only operand, because the command needs two more.
 fn front_page_path(error: &clap::Error, args: &[OsString]) -> Option<PathBuf> {
     usage::lone_path(error).or_else(|| {
-        let path = front::FrontPage::try_parse_from(args).ok()?.path().ok()?;
+        let path = commands::front::FrontPage::try_parse_from(args).ok()?.path().ok()?;
         (path.as_os_str() == "record").then_some(path)
     })
 }

@@ -18,7 +18,8 @@ use raftscope::evidence::EvidenceError;
 use raftscope::history::subject::MisspeltName;
 use raftscope::types::suggest;
 
-use super::{ask, live};
+use super::ask;
+use super::live;
 use line::TypedLine;
 use rules::CorrectedLine;
 

@@ -8,7 +8,9 @@ use raftscope::shell::quote;
 
 use super::line::{TypedLine, TypedOption, declared, misspelt};
 use super::words::{self, counterpart};
-use crate::cli::{Cli, ask, live};
+use crate::cli::Cli;
+use crate::cli::ask;
+use crate::cli::live;
 
 /// The commands that need a log, each with the one that comes closest on a running cluster.
 const SUBSTITUTES: [(&str, &str); 6] = [

@@ -7,7 +7,7 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::baseline::{self, Baseline};
-use crate::cli::audit::AuditCommand;
+use crate::cli::commands::audit::AuditCommand;
 use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, PathArg, Query};
 use crate::cli::terminal::Reporter;

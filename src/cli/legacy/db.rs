@@ -8,7 +8,7 @@ use raftscope::error::Error;
 use raftscope::record::AuditOptions;
 use raftscope::replay::{Purpose, Replay};
 
-use crate::cli::audit;
+use crate::cli::commands::audit;
 use crate::cli::flags::Query;
 use crate::cli::terminal::Reporter;
 

@@ -9,7 +9,7 @@ use raftscope::error::Error;
 use raftscope::ledger::{ExportTable, Ledger, LedgerFile, OutputFile};
 use raftscope::render::csv::CsvRows;
 
-use crate::cli::export::cannot_write;
+use crate::cli::commands::export::cannot_write;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ExportFormat {

@@ -11,7 +11,7 @@ use raftscope::types::JobKey;
 use serde::Serialize;
 
 use super::blame::counts;
-use crate::cli::timeline::groups;
+use crate::cli::commands::timeline::groups;
 
 #[derive(Default, Serialize)]
 pub struct ReconcilePreview(Vec<RecountedJob>);

@@ -1,0 +1,110 @@
+//! The `at` command runs another command against the cluster as it was at one moment.
+//!
+//! This file replays the log up to that moment and serves the state through Nomad's read API. `child.rs` runs the other
+//! command, and handles its environment, signals and exit code.
+
+#[cfg(unix)]
+mod child;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::Args;
+use raftscope::entry::redact::Redactor;
+use raftscope::error::Error;
+use raftscope::replay::clock::EntryTime;
+use raftscope::replay::range::Range;
+use raftscope::replay::{Purpose, Replay};
+use raftscope::types::Index;
+use raftscope::words::times;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{ReplayFlags, TypeNames};
+use crate::cli::operands;
+use crate::cli::terminal::Reporter;
+#[cfg(unix)]
+use child::run_with_api;
+
+/// Run nomad, or a shell, against the cluster as it was at one moment.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope at [OPTIONS] MOMENT [PATH] [-- COMMAND...]",
+    before_help = "Examples:
+  # Open a shell in which nomad sees the cluster after entry 1609.
+  raftscope at 1609 server/raft
+  # Show the job web as it was at 14:05.
+  raftscope at 14:05 server/raft -- nomad job status web
+  # List the nodes in a backup.
+  raftscope at -1 backup.snap -- nomad node status",
+    after_help = "`at` serves Nomad's read API on a private Unix socket, and sets NOMAD_ADDR. It exits as the command does."
+)]
+pub struct AtCommand {
+    /// MOMENT is a time (15:30), a duration before the last entry (10m), an index, or -1 for the last entry. PATH is a
+    /// log or a backup; it defaults to the current directory.
+    #[arg(value_name = "MOMENT PATH", allow_negative_numbers = true)]
+    operands: Vec<PathBuf>,
+    /// COMMAND is the program to run, with its arguments. It defaults to $SHELL.
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+    /// Serve on a loopback port, for clients that cannot use a Unix socket. NOMAD_TOKEN holds its token.
+    #[arg(long)]
+    tcp: bool,
+    /// Show environments, templates and other secrets.
+    #[arg(long)]
+    unsafe_show_secrets: bool,
+    #[command(flatten)]
+    types: TypeNames,
+    #[command(flatten)]
+    replay: ReplayFlags,
+}
+
+impl AtCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.operands.len() > 2 {
+            let text = "at takes one MOMENT and one PATH; quote a time with spaces, and put -- before the command";
+            return Err(Error::Usage(text.into()));
+        }
+        let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
+        let moment = operands::moment("at", "MOMENT", &moment)?;
+        let range = Range { since: None, until: Some(moment) };
+        let replay = self.replay.open(&path, range, Purpose::State, &self.types.0, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        crate::cli::partial::note_missing_tables(replay.state(), reporter);
+        if !self.replay.allow_incomplete && moment.is_past_end(&*replay.evidence.log, replay.last())? {
+            let text = "the log ends before that time, so nothing ran; write -1 for the last entry";
+            return Err(Error::OutOfEvidence(text.into()));
+        }
+        reporter.run(&mut replay, &mut [])?;
+        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+        let (reached, asked) = (replay.reached.index, replay.range.1);
+        if reached < asked && !self.replay.allow_incomplete {
+            return Err(Error::OutOfEvidence(format!(
+                "the replay stops at entry {reached}, before {asked}; --allow-incomplete serves that state"
+            )));
+        }
+        let is_accepted = replay.reached.is_sure() || self.replay.allow_incomplete;
+        let hint = if self.command.is_empty() { "; type `exit` to leave this shell" } else { "" };
+        reporter.note(format!("nomad sees the cluster after {}{hint}", entry_words(&replay, reached)?));
+        let redactor = if self.unsafe_show_secrets { Redactor::showing() } else { Redactor::hiding() };
+        Ok(match run_with_api(&self, replay, redactor, reporter)? {
+            0 if is_accepted => Exit::Success,
+            0 => Exit::Incomplete,
+            code => {
+                reporter.release();
+                // The code is the command's, and has none of the meanings of `Exit`.
+                std::process::exit(code)
+            }
+        })
+    }
+}
+
+/// `entry 1609`, with its time if the log has one.
+pub fn entry_words(replay: &Replay, index: Index) -> Result<String, Error> {
+    let time = EntryTime::at(&*replay.evidence.log, index)?.map(|at| format!(" ({})", times::of_entry(at)));
+    Ok(format!("entry {index}{}", time.unwrap_or_default()))
+}
+
+#[cfg(not(unix))]
+fn run_with_api(_: &AtCommand, _: Replay, _: Redactor, _: &Reporter) -> Result<i32, Error> {
+    Err(Error::Usage("at needs Unix sockets; use `raftscope state` on this system".into()))
+}

@@ -1,0 +1,164 @@
+//! `audit --follow` prints each finding once, and the summary at the end.
+//!
+//! A replay cannot continue over several logs or an altered one. [`run`] audits those again whenever they change.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use raftscope::audit::fault::Fault;
+use raftscope::audit::finding::Finding;
+use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::report::AuditReport;
+use raftscope::audit::words;
+use raftscope::error::Error;
+use raftscope::evidence::{self, LogEnd};
+use raftscope::feed::{FindingFeed, HarmlessRefusals};
+use raftscope::follow::StartCause;
+use raftscope::render::{Format, Style};
+
+use super::{COLUMNS, text};
+use crate::cli::commands::follow::{self, StopSignal};
+use crate::cli::exit::Exit;
+use crate::cli::flags::Output;
+use crate::cli::legacy::baseline;
+use crate::cli::legacy::keys::{AuditDocument, FindingRow};
+use crate::cli::pager;
+use crate::cli::terminal::Reporter;
+
+pub const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Where the newest of the followed logs ended at the last look, and where it ends now.
+pub type LogEnds = [Option<LogEnd>; 2];
+
+/// Calls `look`, and again whenever the log has grown, until it returns an exit code or somebody presses Ctrl-C.
+pub fn on_each_change(
+    interval: Duration,
+    paths: &[PathBuf],
+    reporter: &Reporter,
+    mut look: impl FnMut(LogEnds) -> Result<Option<Exit>, Error>,
+) -> Result<Exit, Error> {
+    pager::never();
+    let signal = StopSignal::listen()?;
+    let end = || {
+        let ends = paths.iter().map(|path| evidence::last_entry(path)).collect::<Result<Vec<_>, _>>()?;
+        Ok::<_, Error>(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
+    };
+    // Before the first look: what comes in between is looked at again.
+    let (mut last, mut failure) = (end()?, None);
+    let mut done = look([None, last])?;
+    while done.is_none() {
+        if signal.wait(interval) {
+            return Ok(signal.exit());
+        }
+        let looked = end().and_then(|now| {
+            done = if now == last { None } else { look([last, now])? };
+            last = now;
+            Ok(())
+        });
+        // A server may restart, or write too fast for one read.
+        let words = looked.err().map(|error| error.to_string());
+        if let Some(words) = words.as_ref().filter(|_| words != failure) {
+            reporter.warn(format!("{words}; it is tried again"));
+        }
+        failure = words;
+    }
+    Ok(done.unwrap_or(Exit::Success))
+}
+
+/// Calls `audit` until Ctrl-C.
+pub(super) fn run(
+    interval: Duration,
+    paths: &[PathBuf],
+    output: &Output,
+    reporter: &Reporter,
+    audit: &dyn Fn(&Reporter) -> Result<AuditDocument, Error>,
+) -> Result<Exit, Error> {
+    follow::check_format(output, "findings")?;
+    let (mut last, mut findings) = (None::<AuditReport>, FindingLines::new(output));
+    // The notes about the evidence are the same each time.
+    let quiet = reporter.quieter();
+    let exit = on_each_change(interval, paths, reporter, |ends| {
+        let AuditDocument { report, negatives, .. } = audit(if last.is_some() { &quiet } else { reporter })?;
+        let before = last.as_ref().map(|last| last.evidence.cluster.clone());
+        if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
+            reporter.warn(format!("{}: {why}", report.evidence.path));
+            findings.feed.start_over(StartCause::Replaced);
+        }
+        findings.print_new(&report, &negatives)?;
+        if last.replace(report).is_none() {
+            reporter.note("waiting for new entries; Ctrl-C ends with the summary");
+        }
+        Ok(None)
+    })?;
+    last.map_or(Ok(()), |report| findings.summary(&report, reporter))?;
+    Ok(exit)
+}
+
+/// Why the log is another one than before. `ids` are those of the cluster.
+fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<String> {
+    if let [Some(before), now] = &ids
+        && now.as_ref() != Some(before)
+    {
+        let now = now.as_deref().unwrap_or("unknown");
+        return Some(format!("this is the log of another cluster now: its ID was {before} and is {now}"));
+    }
+    let place = |end: LogEnd| (end.term, end.index);
+    // A new leader may take entries back, and adds others of a higher term. Another store can have a lower term.
+    let is_older = now.map(place) <= before.map(place) && now.map(|end| end.index) <= before.map(|end| end.index);
+    let end =
+        |end: Option<LogEnd>| end.map_or("no entry".into(), |end| format!("entry {} of term {}", end.index, end.term));
+    is_older.then(|| format!("the log was replaced: it ended with {} and ends with {}", end(before), end(now)))
+}
+
+pub(super) struct FindingLines<'o> {
+    output: &'o Output,
+    pub feed: FindingFeed,
+    refusals: HarmlessRefusals,
+}
+
+impl<'o> FindingLines<'o> {
+    pub fn new(output: &'o Output) -> Self {
+        FindingLines { output, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
+    }
+
+    pub fn summary(&self, report: &AuditReport, reporter: &Reporter) -> Result<(), Error> {
+        if self.output.style.format == Format::Table {
+            return self.output.ready_text(&text::summary(report, &self.output.style));
+        }
+        // Each line of stdout is a finding.
+        let plain = Style { format: Format::Table, pretty: false, raw: false, color: false, width: None, jq: None };
+        text::summary(report, &plain).lines().for_each(|line| reporter.note(line));
+        Ok(())
+    }
+
+    /// Prints the findings that are new. People see faults.
+    pub fn print_new(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error> {
+        let FindingLines { output, feed, refusals } = self;
+        feed.forget_dropped(report);
+        let mut is_new = |finding: &Finding| feed.is_new(finding);
+        if output.style.format != Format::Table {
+            let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
+            let new = Vec::from_iter(new.map(|finding| FindingRow::new(finding, negatives)));
+            return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, &new) };
+        }
+        let mut new: Vec<&Fault> = Vec::new();
+        let mut updates = String::new();
+        for fault in &report.faults {
+            let negatives = Vec::from_iter(fault.later_negatives().filter(|finding| is_new(finding)));
+            if fault.findings.first().is_some_and(&mut is_new) {
+                new.push(fault);
+                continue;
+            }
+            for sentence in negatives.into_iter().filter_map(words::negative_sentence) {
+                text::line(&mut updates, 0, &format!("{}: {sentence}", words::job_name(&fault.key())), &output.style);
+            }
+        }
+        let mut text = updates + &baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
+        let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
+        let folded = refusals.fold(&mut others, Instant::now());
+        text::others(&mut text, others, true, &output.style);
+        folded.iter().for_each(|sentence| text::line(&mut text, 0, sentence, &output.style));
+        if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
+    }
+}

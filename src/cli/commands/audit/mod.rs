@@ -1,0 +1,311 @@
+//! The `audit` command reports which counts are wrong now, since when, and which entry caused it.
+//!
+//! This file declares the options and runs the audit, and `text.rs` writes the report as text. `follow.rs` implements
+//! `--follow`, with `continuous.rs` for the case in which one replay can continue as the log grows.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
+use raftscope::audit::summary::SummaryTracker;
+use raftscope::coverage::CoverageLimits;
+use raftscope::error::Error;
+use raftscope::history::subject::Subject;
+use raftscope::ledger::Retention;
+use raftscope::record::{self, AuditOptions, LedgerOptions};
+use raftscope::render::Format;
+use raftscope::replay::{self, Purpose, Replay, Subscriber};
+use raftscope::report::{junit, sarif};
+use raftscope::restarts::threshold::Amount;
+
+use super::follow::metrics::MetricsFlags;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{self, Output, Query};
+use crate::cli::legacy::audit::OldAuditFlags;
+use crate::cli::legacy::baseline;
+use crate::cli::legacy::keys::{self, AuditDocument};
+use crate::cli::legacy::preview::ReconcilePreview;
+use crate::cli::live::{LiveFlag, LiveNeed};
+use crate::cli::terminal::Reporter;
+
+mod continuous;
+pub mod follow;
+mod summary;
+pub(super) mod text;
+
+/// The columns of a finding in CSV. The table is in words.
+const COLUMNS: &str = "kind severity namespace parent job group counter value min_value stored recount final_value index \
+                       term entry until until_entry type ignore_flag partial last_index detail committed leader_change \
+                       cause known";
+
+/// Find wrong counts in job summaries, and the entries behind them.
+///
+/// A summary counts the allocations of each group, and the children of a periodic or parameterized job. `audit` replays
+/// the log, and checks those counts after every entry. It also reports entries that crash a server, and snapshots that
+/// disagree with the log. With JOB, it explains each count that `nomad job status` shows.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
+    mut_arg("format", |format| format.value_parser(flags::formats(|_| true))),
+    mut_arg("metrics_listen", |address| address.requires("db")),
+    before_help = "Examples:
+  # Check the counts of every job.
+  raftscope audit server/raft
+  # Check the most up-to-date log of three servers.
+  raftscope audit s1/raft s2/raft s3/raft
+  # Explain all faults of one job, under the rules of Nomad 1.0.4.
+  raftscope audit --all --rules 1.0.4 web server/raft
+  # Fail a pipeline even for a count that has healed.
+  raftscope audit --fail-on ever --format sarif server/raft > audit.sarif
+  # Keep checking a running server.
+  raftscope audit --follow server/raft"
+)]
+pub struct AuditCommand {
+    /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
+    /// directory, a copy of its log, a backup, a printed state or a debug bundle; it defaults to the current directory.
+    /// Given several servers of a cluster, `audit` checks the most up-to-date log, and uses the others to see which
+    /// entries were committed.
+    #[arg(value_name = "JOB PATH")]
+    paths: Vec<PathBuf>,
+    /// Also explain faults that healed, and list refused entries, orphans and odd summaries.
+    #[arg(long)]
+    all: bool,
+    /// Test each cause by replaying the log without that entry, or with its fault removed.
+    #[arg(long)]
+    prove: bool,
+    /// Also report job restarts that left fewer allocations running than this number, or than this percentage of the
+    /// group's count.
+    #[arg(long, value_name = "N|P%")]
+    min_running: Option<Amount>,
+    /// Keep reading a running server's log, and print new faults until Ctrl-C. With --db, this works as `record` does.
+    #[arg(long, conflicts_with_all = ["prove", "limit"])]
+    follow: bool,
+    /// Exit with 0 even if something is wrong.
+    #[arg(long)]
+    exit_zero: bool,
+    /// Exit with 1 if a count is wrong `now`, if one was `ever` wrong, or only if a fault is `new` to the ledger of --db.
+    /// A Dead that is only low after a purge is harmless, and does not count.
+    #[arg(long, value_name = "WHEN", default_value = "now", requires_if("new", "db"))]
+    fail_on: FailOn,
+    /// Save the results to this ledger, which is a SQLite file. An existing ledger of the same cluster is extended.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["skip", "patch", "append"])]
+    db: Option<PathBuf>,
+    /// Also save each submitted specification, so that `spec` can give back a job of last month. The file then holds
+    /// secrets, and only its owner can read it.
+    #[arg(long, requires = "db")]
+    keep_specs: bool,
+    /// Remove rows from the ledger that are older than this period, such as 90d or 12h. It counts from the last entry.
+    #[arg(long, value_name = "PERIOD", requires = "db")]
+    retention: Option<Retention>,
+    #[command(flatten)]
+    old: OldAuditFlags,
+    #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    metrics: MetricsFlags,
+}
+
+impl AuditCommand {
+    /// `audit --follow PATH`.
+    pub fn following(path: PathBuf, old: OldAuditFlags, query: Query, output: Output) -> Self {
+        AuditCommand {
+            paths: vec![path],
+            all: false,
+            prove: false,
+            min_running: None,
+            follow: true,
+            exit_zero: false,
+            fail_on: FailOn::default(),
+            db: None,
+            keep_specs: false,
+            retention: None,
+            old,
+            live: LiveFlag::default(),
+            query,
+            output,
+            metrics: MetricsFlags::default(),
+        }
+    }
+
+    /// Adds `--db` and the options that depend on it.
+    pub(super) fn recording(
+        self,
+        ledger: PathBuf,
+        options: LedgerOptions,
+        min_running: Option<Amount>,
+        metrics: MetricsFlags,
+    ) -> Self {
+        let LedgerOptions { keep_specs, retention } = options;
+        AuditCommand { db: Some(ledger), keep_specs, retention, min_running, metrics, ..self }
+    }
+
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.paths = match self.live.is_set {
+            true => vec![self.query.read_cluster("audit", &self.paths, None, LiveNeed::Counts, reporter)?],
+            false => self.query.rows.take_job_of_servers("audit", &self.paths)?,
+        };
+        self.query.replay.takes_stubs = true;
+        self.run_on_paths(reporter)
+    }
+
+    /// Runs a command whose operands are all paths.
+    pub fn run_on_paths(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let paths = self.paths.clone();
+        match &paths[..] {
+            _ if !self.follow => {}
+            [path] if self.query.replay.can_continue(self.query.range.get()) => {
+                self.query.look_up_name(path, reporter)?;
+                return self.follow_log(path, reporter);
+            }
+            _ if self.db.is_some() => {
+                return Err(Error::Usage(
+                    "--follow --db records one server's log; give one PATH and no --until".into(),
+                ));
+            }
+            _ => {}
+        }
+        // The report does not name a gap in the ledger, so even a quiet run warns of it.
+        let ledger_reporter = (self.db.is_some() && reporter.is_quiet()).then(|| reporter.immediate());
+        // Nothing else is said on success, so that cron sends no mail.
+        let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
+        if self.follow && paths.iter().any(|path| path.as_os_str() == "-") {
+            return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
+        }
+        if self.follow {
+            let audit = |reporter: &Reporter| self.audit(&paths, reporter, reporter);
+            return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), &paths, &self.output, reporter, &audit);
+        }
+        let is_text = self.output.style.format == Format::Table;
+        let reporter = &if is_text { reporter.without_version() } else { reporter.clone() };
+        let mut document = self.audit(&paths, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;
+        let report = &mut document.report;
+        if let Some(path) = &self.old.write_baseline {
+            baseline::write(report, path, reporter)?;
+        }
+        if let Some(limits) = document.coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
+            if !matches!(self.output.style.format, Format::Table | Format::Json) {
+                reporter.warn(limits.text.as_str());
+            }
+        } else if self.query.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
+            reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
+        }
+        if let Some(limit) = self.query.rows.limit {
+            let left_out = report.faults.len().saturating_sub(limit);
+            if left_out > 0 {
+                reporter.note(format!("{left_out} faults are not listed because of --limit"));
+            }
+            report.faults.truncate(limit);
+            report.findings.truncate(limit);
+        }
+        let exit = self.query.replay.exit(report.verdict);
+        let is_wanted = self.output.style.format != Format::Table || self.old.preview_reconcile;
+        if is_wanted || exit != Exit::Success || !reporter.is_quiet() {
+            self.print(&document)?;
+        }
+        Ok(if self.exit_zero { Exit::Success } else { exit })
+    }
+
+    fn print(&self, document: &AuditDocument) -> Result<(), Error> {
+        let (report, output, fail_on) = (&document.report, &self.output, self.fail_on);
+        let limits = document.coverage.as_ref();
+        match output.style.format {
+            Format::Table => {
+                if let Some(preview) = &document.preview {
+                    output.exact_text(&preview.text())?;
+                }
+                if report.has_baseline {
+                    output.exact_text(&baseline::known_jobs(&report.faults))?;
+                }
+                output.ready_text(&text::report(document, fail_on, self.all, &output.style))
+            }
+            Format::Json => output.document(&document.with_children()?),
+            Format::Ndjson => output.records(COLUMNS, &keys::finding_rows(document, !self.all)),
+            Format::Csv => output.records(COLUMNS, report.all_findings()),
+            Format::Sarif => output.document(&sarif::log_with_limits(report, limits, fail_on, self.all)),
+            Format::Junit => {
+                let mut out = output.stdout();
+                let written = junit::write_with_limits(report, limits, fail_on, &mut out);
+                written.and_then(|()| out.flush()).map_err(Error::Output)
+            }
+        }
+    }
+
+    fn plan(&self) -> AuditPlan<'_> {
+        AuditPlan { fail_on: self.fail_on, filter: &self.query.rows.filter, types: &self.query.rows.types }
+    }
+
+    fn apply_baseline(&self, report: &mut AuditReport) {
+        if let Some(baseline) = &self.old.baseline {
+            report.apply_baseline(self.fail_on, |finding| baseline.knows(finding));
+        }
+    }
+
+    fn options(&self) -> AuditOptions<'_> {
+        let ledger = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
+        AuditOptions { prove: self.prove, min_running: self.min_running, db: self.db.as_deref(), ledger }
+    }
+
+    fn audit(
+        &self,
+        paths: &[PathBuf],
+        reporter: &Reporter,
+        ledger_reporter: &Reporter,
+    ) -> Result<AuditDocument, Error> {
+        let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
+            return Ok(of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?.into());
+        };
+        let mut tracker = match self.query.rows.filter.subject() {
+            Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
+            _ => None,
+        };
+        let mut negatives = NegativeTracker::default();
+        let mut trackers: Vec<&mut dyn Subscriber> = vec![&mut negatives];
+        if let Some(tracker) = &mut tracker {
+            trackers.push(tracker);
+        }
+        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
+        let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
+        self.apply_baseline(&mut report);
+        let coverage = CoverageLimits::of_audit(replay.state(), self.query.rows.filter.scope());
+        if let Some(limits) = &coverage
+            && self.old.preview_reconcile
+            && !report.complete
+        {
+            return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
+        }
+        let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
+        if !self.follow {
+            // To free a large state takes longer than to find what is wrong in it, and the program ends now.
+            std::mem::forget(replay);
+        }
+        Ok(AuditDocument { coverage, job_summary, preview, negatives, ..report.into() })
+    }
+}
+
+/// The report on a log, or a range of it, without entries.
+pub(super) fn of_nothing(path: &Path) -> Result<AuditReport, Error> {
+    let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
+    Ok(AuditReport::new(summary, Default::default(), FailOn::default(), true))
+}
+
+/// Runs the replay and audits it.
+pub fn audit_replay(
+    plan: &AuditPlan<'_>,
+    replay: &mut Replay,
+    options: AuditOptions<'_>,
+    trackers: &mut [&mut dyn Subscriber],
+    reporter: &Reporter,
+) -> Result<AuditReport, Error> {
+    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
+        let mut all: Vec<&mut dyn Subscriber> = own.iter_mut().map(|one| &mut **one as &mut dyn Subscriber).collect();
+        all.extend(trackers.iter_mut().map(|one| &mut **one as &mut dyn Subscriber));
+        reporter.run(replay, &mut all)
+    };
+    record::audit(plan, replay, options, run, reporter)
+}

@@ -1,0 +1,231 @@
+//! `compare`: do the servers of one cluster hold the same log and load the same state, and where do they part.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use raftscope::compare::{
+    self, CommitProof, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
+    ServerSummary, Standing, Why,
+};
+use raftscope::error::Error;
+use raftscope::render::Format;
+use raftscope::replay::rules::RulesName;
+
+use crate::cli::commitment;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, all_different};
+use crate::cli::terminal::Reporter;
+
+/// The maximum number of differences that the text output describes.
+const SHOWN: usize = 20;
+
+/// Compare the logs and the states of a cluster's servers.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope compare [OPTIONS] PATH PATH...",
+    before_help = "Examples:
+  # Check that three servers agree.
+  raftscope compare s1/raft s2/raft s3/raft
+  # Replay their logs as Nomad 2.0.5.
+  raftscope compare --rules 2.0.5 s1/raft s2/raft s3/raft
+  # Print the first entry of each difference.
+  raftscope compare --jq '.differences[].first_index' s1/raft s2/raft",
+    after_help = "`compare` exits with 0 if the logs agree wherever they overlap, and with 1 if they differ or belong to \
+different clusters. It exits with 3 if they do not overlap, or if a part cannot be read."
+)]
+pub struct CompareCommand {
+    /// Each PATH is the log of one server, and counts as one voter.
+    #[arg(value_name = "PATH")]
+    paths: Vec<PathBuf>,
+    /// Compare the states that this version of Nomad would load, such as 2.0.5. The default is the version in the logs.
+    #[arg(long, value_name = "VERSION", default_value = "auto", hide_default_value = true)]
+    rules: RulesName,
+    /// Continue with a warning when part of the log is missing.
+    #[arg(long)]
+    allow_incomplete: bool,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl CompareCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.paths.len() < 2 {
+            return Err(Error::Usage("compare takes two or more PATHs, one for each server".into()));
+        }
+        all_different("compare", &self.paths)?;
+        let given = commitment::open(&self.paths, reporter)?;
+        given.iter().try_for_each(|server| crate::cli::partial::require_specifications(&server.evidence))?;
+        let mut comparison = compare::compare(&given)?;
+        let rules = self.rules.rules(reporter);
+        compare::compare_states(&given, &mut comparison, rules, &mut self.output.redactor(), reporter)?;
+        self.tell(&comparison, reporter);
+        // A difference wins over a lack of evidence.
+        let exit = match comparison.verdict {
+            ComparisonVerdict::Differ | ComparisonVerdict::DifferentClusters => Exit::Findings,
+            _ if comparison.complete || self.allow_incomplete => Exit::Success,
+            _ => Exit::Incomplete,
+        };
+        match (&self.output.style.jq, self.output.style.format) {
+            (None, Format::Table) if reporter.is_quiet() && exit == Exit::Success => {}
+            (_, Format::Json) => self.output.document(&comparison)?,
+            (None, Format::Table) => self.output.text(&text(&comparison))?,
+            _ => self.output.records("kind first_index last_index groups detail", &comparison.differences)?,
+        }
+        Ok(exit)
+    }
+
+    /// What limits the answer, for stderr.
+    fn tell(&self, comparison: &Comparison, reporter: &Reporter) {
+        for server in &comparison.servers {
+            let path = &server.path;
+            if !server.content_compared {
+                reporter.note(format!(
+                    "{path}: `nomad operator raft logs` does not print all of an entry; only its term and type are compared"
+                ));
+            }
+            for damage in &server.damage {
+                reporter.warn(format!("{path}: {damage}"));
+            }
+            for hole in server.missing.iter().filter(|m| m.why == Why::Hole) {
+                let (first, last) = (hole.first_index, hole.last_index);
+                reporter.warn(format!("{path}: entries {first} to {last} are missing and no snapshot stands for them"));
+            }
+        }
+        if let Some(more) = comparison.differences_left_out {
+            reporter.note(format!("{more} more differences are not listed"));
+        }
+        if !comparison.complete {
+            let alone = comparison.servers.iter().filter(|server| server.shared_entries == 0);
+            let alone: Vec<&str> = alone.map(|server| &*server.path).collect();
+            let what = if alone.is_empty() {
+                "the evidence is incomplete: a difference could hide where it cannot be read".to_owned()
+            } else {
+                format!("no other log overlaps with that of {}; give one that reaches into it", alone.join(", "))
+            };
+            let allowed = if self.allow_incomplete { "" } else { " (--allow-incomplete accepts that)" };
+            reporter.warn(format!("{what}{allowed}"));
+        }
+    }
+}
+
+fn text(comparison: &Comparison) -> String {
+    let mut lines = Vec::new();
+    let is_separation = |difference: &Difference| {
+        comparison.verdict == ComparisonVerdict::Differ && difference.kind == DifferenceKind::DifferentClusters
+    };
+    lines.push(match comparison.verdict {
+        ComparisonVerdict::Same => "The logs are the same where they overlap.".to_owned(),
+        ComparisonVerdict::Differ if comparison.differences.iter().any(is_separation) => {
+            "The servers do not have the same history.".to_owned()
+        }
+        ComparisonVerdict::Differ if comparison.logs_agree() => {
+            "The logs are the same where they overlap, but the servers would load different states.".to_owned()
+        }
+        ComparisonVerdict::Differ => "The logs differ.".to_owned(),
+        ComparisonVerdict::DifferentClusters => "These are logs of different clusters.".to_owned(),
+        ComparisonVerdict::NotComparable => "The logs cannot be compared: they do not overlap.".to_owned(),
+    });
+    for difference in comparison.differences.iter().take(SHOWN) {
+        lines.push(String::new());
+        lines.push(format!("{}: {}", word(difference.kind), difference.detail));
+        if difference.last_index > difference.first_index && difference.kind == DifferenceKind::Divergence {
+            lines.push(format!("  apart from {} to {}", difference.first_index, difference.last_index));
+        }
+        if difference.kind != DifferenceKind::State && !is_separation(difference) {
+            lines.extend(difference.groups.iter().map(group));
+        }
+    }
+    if let Some(more) = comparison.differences.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+        lines.push(String::new());
+        lines.push(format!("And {more} more, which --format ndjson lists."));
+    }
+    lines.push(String::new());
+    lines.extend(comparison.servers.iter().map(server));
+    lines.push(String::new());
+    match &comparison.shared {
+        Some(shared) => lines.push(format!(
+            "Shared: {} to {}; {} entries on at least two servers, {} of them equal, {} on all.",
+            shared.first_index, shared.last_index, shared.entries, shared.equal, shared.on_all
+        )),
+        None => lines.push("Shared: nothing.".into()),
+    }
+    if let Some(newest) = &comparison.most_up_to_date {
+        let who = newest.servers.join(", ");
+        lines.push(format!("Most up to date: {who} (term {}, index {}).", newest.last_term, newest.last_index));
+    }
+    if let Some(Configuration { index, voters, majority, .. }) = &comparison.configuration {
+        lines.push(format!("Voters: {voters}, of entry {index}; {majority} are a majority."));
+    }
+    lines.push(committed(comparison));
+    lines.push(String::new());
+    lines.join("\n")
+}
+
+fn word(kind: DifferenceKind) -> &'static str {
+    match kind {
+        DifferenceKind::Divergence => "Divergence",
+        DifferenceKind::Corruption | DifferenceKind::LogMatching => "Conflict",
+        DifferenceKind::Bootstrap => "Note",
+        DifferenceKind::State => "State",
+        DifferenceKind::DifferentClusters => "Different clusters",
+    }
+}
+
+fn group(group: &Holders) -> String {
+    let who = group.servers.join(", ");
+    let mut text = format!("  {who}: term {}", group.term);
+    if let Some(kind) = &group.log_type {
+        text.push_str(&format!(", {kind}"));
+    }
+    if let Some(bytes) = group.bytes {
+        text.push_str(&format!(", {bytes} bytes"));
+    }
+    if let Some(sum) = group.sha256.as_ref().and_then(|sum| sum.get(..12)) {
+        text.push_str(&format!(", SHA-256 {sum}…"));
+    }
+    text.push_str(match group.standing {
+        Some(Standing::Proven) => "; proven: committed",
+        Some(Standing::Refuted) => "; refuted: never committed",
+        Some(Standing::Unknown) => "; not known which is committed",
+        None => "",
+    });
+    text
+}
+
+fn server(server: &ServerSummary) -> String {
+    let mut text = match (server.first_index, server.last_index) {
+        (Some(first), Some(last)) => format!("{}: {first} to {last}", server.path),
+        _ => format!("{}: no log", server.path),
+    };
+    if let Some(term) = server.last_term {
+        text.push_str(&format!(", last term {term}"));
+    }
+    if let Some(snapshot) = server.snapshot_index {
+        text.push_str(&format!(", snapshot at {snapshot}"));
+    }
+    for missing in &server.missing {
+        let why = match missing.why {
+            Why::Compacted => "compacted",
+            Why::Behind => "behind",
+            Why::Snapshot => "covered by a snapshot",
+            Why::Hole => "missing",
+        };
+        let (first, last) = (missing.first_index, missing.last_index);
+        let range = if first == last { first.to_string() } else { format!("{first} to {last}") };
+        text.push_str(&format!("; {why}: {range}"));
+    }
+    text
+}
+
+fn committed(comparison: &Comparison) -> String {
+    let committed = &comparison.committed;
+    let mut text = match committed.by {
+        Some(CommitProof::Majority) => format!("Committed: proven up to {}, by a majority.", committed.proven_to),
+        Some(CommitProof::Snapshot) => format!("Committed: proven up to {}, by a snapshot.", committed.proven_to),
+        None => "Committed: nothing is proven.".to_owned(),
+    };
+    if let Some(detail) = &committed.detail {
+        text.push_str(&format!(" No more, since {}.", detail));
+    }
+    text
+}

@@ -1,0 +1,113 @@
+//! `diff A B` for two backups or logs: compares the last state of each.
+
+use std::path::{Path, PathBuf};
+
+use raftscope::coverage::tables_in_words;
+use raftscope::error::Error;
+use raftscope::fsm::state::State;
+use raftscope::fsm::table::TableName;
+use raftscope::questions::diff::{self, DiffSide};
+use raftscope::render::Format;
+use raftscope::replay::range::{LogMoment, Range};
+use raftscope::replay::{Purpose, Replay};
+use raftscope::rows::LogBodies;
+
+use super::{DiffCommand, overview};
+use crate::cli::ask::is_spelled_as_path;
+use crate::cli::commands::at::entry_words;
+use crate::cli::commands::state::{RowChoice, tables};
+use crate::cli::exit::Exit;
+use crate::cli::terminal::Reporter;
+
+/// Splits the job off `JOB PATH PATH`.
+pub fn job_and_rest(operands: &[PathBuf]) -> (Option<&Path>, &[PathBuf]) {
+    match operands {
+        [job, paths @ ..] if paths.len() == 2 && !is_moment(job) && !is_spelled_as_path(job) => (Some(job), paths),
+        _ => (None, operands),
+    }
+}
+
+/// Turns `JOB A B` into `A B JOB`, because the other commands take the job first.
+pub fn put_moments_first(operands: &mut [PathBuf]) {
+    if let Some(three) = operands.first_chunk_mut::<3>()
+        && three.each_ref().map(|operand| is_moment(operand)) == [false, true, true]
+    {
+        three.rotate_left(1);
+    }
+}
+
+fn is_moment(operand: &Path) -> bool {
+    operand.to_string_lossy().parse::<LogMoment>().is_ok()
+}
+
+/// The operands, if they are two paths. Text that is a moment stays one, even if a file has that name.
+pub fn two_paths(operands: &[PathBuf]) -> Option<[&Path; 2]> {
+    let [a, b] = operands else { return None };
+    let is_path = |path: &PathBuf| path.exists() || path.to_string_lossy().contains(['/', '.']);
+    (!operands.iter().any(|operand| is_moment(operand)) && operands.iter().any(is_path)).then_some([a, b])
+}
+
+impl DiffCommand {
+    pub(super) fn compare_evidence(&self, [a, b]: [&Path; 2], reporter: &Reporter) -> Result<Exit, Error> {
+        self.refuse_range()?;
+        let (mut old, mut new) = (self.last_state(a, reporter)?, self.last_state(b, reporter)?);
+        let rows = &self.query.rows;
+        // A job that came or went is in only one of them.
+        rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
+        rows.look_up_name(&mut new).or_else(|_| rows.look_up_name(&mut old))?;
+        if old.state().cluster_id().zip(new.state().cluster_id()).is_some_and(|(old, new)| old != new) {
+            reporter.note(format!("{} and {} are from different clusters", a.display(), b.display()));
+        }
+        let mut tables = tables(&self.tables);
+        // Snapshots do not hold the autopilot settings, so their absence is no change.
+        if [&old, &new].iter().any(|replay| replay.state().rows(TableName::AutopilotConfig).next().is_none()) {
+            tables.retain(|table| *table != TableName::AutopilotConfig);
+        }
+        let has_tables = [&old, &new].map(|replay| self.keep_whole(&mut tables, replay.state(), reporter));
+        let wanted = |replay| RowChoice { rows, replay, since: None }.choose(&tables);
+        let changes = diff::between(
+            DiffSide { tables: &wanted(&old)?, bodies: &LogBodies::of(&old.evidence) },
+            DiffSide { tables: &wanted(&new)?, bodies: &LogBodies::of(&new.evidence) },
+            &mut self.output.redactor_for(&[&old, &new]),
+        )?;
+        let are_equal = changes.is_empty();
+        if self.output.style.format == Format::Table {
+            let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
+            self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;
+            self.output.text(&overview::text(&changes, &new, rows.limit)?)?;
+        }
+        let is_narrowed = !self.tables.is_empty() || !rows.filter.is_empty() || rows.limit.is_some();
+        match overview::counts(&changes).filter(|_| self.output.style.format == Format::Table && !is_narrowed) {
+            Some(counts) => self.output.text(&counts)?,
+            None => self.print_changes(changes, reporter)?,
+        }
+        let has_tables = has_tables == [true; 2];
+        let judged = [old, new].map(|replay| self.query.replay.judge_tables(replay, has_tables, reporter));
+        // Rows that are missing from damaged evidence look like changes.
+        Ok(match (judged, are_equal) {
+            ([Exit::Success, Exit::Success], true) => Exit::Success,
+            ([Exit::Success, Exit::Success], false) => Exit::Findings,
+            _ => Exit::Incomplete,
+        })
+    }
+
+    /// Removes the tables that a printed state does not have whole, because missing rows would look like changes. It
+    /// returns false if that removes the jobs, or a table that the user has named.
+    fn keep_whole(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> bool {
+        let Some(coverage) = state.coverage() else { return true };
+        if let Some(lack) = tables_in_words(coverage, tables) {
+            reporter.warn(format!("{lack}, so they are not compared"));
+        }
+        let is_whole = |table: &TableName| coverage.of(*table).is_whole();
+        tables.retain(is_whole);
+        if self.tables.is_empty() { is_whole(&TableName::Jobs) } else { self.tables.iter().all(is_whole) }
+    }
+
+    fn last_state(&self, path: &Path, reporter: &Reporter) -> Result<Replay, Error> {
+        let replay =
+            self.query.replay.open(path, Range::default(), Purpose::State, &self.query.rows.types, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(format!("{}: the log is empty", path.display())))?;
+        reporter.run(&mut replay, &mut [])?;
+        Ok(replay)
+    }
+}

@@ -1,0 +1,259 @@
+//! The `diff` command shows what changed in the state between two moments or two backups. It can also show where the
+//! rules of two Nomad versions diverge on one log.
+//!
+//! `evidence.rs` compares the last states of two backups or logs. `overview.rs` prints one line for each changed object
+//! that people manage.
+
+mod evidence;
+mod overview;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use raftscope::entry::message_type::short;
+use raftscope::error::Error;
+use raftscope::fsm::table::TableName;
+use raftscope::questions::changes::ChangeLine;
+use raftscope::questions::diff::{self, PatchOperation, StateChange};
+use raftscope::questions::parting::{FieldApart, Parting};
+use raftscope::render::{Field, Format};
+use raftscope::replay::clock::EntryRef;
+use raftscope::replay::{Purpose, Replay};
+use raftscope::rows::LogBodies;
+use raftscope::types::Index;
+use raftscope::words::{counted, times};
+use serde::Serialize;
+
+use super::at::entry_words;
+use super::state::{RowChoice, tables};
+use crate::cli::ask::AskedName;
+use crate::cli::changes;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query, ReplayFlags};
+use crate::cli::legacy::diff::{JobApart, jobs_apart};
+use crate::cli::operands;
+use crate::cli::terminal::Reporter;
+
+static APART: &[Field<FieldApart>] = &[
+    Field::hidden("table"),
+    Field::text("Row", "row").shown(|row| format!("{} {}", row.id.table.name(), row.id).into()),
+    Field::number("Since", "since").shown(|row| row.since.index.into()),
+    Field::text("Entry", "").spare().shown(|row| short(&row.since.entry).into()),
+    Field::text("Field", "field").shown(|row| row.line.field_text().into()),
+    Field::text("A", "a").shown(|row| if row.a.is_none() { "not there".into() } else { row.line.before_text().into() }),
+    Field::text("B", "b").shown(|row| if row.b.is_none() { "not there".into() } else { row.line.after_text().into() }),
+];
+
+#[derive(Serialize)]
+struct RulesDocument<'d> {
+    schema_version: u32,
+    a: &'d str,
+    b: &'d str,
+    first: &'d Option<EntryRef>,
+    last_index: Index,
+    differences: &'d [FieldApart],
+    jobs: &'d [JobApart],
+}
+
+/// Compare two moments, two backups, or the rules of two Nomad versions.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope diff [OPTIONS] A B [JOB] [PATH]
+       raftscope diff [OPTIONS] [JOB] PATH PATH
+       raftscope diff [OPTIONS] --rules A --rules B [JOB] [PATH]",
+    before_help = "Examples:
+  # Show what entry 1609 changed.
+  raftscope diff 1608 1609 server/raft
+  # Print the latest changes to two tables as JSON.
+  raftscope diff -10 -1 --tables Jobs,JobSummaries --json server/raft
+  # Compare two backups.
+  raftscope diff monday.snap tuesday.snap
+  # Show where two versions of Nomad count differently.
+  raftscope diff --rules 1.0.3 --rules 2.0.5 --tables JobSummaries server/raft"
+)]
+pub struct DiffCommand {
+    /// A and B are two moments, such as 15:30, 10m or 1609. JOB limits the comparison to one job and its children. PATH
+    /// is a log or a backup; it defaults to the current directory. Given two PATHs, `diff` compares their last states.
+    #[arg(value_name = "A B JOB PATH", allow_negative_numbers = true)]
+    operands: Vec<PathBuf>,
+    /// Compare only these tables, as in Jobs,JobSummaries.
+    #[arg(long, value_name = "TABLES", value_delimiter = ',')]
+    tables: Vec<TableName>,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl DiffCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        match self.query.replay.rules.len() {
+            0 | 1 => {
+                evidence::put_moments_first(&mut self.operands);
+                let (job, paths) = evidence::job_and_rest(&self.operands);
+                let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(reporter) };
+                if let Some(job) = job {
+                    self.query.rows.require_job(AskedName::new("diff", job, None)?, None);
+                }
+                self.compare_evidence(paths, reporter)
+            }
+            2 => self.compare_rules(reporter),
+            _ => Err(Error::Usage("diff: --rules is given more than twice; give it twice".into())),
+        }
+    }
+
+    fn refuse_range(&self) -> Result<(), Error> {
+        let range = self.query.range.get();
+        if range.since.or(range.until).is_some() {
+            return Err(Error::Usage("diff: A and B are the range; leave the range options out".into()));
+        }
+        Ok(())
+    }
+
+    fn compare_indexes(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.query.replay.rules.is_empty() && self.operands.len() < 2 {
+            let text = "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or two backups, or give --rules twice";
+            return Err(Error::Usage(text.into()));
+        }
+        let ([a, b], rest) = operands::split_off("diff", &self.operands, ["A", "B"])?;
+        self.refuse_range()?;
+        let ends = [operands::moment("diff", "A", &a)?, operands::moment("diff", "B", &b)?];
+        let path = self.query.rows.take_job("diff", rest)?;
+        let tables = tables(&self.tables);
+        let replay = self.query.open(&path, Purpose::History, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
+        let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
+        let (a, b) = (a?, b?);
+        reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
+        let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);
+        reporter.run_to(&mut replay, a.min(b), &mut [])?;
+        let first = wanted(&replay)?;
+        if replay.reached.stopped_by.is_none() && a != b {
+            reporter.run_to(&mut replay, a.max(b), &mut [])?;
+        }
+        let second = wanted(&replay)?;
+        let (before, after) = if a <= b { (first, second) } else { (second, first) };
+        if self.output.style.format == Format::Table {
+            let words = |index| entry_words(&replay, index);
+            self.output.text(&format!("from {} to {}\n\n", words(a)?, words(b)?))?;
+        }
+        let bodies = LogBodies::of(&replay.evidence);
+        let changes = diff::changes(&before, &after, &bodies, &mut self.output.redactor_for(&[&replay]))?;
+        let are_equal = changes.is_empty();
+        self.print_changes(changes, reporter)?;
+        let judged = self.query.replay.judge(replay, reporter);
+        Ok(if are_equal { judged } else { Exit::Findings })
+    }
+
+    fn print_changes(&self, mut changes: Vec<StateChange>, reporter: &Reporter) -> Result<(), Error> {
+        let limit = self.query.rows.limit.unwrap_or(usize::MAX);
+        if self.output.style.format != Format::Table {
+            changes.truncate(limit);
+            let operations: Vec<PatchOperation> = changes.into_iter().map(PatchOperation::from).collect();
+            return self.output.records("op path value was table row", &operations);
+        }
+        let all = changes.len();
+        let line = |change| match change {
+            StateChange::Row(_, line) if !line.is_index_only() => Some(line),
+            _ => None,
+        };
+        let lines: Vec<ChangeLine> = changes.into_iter().filter_map(line).collect();
+        self.output.rows(changes::FIELDS).write_all(lines.iter().take(limit))?;
+        note_left_out(all - lines.len(), "change", reporter);
+        Ok(())
+    }
+
+    fn compare_rules(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.query.rows.take_job("diff --rules A --rules B", &self.operands)?;
+        let range = self.query.range.get();
+        let open = |rules, reporter| {
+            let flags = ReplayFlags { rules: vec![rules], ..self.query.replay.clone() };
+            let replay = flags.open(&path, range, Purpose::History, &self.query.rows.types, reporter)?;
+            replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))
+        };
+        let [a, b] = self.query.replay.rules[..] else { return Err(Error::Internal("two rule books".into())) };
+        let mut replays = [open(a, reporter)?, open(b, &reporter.muted())?];
+        self.query.rows.filter.check(&replays[0].evidence)?;
+        self.query.rows.look_up_name(&mut replays[0])?;
+        let (base, last) = (replays[0].reached.index, replays[0].range.1);
+        let mut progress = reporter.progress("replaying", base.next(), last);
+        let tables = tables(&self.tables);
+        let parting = Parting::of(&mut replays, &tables, &self.query.rows.types, |index| progress.tick(index))?;
+        drop(progress);
+        let is_json = self.output.style.format == Format::Json;
+        let jobs = if is_json { jobs_apart(&mut replays, &self.query.rows)? } else { Vec::new() };
+        self.print_parting(&parting, &jobs, &replays, reporter)?;
+        let [replay, _] = replays;
+        let judged = self.query.replay.judge(replay, reporter);
+        Ok(if parting.first.is_some() { Exit::Findings } else { judged })
+    }
+
+    fn print_parting(
+        &self,
+        parting: &Parting,
+        jobs: &[JobApart],
+        replays: &[Replay; 2],
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.name());
+        let is_table = self.output.style.format == Format::Table;
+        let (mut redactor, bodies) =
+            (self.output.redactor_for(&replays.each_ref()), LogBodies::of(&replays[0].evidence));
+        let filter = &self.query.rows.filter;
+        let choice = RowChoice { rows: &self.query.rows, replay: &replays[0], since: None };
+        let (mut fields, mut rows, mut left_out) = (Vec::new(), 0, 0);
+        for row in parting.rows() {
+            let Some((id, either)) = row.either() else { continue };
+            if !filter.is_empty() && !choice.wants(id.table, &either.build(&bodies)?) {
+                continue;
+            }
+            let mut found = row.fields(&bodies, &mut redactor)?;
+            rows += usize::from(!found.is_empty());
+            if is_table {
+                let all = found.len();
+                found.retain(|field| !field.line.is_index_only());
+                left_out += all - found.len();
+            }
+            fields.append(&mut found);
+        }
+        fields.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
+        if self.output.style.format == Format::Json {
+            let (first, last_index) = (&parting.first, replays[0].last());
+            let document =
+                RulesDocument { schema_version: 1, a: &a, b: &b, first, last_index, differences: &fields, jobs };
+            return self.output.document(&document);
+        }
+        if is_table {
+            let heading = match &parting.first {
+                None => format!("{a} and {b} come to the same state after every entry\n"),
+                Some(at) => format!(
+                    "A is {a}, B is {b}; they part at entry {} ({}{}), and {} at the end\n",
+                    at.index,
+                    short(&at.entry),
+                    at.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default(),
+                    match rows {
+                        0 => "come together again".to_owned(),
+                        1 => "1 row differs".to_owned(),
+                        n => format!("{n} rows differ"),
+                    }
+                ),
+            };
+            let end = if fields.is_empty() { "" } else { "\n" };
+            self.output.text(&(heading + end))?;
+            note_left_out(left_out, "difference", reporter);
+            if fields.is_empty() {
+                return Ok(());
+            }
+        }
+        self.output.rows(APART).write_all(&fields)
+    }
+}
+
+fn note_left_out(number: usize, what: &str, reporter: &Reporter) {
+    if number > 0 {
+        reporter.note(format!(
+            "the table omits {} affecting nothing but indexes; see --format json",
+            counted(number, what)
+        ));
+    }
+}

@@ -1,0 +1,82 @@
+//! `doctor --follow` prints a problem when it opens, when its severity or its check changes, and when it ends.
+
+use std::path::Path;
+
+use raftscope::audit::Audit;
+use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
+use raftscope::error::Error;
+use raftscope::feed::ProblemFeed;
+use raftscope::metrics::Observation;
+use raftscope::render::Format;
+use raftscope::types::Index;
+
+use super::text::ProblemText;
+use super::{COLUMNS, DoctorCommand};
+use crate::cli::commands::follow::{Turn, check_format};
+use crate::cli::exit::Exit;
+use crate::cli::terminal::Reporter;
+
+impl DoctorCommand {
+    pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.output.wants_metrics {
+            return Err(Error::Usage("--format prometheus prints once; with --follow, use --metrics-listen".into()));
+        }
+        check_format(&self.output, "problems")?;
+        let (rows, reporter) = (&self.query.rows, &reporter.immediate());
+        let plan = self.query.replay.follow_plan(self.query.range.get(), &rows.types)?;
+        let mut following = self.query.replay.follow(path, plan, reporter)?;
+        let (bodies, mut feed) = (following.bodies(), None);
+        let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));
+        while let Some(mut replay) = following.start()? {
+            if feed.is_none() {
+                rows.filter.check(&replay.evidence)?;
+            }
+            let heard = if self.all { replay.since().unwrap_or_default().prev() } else { Index(u64::MAX) };
+            let feed = feed.get_or_insert_with(|| ProblemFeed::after(heard));
+            feed.start_over(following.cause());
+            watch.start_over(following.cause(), &replay);
+            let mut doctor = Doctor::new(&replay, &bodies);
+            // The metrics quote the same problems.
+            if server.is_none() {
+                doctor.set_secret_values(self.output.secret_values());
+            }
+            let mut audit = Audit::of_log(&replay, &bodies, rows.types.clone(), None);
+            let (mut faults, mut revision) = (Vec::new(), None);
+            while let Some(turn) = following.advance_or_wait(&mut replay, &mut [&mut doctor, &mut audit])? {
+                if turn == Turn::Unknown {
+                    server.iter().for_each(|server| server.publish(None, following.failed_reads()));
+                    continue;
+                }
+                if revision.replace(audit.revision()) != Some(audit.revision()) {
+                    faults = audit.so_far(replay.state()).faults;
+                    audit.forget_settled(replay.state());
+                }
+                let mut report = watch.diagnose(&mut doctor, &faults, &replay);
+                report.filter(&rows.filter, Some(&replay))?;
+                if let Some(server) = &server {
+                    let observation = Observation::of_replay(report.clone(), &doctor, &replay, &rows.filter);
+                    server.publish(Some(observation), following.failed_reads());
+                }
+                report.problems = feed.news(report.problems, report.at);
+                self.print_news(&report, reporter)?;
+            }
+        }
+        Ok(following.exit())
+    }
+
+    fn print_news(&self, news: &DoctorReport, reporter: &Reporter) -> Result<(), Error> {
+        match self.output.style.format {
+            _ if news.problems.is_empty() => Ok(()),
+            Format::Table => {
+                let mut words = ProblemText::new(news, &self.output.style).with_full_times();
+                if reporter.is_verbose() {
+                    words.keep_everything();
+                }
+                words.resolved();
+                words.news();
+                self.output.ready_text(&words.text)
+            }
+            _ => self.output.records(COLUMNS, &news.problems),
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! The `doctor` command reports what is wrong with jobs, nodes and the cluster, since when, and what led to it.
+//!
+//! The library makes the diagnosis, from a log or a ledger. `text.rs` writes its incidents as text, and `follow.rs`
+//! implements `--follow`.
+
+mod follow;
+mod node_tables;
+pub(super) mod text;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use raftscope::audit::report::{AuditPlan, AuditVerdict, FailOn};
+use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
+use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
+use raftscope::error::Error;
+use raftscope::filter::Filter;
+use raftscope::ledger::LedgerFile;
+use raftscope::metrics::{self, Observation};
+use raftscope::render::Format;
+use raftscope::replay::{Purpose, Replay, Subscriber};
+use raftscope::types::Index;
+
+use super::follow::metrics::MetricsFlags;
+use crate::cli::ask::AskFlags;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{self, Output, Query};
+use crate::cli::live::{self, GateOptions, LiveFlag};
+use crate::cli::terminal::Reporter;
+use text::ProblemText;
+
+/// The columns of a problem in CSV.
+const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next id incident";
+
+/// Show what is wrong with jobs, nodes and the cluster, since when, and why.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",
+    mut_arg("format", |format| format.value_parser(flags::formats_and_metrics())),
+    before_help = "Examples:
+  # Show what is wrong now.
+  raftscope doctor server/raft
+  # Show every problem that the job web had.
+  raftscope doctor --all web server/raft
+  # Show why each act was blamed or cleared.
+  raftscope doctor -v web server/raft
+  # Show what was wrong at 14:05.
+  raftscope doctor --until 14:05 server/raft
+  # Ask a running cluster why web fails.
+  raftscope doctor --live --task-logs web
+  # Wait until the deploy of web works or has failed.
+  raftscope doctor --live --wait 10m web
+  # Print metrics for alerts.
+  raftscope doctor --format prometheus server/raft",
+    after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics. With --wait, it exits with 1 if the deploy fails, with 2 if the job cannot be read, and with 3 if nothing shows whether it passes its checks."
+)]
+pub struct DoctorCommand {
+    #[command(flatten)]
+    ask: AskFlags,
+    /// Also list the problems that ended, and every problem of an incident.
+    #[arg(long)]
+    all: bool,
+    /// Keep printing problems as they open and end on a running server.
+    #[arg(long, conflicts_with = "limit")]
+    follow: bool,
+    /// Quote the lines that say why each task fails, and the response of each failing check. Credentials and the job's
+    /// own secrets are hidden, but a value from Vault or from a variable is shown unless its key or its form suggests a
+    /// credential.
+    #[arg(long, requires = "live")]
+    task_logs: bool,
+    /// First wait until the newest deploy of the job NAME works or has failed, for at most this time, such as 10m. The
+    /// exit code is then that of the deploy.
+    #[arg(long, value_name = "TIME", requires = "live", value_parser = time_limit)]
+    wait: Option<Duration>,
+    /// Judge the submission whose result is in this file, and fail if another version replaces it. The file holds
+    /// Nomad's answer to `POST /v1/jobs`, or the output of `nomad job run -detach`.
+    #[arg(long, value_name = "FILE", requires = "wait")]
+    submitted: Option<PathBuf>,
+    #[arg(skip)]
+    gate: Option<GateVerdict>,
+    #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    metrics: MetricsFlags,
+}
+
+fn time_limit(text: &str) -> Result<Duration, &'static str> {
+    let limit = if text == "0" { Some(jiff::SignedDuration::ZERO) } else { text.parse().ok() };
+    limit.and_then(|limit| limit.try_into().ok()).ok_or("give a time with its unit, such as 90s or 10m")
+}
+
+impl DoctorCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.query.rows.filter.take_objects();
+        self.query.rows.takes_ids = !self.follow;
+        let path = if let Some(limit) = self.wait {
+            if self.output.wants_metrics {
+                return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
+            }
+            let options = GateOptions { limit, submitted: self.submitted.as_deref() };
+            self.gate = Some(self.ask.wait_for_deploy(options, &mut self.query, reporter)?);
+            PathBuf::from(live::OPTION)
+        } else {
+            self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter)?
+        };
+        let ledger = LedgerFile::open(&path)?;
+        if self.follow {
+            if ledger.is_some() {
+                return Err(Error::Usage("--follow needs a server's directory, not a ledger".into()));
+            }
+            self.query.look_up_name(&path, reporter)?;
+            return self.follow_log(&path, reporter);
+        }
+        if let Some(ledger) = &ledger {
+            let span = &crate::cli::ledger::asked_span(ledger, &self.query, reporter)?;
+            let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
+            return self.print(diagnose(source, &self.question(&path), reporter)?, reporter);
+        }
+        let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
+            return self.print(self.without_evidence(&path), reporter);
+        };
+        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
+        let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
+        let mut diagnosis = diagnose(
+            DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run },
+            &self.question(&path),
+            reporter,
+        )?;
+        if self.task_logs && !self.output.wants_metrics {
+            self.query.live.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
+        }
+        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+        if self.all && replay.base.index() > Index(0) {
+            let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
+            let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
+            reporter.note(format!("problems that ended before entry {} are not listed{hint}", replay.base.index()));
+        }
+        let exit = self.print(diagnosis, reporter);
+        if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
+            crate::cli::pipe::explain_suggestions(&path, reporter);
+        }
+        // To free a large state takes a while, and the program ends now.
+        std::mem::forget(replay);
+        exit
+    }
+
+    fn without_evidence(&self, path: &Path) -> ClusterDiagnosis {
+        let report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, path);
+        let metrics = self.output.wants_metrics.then(|| Observation::of_nothing(report.clone()));
+        ClusterDiagnosis {
+            report,
+            unlisted: 0,
+            since: None,
+            doubts: Vec::new(),
+            audit: None,
+            metrics,
+            unmatched_id: None,
+        }
+    }
+
+    /// The name must have been looked up already.
+    fn question<'q>(&'q self, path: &'q Path) -> DiagnosisQuestion<'q> {
+        let (rows, wants_metrics) = (&self.query.rows, self.output.wants_metrics);
+        DiagnosisQuestion {
+            filter: &rows.filter,
+            path,
+            wants_stops: false,
+            secret_values: self.output.secret_values(),
+            wants_verdict: !wants_metrics,
+            wants_metrics,
+            id: rows.id.get().map(|id| &id.prefix),
+            wants_earlier_pages: self.all,
+            checks: self.query.live.checks(),
+        }
+    }
+
+    /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
+    fn print_metrics(&self, observation: &Observation) -> Result<Exit, Error> {
+        let limit = self.metrics.limit().min(self.query.rows.limit.unwrap_or(usize::MAX));
+        self.output.ready_text(&metrics::text(observation, limit)?)?;
+        Ok(Exit::Success)
+    }
+
+    fn print(&self, mut diagnosis: ClusterDiagnosis, reporter: &Reporter) -> Result<Exit, Error> {
+        diagnosis.report.gate = self.gate.clone();
+        let id = self.query.rows.id.get();
+        if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
+            return Err(Error::Usage(id.complaint.clone()));
+        }
+        let has_line = matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
+        if let Some(limits) =
+            diagnosis.report.coverage.as_ref().filter(|limits| !has_line && !limits.short_text.is_empty())
+        {
+            reporter.warn(limits.short_text.as_str());
+        }
+        if let Some(observation) = &diagnosis.metrics {
+            return self.print_metrics(observation);
+        }
+        let listing = ProblemListing { all: self.all || id.is_some(), limit: self.query.rows.limit };
+        let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
+            // A reader that closes the pipe must not turn a failed deploy into a success.
+            (Err(error), Some(gate)) if Exit::from(&error) == Exit::Success => verdict_of(gate),
+            (printed, _) => printed?,
+        };
+        Ok(self.query.replay.exit(verdict))
+    }
+}
+
+fn verdict_of(gate: &GateVerdict) -> AuditVerdict {
+    match gate.outcome {
+        GateOutcome::Passed => AuditVerdict::Clean,
+        GateOutcome::Failed => AuditVerdict::Findings,
+        GateOutcome::Unknown => AuditVerdict::Inconclusive,
+    }
+}
+
+/// Which problems of a diagnosis are printed.
+pub(super) struct ProblemListing {
+    /// Also the problems that ended, and every problem of an incident.
+    pub all: bool,
+    pub limit: Option<usize>,
+}
+
+impl ProblemListing {
+    pub fn print(
+        &self,
+        diagnosis: ClusterDiagnosis,
+        output: &Output,
+        reporter: &Reporter,
+    ) -> Result<AuditVerdict, Error> {
+        let ClusterDiagnosis { mut report, unlisted, since, unmatched_id, .. } = diagnosis;
+        if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
+            reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));
+        }
+        let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
+        let (all_open, is_table) = (unlisted + open(&report), output.style.format == Format::Table);
+        let verdict = match &report.gate {
+            Some(gate) => verdict_of(gate),
+            None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
+            None if report.is_answered() && report.is_examined => AuditVerdict::Clean,
+            None => AuditVerdict::Inconclusive,
+        };
+        match &report.gate {
+            Some(_) if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
+            Some(gate) if is_table => output.text(&format!("{}\n\n", gate.text))?,
+            Some(gate) if verdict == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
+            Some(gate) => reporter.warn(gate.text.as_str()),
+            None => {}
+        }
+        if let Some(summary) = &report.summary
+            && !is_table
+        {
+            reporter.note(summary);
+        }
+        let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
+        report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
+        report.problems.truncate(self.limit.unwrap_or(usize::MAX));
+        if reporter.is_verbose() {
+            report.problems.iter_mut().for_each(Problem::add_reasoning);
+        }
+        match output.style.format {
+            Format::Table if reporter.is_quiet() && (!report.is_examined || verdict == AuditVerdict::Clean) => {}
+            Format::Table if !report.is_examined => {
+                let mut words = ProblemText::new(&report, &output.style);
+                words.verdict();
+                output.ready_text(&words.text)?;
+            }
+            Format::Table if report.at.index == Index(0) && report.problems.is_empty() => {
+                output.text("There are no entries to examine, so there is no diagnosis.\n")?;
+            }
+            Format::Table => {
+                let mut words = ProblemText::new(&report, &output.style);
+                if reporter.is_verbose() {
+                    words.keep_everything();
+                }
+                if !reporter.is_quiet() {
+                    words.verdict();
+                }
+                words.rolled_back();
+                words.open(self.all);
+                if self.all {
+                    words.resolved();
+                }
+                if reporter.is_verbose() {
+                    words.text += &node_tables::text(&report.problems, &output.style)?;
+                    words.last_lines();
+                    words.reasoning(self.all);
+                }
+                words.totals(all_open - open(&report), self.all);
+                output.ready_text(&words.text)?;
+            }
+            Format::Json => output.document(&report)?,
+            _ => output.records(COLUMNS, &report.problems)?,
+        }
+        Ok(verdict)
+    }
+}

@@ -1,0 +1,136 @@
+//! `export`: the ledger's tables as Parquet.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use raftscope::audit::Audit;
+use raftscope::error::Error;
+use raftscope::ledger::owner::{self, LogOwner, OwnerName};
+use raftscope::ledger::{Ledger, LedgerError, LedgerFile, parquet};
+use raftscope::record::{self, LedgerOptions, Recorder};
+use raftscope::replay::Purpose;
+use raftscope::rows::LogBodies;
+use raftscope::types::Index;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
+use crate::cli::ledger::judge;
+use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
+use crate::cli::terminal::Reporter;
+
+/// Write a ledger's tables as Parquet, for tools such as DuckDB or Spark.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope export [OPTIONS] -o <DIR> [PATH]",
+    mut_arg("paths", PathArg::with_ledger),
+    before_help = "Examples:
+  # Export one server's log.
+  raftscope export --cluster prod-eu --server s1 -o fleet/ server/raft
+  # Add a second server, which is named after its archive.
+  raftscope export --cluster prod-eu -o fleet/ s2.tar.gz
+  # Export only the entries up to 2000.
+  raftscope export --cluster prod-eu --server s1 --until 2000 -o fleet/ server/raft"
+)]
+pub struct ExportCommand {
+    #[command(flatten)]
+    path: PathArg,
+    /// Write to this folder, which can hold the exports of many servers.
+    #[arg(short = 'o', long, value_name = "DIR")]
+    output: PathBuf,
+    /// Put this name in the column `cluster`. The default is the cluster's ID, or else the folder above the server's.
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<OwnerName>,
+    /// Put this name in the column `server`. The default is the name of the folder or file in PATH.
+    #[arg(long, value_name = "NAME")]
+    server: Option<OwnerName>,
+    #[command(flatten)]
+    format: ExportFormatFlag,
+    #[command(flatten)]
+    range: RangeFlags,
+    #[command(flatten)]
+    types: TypeNames,
+    #[command(flatten)]
+    replay: ReplayFlags,
+}
+
+impl ExportCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.path.one("export")?;
+        let output = self.output.display();
+        let format = self.format.choose(&self.output, self.cluster.is_some() || self.server.is_some())?;
+        if format != ExportFormat::Sqlite && self.output.exists() && !self.output.is_dir() {
+            return Err(Error::Usage(format!("-o {output}: this is a file; name a folder")));
+        }
+        let [cluster, server] = owner::hint(&path);
+        let server = self.server.clone().or(server);
+        if format == ExportFormat::Parquet && server.is_none() {
+            return Err(unnamed("--server"));
+        }
+
+        if self.range.get().since.is_some() {
+            return Err(Error::Usage("export always begins with the log; leave --since out".into()));
+        }
+        let owner = |id: Option<OwnerName>| -> Result<LogOwner, Error> {
+            let cluster = self.cluster.clone().or(id).or(cluster).ok_or_else(|| unnamed("--cluster"))?;
+            Ok(LogOwner { cluster, server: server.ok_or_else(|| unnamed("--server"))? })
+        };
+        if let Some(file) = LedgerFile::open(&path)? {
+            if format == ExportFormat::Sqlite || self.range.get().until.is_some() {
+                return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));
+            }
+            let info = file.info()?;
+            let (owner, last) =
+                (owner(info.cluster_id.and_then(|id| id.parse().ok())), info.last_index.unwrap_or_default());
+            file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
+            return Ok(judge(&info.gaps, &self.replay, reporter));
+        }
+        let replay = self.replay.open(&path, self.range.get(), Purpose::History, &self.types.0, reporter)?;
+        let Some(mut replay) = replay else {
+            return Err(Error::OutOfEvidence(format!("{}: there is nothing to export", path.display())));
+        };
+        let evidence = replay.evidence.clone();
+        if format == ExportFormat::Sqlite {
+            record::check_recordable(&evidence)?;
+        }
+        let bodies = LogBodies::of(&evidence);
+        let mut audit = Audit::of_log(&replay, &bodies, self.types.0.clone(), None);
+        let mut recorder =
+            Recorder::new(Ledger::temporary()?, &replay, &bodies, &self.types.0, LedgerOptions::default())?;
+        reporter.run(&mut replay, &mut record::subscribers(&mut audit, Some(&mut recorder)))?;
+        let ledger = recorder.finish(replay.state(), &mut audit.finish(replay.state()), ())?;
+        self.write(&ledger, format, owner(owner::cluster_id(replay.state())), replay.reached.index, reporter)?;
+        Ok(self.replay.judge(replay, reporter))
+    }
+
+    /// Only Parquet needs an `owner`.
+    fn write(
+        &self,
+        ledger: &Ledger,
+        format: ExportFormat,
+        owner: Result<LogOwner, Error>,
+        last: Index,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        let mut note = format!("exported entries up to {last} to {}", self.output.display());
+        match format {
+            ExportFormat::Sqlite => ledger.export_to(&self.output)?,
+            ExportFormat::Csv => write_csv(ledger, &self.output)?,
+            ExportFormat::Ndjson => write_ndjson(ledger, &self.output)?,
+            ExportFormat::Parquet => {
+                let owner = owner?;
+                note += &format!(", as cluster `{}`, server `{}`", owner.cluster, owner.server);
+                parquet::write(ledger, &owner, &self.output)?;
+            }
+        }
+        reporter.note(note);
+        Ok(())
+    }
+}
+
+pub fn cannot_write(path: &Path, source: std::io::Error) -> Error {
+    LedgerError { file: path.display().to_string(), problem: source.into() }.into()
+}
+
+fn unnamed(option: &str) -> Error {
+    Error::Usage(format!("neither the path nor the log says whose log this is; give {option} NAME"))
+}

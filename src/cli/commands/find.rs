@@ -1,0 +1,225 @@
+//! `find`: the first index after which a jq expression over the state is true.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use raftscope::audit::restore;
+use raftscope::entry::message_type::short;
+use raftscope::error::Error;
+use raftscope::filter::attribution::Attribution;
+use raftscope::filter::{EntryType, Facts, carried};
+use raftscope::fsm::state::State;
+use raftscope::fsm::table::TableName;
+use raftscope::history::senders::Senders;
+use raftscope::history::why;
+use raftscope::jq::Program;
+use raftscope::questions::find::{Finder, FoundValue};
+use raftscope::render::{Cell, Field};
+use raftscope::replay::clock::EntryRef;
+use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
+use raftscope::rows::LogBodies;
+use raftscope::types::{Index, Term, suggest};
+use serde::Serialize;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query, Selection};
+use crate::cli::operands;
+use crate::cli::partial;
+use crate::cli::terminal::{self, Reporter};
+
+/// An entry after which the expression is true.
+#[derive(Serialize)]
+struct Hit {
+    #[serde(flatten)]
+    at: EntryRef,
+    /// As in `history`.
+    by: String,
+    #[serde(flatten)]
+    output: FoundValue,
+}
+
+static FIELDS: &[Field<Hit>] = &[
+    Field::text("Time", "").shown(|hit| Cell::time(hit.at.time.map(|at| at.time))),
+    Field::number("Index", "index"),
+    Field::number("Term", "term").spare(),
+    Field::text("Entry", "entry").shown(|hit| short(&hit.at.entry).into()),
+    Field::text("Table", "table"),
+    Field::text("Row", "row"),
+    Field::text("Value", "value").shown(|hit| String::from_utf8_lossy(&hit.output.value.0).into()),
+    Field::text("By", "by"),
+];
+
+/// Find the entry at which a jq expression first became true.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope find [OPTIONS] EXPR [JOB] [PATH]",
+    before_help = "Examples:
+  # Find the entry at which a count first became negative.
+  raftscope find '.JobSummaries[] | .Children.Running < 0' server/raft
+  # Find when the job web or one of its children was first dead.
+  raftscope find '.Jobs[] | .Status == \"dead\"' web server/raft
+  # Find when the cluster first had more than 100 allocations.
+  raftscope find '.Allocs | length > 100' server/raft
+  # List every change of the running children that web's summary counts.
+  raftscope find --changes '.JobSummaries[].Children.Running' web server/raft",
+    after_help = "The expression sees every table of `state`. It is true if any of its outputs is neither null nor false.
+
+Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: they run only on changed rows. All others run on \
+whole tables each time that one of these changes."
+)]
+pub struct FindCommand {
+    /// EXPR is a jq expression. JOB limits the search to one job and its children. PATH is a server's data directory or
+    /// a copy of its log; it defaults to the current directory.
+    #[arg(value_name = "EXPR JOB PATH")]
+    operands: Vec<PathBuf>,
+    /// Print every value that the expression ever had, each with the entry that set it.
+    #[arg(long)]
+    changes: bool,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl FindCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
+        let path = self.query.rows.take_job("find", rest)?;
+        let program =
+            Program::compile(&code, terminal::plain).map_err(|error| Error::Usage(format!("find: {error}")))?;
+        let out = self.output.rows(FIELDS);
+        let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
+            out.write_all([])?;
+            return Ok(Exit::Findings);
+        };
+        let named = Vec::from_iter(TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())));
+        partial::require_tables(replay.state(), &named, "find")?;
+        let scope = self.query.rows.filter.scope();
+        let has_tables = partial::check_tables(replay.state(), &named, &named, scope, reporter);
+        let evidence = Arc::clone(&replay.evidence);
+        let bodies = LogBodies::of(&evidence);
+        let redactor = self.output.redactor_for(&[&replay]);
+        let finder = Finder::new(&program, &bodies, redactor, self.changes).map_err(|name| {
+            let hint = suggest::hint(&name, TableName::ALL.iter().map(|table| table.name()));
+            Error::Usage(format!("find: the state has no table `{name}`{hint}"))
+        })?;
+        let mut search = Search {
+            finder,
+            bodies: &bodies,
+            senders: Senders::out_of(&bodies),
+            rows: &self.query.rows,
+            attribution: self.query.rows.filter.needs_jobs().then(|| Attribution::new(evidence.clone())),
+            from: replay.range.0,
+            with_base: replay.since().is_none(),
+            last: replay.last(),
+            changes: self.changes,
+            limit: self.query.rows.limit.unwrap_or(if self.changes { usize::MAX } else { 1 }),
+            hits: Vec::new(),
+            failed: None,
+        };
+        reporter.run(&mut replay, &mut [&mut search])?;
+        match search.failed {
+            Some(Error::Jq(text)) => {
+                let at = replay.reached.index;
+                return Err(Error::Usage(format!("find: the expression fails after entry {at}: {text}")));
+            }
+            Some(error) => return Err(error),
+            None => out.write_all(&search.hits)?,
+        }
+        if !search.hits.is_empty() {
+            return Ok(Exit::Success);
+        }
+        Ok(match self.query.replay.judge_tables(replay, has_tables, reporter) {
+            Exit::Success => Exit::Findings,
+            unsure => unsure,
+        })
+    }
+}
+
+/// Tries the expression along the replay.
+struct Search<'s> {
+    finder: Finder<'s>,
+    bodies: &'s LogBodies<'s>,
+    senders: Senders<'s>,
+    rows: &'s Selection,
+    /// `None` unless the filter selects by parent, job or namespace.
+    attribution: Option<Attribution>,
+    from: Index,
+    with_base: bool,
+    last: Index,
+    /// Each entry has to be tried to know what changed, and not only the wanted ones.
+    changes: bool,
+    limit: usize,
+    hits: Vec<Hit>,
+    failed: Option<Error>,
+}
+
+impl Search<'_> {
+    fn take(&mut self, at: &EntryRef, by: &str, is_wanted: bool, outputs: Result<Vec<FoundValue>, Error>) {
+        match outputs {
+            Err(error) => self.failed = Some(error),
+            Ok(outputs) if is_wanted => {
+                let hits = outputs.into_iter().map(|output| Hit { at: at.clone(), by: by.into(), output });
+                self.hits.extend(hits.take(self.limit - self.hits.len()));
+            }
+            Ok(_) => {}
+        }
+    }
+
+    fn wants<'a>(&self, facts: impl FnOnce() -> Facts<'a>) -> bool {
+        self.rows.filter.is_empty() || self.rows.filter.matches(&facts(), self.last)
+    }
+
+    fn start(&mut self, state: &State, at: &EntryRef) {
+        let EntryRef { index, term, .. } = *at;
+        if let Err(error) = self.finder.start(state) {
+            self.failed = Some(error);
+            return;
+        }
+        self.senders.base(state);
+        let is_wanted = index > Index(0) && self.wants(|| Facts::of(index, term, EntryType::Snapshot));
+        if self.changes || (self.with_base && is_wanted) {
+            let outputs = self.finder.try_all(state);
+            self.take(at, "", self.with_base && is_wanted, outputs);
+        }
+    }
+}
+
+impl Subscriber for Search<'_> {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.start(state, &EntryRef::snapshot(index, term));
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.with_base = restored.index >= self.from;
+        self.start(restored.state, &restore::entry(&restored));
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.with_base = rebased.index >= self.from;
+        self.base(rebased.state, rebased.index, rebased.term);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        if self.is_done() {
+            return;
+        }
+        self.senders.entry(&entry);
+        let record = entry.record;
+        let attributed = self.attribution.as_mut().map(|attribution| {
+            attribution.remember_deleted(&entry);
+            attribution.attribute(record, Some(&entry)).facts
+        });
+        let wanted = record.index >= self.from && self.wants(|| attributed.unwrap_or_else(|| carried::facts(record).0));
+        let outputs = self.finder.entry(&entry, wanted || self.changes);
+        if !outputs.as_ref().is_ok_and(Vec::is_empty) {
+            let by = why::events(entry, self.bodies, &mut self.senders).into_iter().next().map(|event| event.by);
+            self.take(&EntryRef::of(record, &self.rows.types), &by.unwrap_or_default(), wanted, outputs);
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.failed.is_some() || self.hits.len() >= self.limit
+    }
+}

@@ -1,0 +1,263 @@
+//! Provides what every `--follow` shares: it waits for new entries, handles signals and prints warnings
+//! (`docs/recorder.md`).
+//!
+//! Commands drive a `Following` in a loop, and start a new replay when it has to start over. `follow/metrics.rs`
+//! declares the options for Prometheus metrics.
+
+pub mod metrics;
+
+use std::collections::HashSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::error::Error;
+use raftscope::feed::overwritten;
+use raftscope::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
+use raftscope::render::Format;
+use raftscope::replay::range::Range;
+use raftscope::replay::{Purpose, Reached, Replay, Subscriber};
+use raftscope::types::Index;
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::flag;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, ReplayFlags};
+use crate::cli::pager;
+use crate::cli::terminal::Reporter;
+
+/// Between two reads of the log.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// While no entry comes, time alone can change a diagnosis. It is made again this often.
+const QUIET_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The result of [`Following::advance_or_wait`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Turn {
+    Grew,
+    /// The server has written nothing.
+    Quiet,
+    /// It may have written entries that cannot be read, or that are held back.
+    Unknown,
+}
+
+/// `rows` is what the command prints, in the plural.
+pub fn check_format(output: &Output, rows: &str) -> Result<(), Error> {
+    match output.style.format {
+        Format::Table | Format::Ndjson => Ok(()),
+        _ => Err(Error::Usage(format!("--follow prints {rows} as they come: use --format table or ndjson"))),
+    }
+}
+
+impl ReplayFlags {
+    /// False for an altered log, and for a range with an end.
+    pub fn can_continue(&self, range: Range) -> bool {
+        self.skip.is_empty() && self.patch.is_empty() && self.appended.append.is_empty() && range.until.is_none()
+    }
+
+    pub fn follow_plan(&self, range: Range, types: &MessageTypes) -> Result<FollowPlan, Error> {
+        if !self.can_continue(range) {
+            let text = "--follow reads the log as it grows; leave out --until, --skip, --patch and --append";
+            return Err(Error::Usage(text.into()));
+        }
+        let replay = self.plan(range, Purpose::History, types)?;
+        Ok(FollowPlan { replay, whole_log: false, committed_only: self.committed_only })
+    }
+
+    /// Begins to follow a log with a replay, which can start from the backups.
+    pub fn follow(&self, path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Following, Error> {
+        let mut following = Following::open(path, plan, reporter)?;
+        following.follower.use_backups(&self.backups.paths);
+        Ok(following)
+    }
+}
+
+/// Receives Ctrl-C and SIGTERM. A second Ctrl-C ends the program at once.
+pub struct StopSignal(Arc<AtomicUsize>);
+
+impl StopSignal {
+    pub fn listen() -> Result<Self, Error> {
+        let (received, is_interrupted) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
+        flag::register_conditional_shutdown(SIGINT, Exit::Interrupted as i32, is_interrupted.clone())
+            .and_then(|_| flag::register(SIGINT, is_interrupted))
+            .and_then(|_| flag::register_usize(SIGINT, received.clone(), SIGINT as usize))
+            .and_then(|_| flag::register_usize(SIGTERM, received.clone(), SIGTERM as usize))
+            .map_err(|error| Error::Internal(format!("cannot listen for signals: {error}")))?;
+        Ok(StopSignal(received))
+    }
+
+    /// Sleeps; true if a signal has come.
+    pub fn wait(&self, duration: Duration) -> bool {
+        let (began, has_come) = (Instant::now(), || self.0.load(Ordering::Relaxed) != 0);
+        while let Some(rest) = duration.checked_sub(began.elapsed()).filter(|_| !has_come()) {
+            thread::sleep(rest.min(INTERVAL));
+        }
+        has_come()
+    }
+
+    /// A service manager stops with SIGTERM, and takes any code but 0 for a failure.
+    pub fn exit(&self) -> Exit {
+        if self.0.load(Ordering::Relaxed) == SIGINT as usize { Exit::Interrupted } else { Exit::Success }
+    }
+}
+
+/// A [`Follower`] whose calls wait for entries, until a signal comes.
+pub struct Following {
+    pub interval: Duration,
+    follower: Follower,
+    reporter: Reporter,
+    signal: StopSignal,
+    /// The next read need not wait.
+    is_behind: bool,
+    /// The log was read once more after the signal.
+    is_over: bool,
+    has_waited: bool,
+    warned: HashSet<String>,
+}
+
+impl Following {
+    pub fn open(path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Self, Error> {
+        if crate::cli::pipe::is_pipe(path) {
+            return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
+        }
+        pager::never();
+        Ok(Following {
+            interval: INTERVAL,
+            follower: Follower::new(path, plan).reading_ahead(INTERVAL),
+            reporter: reporter.immediate(),
+            signal: StopSignal::listen()?,
+            is_behind: true,
+            is_over: false,
+            has_waited: false,
+            warned: HashSet::new(),
+        })
+    }
+
+    pub fn bodies(&self) -> FollowedBodies {
+        self.follower.bodies()
+    }
+
+    pub fn cause(&self) -> StartCause {
+        self.follower.cause()
+    }
+
+    pub fn exit(&self) -> Exit {
+        self.signal.exit()
+    }
+
+    /// A replay at its base, for new subscribers. `None` after a signal.
+    pub fn start(&mut self) -> Result<Option<Replay>, Error> {
+        // The notes about the evidence are the same each time.
+        let reporter = if self.cause() == StartCause::First { self.reporter.clone() } else { self.reporter.quieter() };
+        while self.await_turn() {
+            if let Some(replay) = self.follower.start(&reporter)? {
+                if let Some(source) = replay.evidence.coverage().map(|coverage| coverage.source) {
+                    return Err(Error::Usage(format!("--follow cannot watch a {source}; give the server's directory")));
+                }
+                let (base, versions) = (replay.base.index(), replay.chosen.versions());
+                self.reporter.detail(&format!("replaying from index {base} as Nomad {versions}"));
+                (self.is_behind, self.is_over) = (true, false);
+                return Ok(Some(replay));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Replays the next entries. False when the replay has to start over, and after a signal.
+    pub fn advance(&mut self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<bool, Error> {
+        while let Some(turn) = self.advance_or_wait(replay, subscribers)? {
+            if turn == Turn::Grew {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Replays the next entries, or returns after a second without any. Returns `None` when the replay has to start
+    /// over, and after a signal.
+    pub fn advance_or_wait(
+        &mut self,
+        replay: &mut Replay,
+        subscribers: &mut [&mut dyn Subscriber],
+    ) -> Result<Option<Turn>, Error> {
+        let began = Instant::now();
+        while self.await_turn() {
+            let step = self.follower.advance(replay, subscribers, &self.reporter)?;
+            if step != FollowStep::StartOver {
+                replay.warn_of_mismatches(&self.reporter);
+            }
+            match step {
+                FollowStep::Idle if began.elapsed() < QUIET_INTERVAL => {}
+                FollowStep::Idle => {
+                    return Ok(Some(if self.follower.is_at_end() { Turn::Quiet } else { Turn::Unknown }));
+                }
+                FollowStep::Grew => {
+                    self.warn_of_news(&replay.reached);
+                    return Ok(Some(Turn::Grew));
+                }
+                FollowStep::StartOver => {
+                    if let StartCause::Overwritten(first) = self.cause() {
+                        self.reporter.warn(overwritten(first));
+                    }
+                    (self.is_behind, self.is_over) = (true, false);
+                    break;
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// How long [`Following::advance_or_wait`] waits at most.
+    pub fn longest_turn(&self) -> Duration {
+        let reads = QUIET_INTERVAL.as_millis().div_ceil(self.interval.as_millis().max(1));
+        self.interval.saturating_mul(reads as u32).max(QUIET_INTERVAL)
+    }
+
+    pub fn failed_reads(&self) -> u64 {
+        self.follower.failed_reads()
+    }
+
+    /// The next entries, without a replay. `None` after a signal.
+    pub fn entries(&mut self) -> Result<Option<NewEntries>, Error> {
+        while self.await_turn() {
+            if let Some(entries) = self.follower.entries(&self.reporter)? {
+                return Ok(Some(entries));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Waits until the log is to be read again; false if it never is.
+    fn await_turn(&mut self) -> bool {
+        if self.is_over {
+            return false;
+        }
+        if !std::mem::take(&mut self.is_behind) {
+            if !std::mem::replace(&mut self.has_waited, true) {
+                self.reporter.note("waiting for new entries; Ctrl-C stops");
+            }
+            self.is_over = self.signal.wait(self.interval);
+        }
+        true
+    }
+
+    /// Warns of each gap, and of the first entry of each kind that cannot be replayed.
+    fn warn_of_news(&mut self, reached: &Reached) {
+        let first = |indexes: &[Index]| Vec::from_iter(indexes.first().copied());
+        let firsts = Reached {
+            undecodable: first(&reached.undecodable),
+            unknown_type: first(&reached.unknown_type),
+            enterprise: first(&reached.enterprise),
+            stopped_by: reached.stopped_by.clone(),
+            passed: reached.passed.clone(),
+            ..*reached
+        };
+        let reasons = firsts.reasons();
+        reasons.iter().filter(|reason| !self.warned.contains(*reason)).for_each(|reason| self.reporter.warn(reason));
+        self.warned = reasons.into_iter().collect();
+    }
+}

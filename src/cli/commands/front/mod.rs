@@ -1,0 +1,131 @@
+//! Prints the front page, which `raftscope PATH` shows when no command is given.
+//!
+//! The page says what the path holds, what is wrong now, what people changed last, and where to look next.
+//! `front/ledger.rs` prints the page for a ledger.
+
+mod ledger;
+
+use std::path::PathBuf;
+
+use clap::Parser;
+use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
+use raftscope::coverage::CoverageLimits;
+use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::doctor::Problem;
+use raftscope::error::Error;
+use raftscope::history::{ActHistory, Wanted};
+use raftscope::ledger::LedgerFile;
+use raftscope::render::Format;
+use raftscope::replay::clock::EntryTime;
+use raftscope::replay::{Purpose, Replay, Subscriber};
+use raftscope::rows::LogBodies;
+use raftscope::shell;
+use raftscope::words::times;
+use serde::Serialize;
+
+use super::audit::{self, text};
+use super::doctor::text::ProblemText;
+use super::history::print_last;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{MessageFlags, Output, PathArg, Query};
+use crate::cli::legacy::keys::AuditDocument;
+use crate::cli::pipe;
+use crate::cli::terminal::Reporter;
+
+/// What this is, and what is wrong now.
+#[derive(Debug, Parser)]
+#[command(name = "raftscope")]
+pub struct FrontPage {
+    #[command(flatten)]
+    pub messages: MessageFlags,
+    #[command(flatten)]
+    path: PathArg,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+#[derive(Serialize)]
+struct FrontDocument<'d, I> {
+    #[serde(flatten)]
+    report: &'d AuditReport,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    coverage: Option<&'d CoverageLimits>,
+    problems: &'d [Problem],
+    incidents: I,
+}
+
+impl FrontPage {
+    pub fn path(&self) -> Result<PathBuf, Error> {
+        self.path.one("raftscope")
+    }
+
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.path()?;
+        self.query.replay.backups.check(&path).map_err(Error::Usage)?;
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            return self.of_ledger(&ledger, &path, reporter);
+        }
+        let shown = pipe::heading(&path);
+        let Some(mut replay) = self.query.open(&path, Purpose::History, &reporter.quieter())? else {
+            let document = AuditDocument::from(audit::of_nothing(&path)?);
+            match self.output.style.format {
+                Format::Table => {
+                    self.output.ready_text(&text::report(&document, FailOn::default(), false, &self.output.style))?;
+                }
+                _ => self.output.document(&document)?,
+            }
+            return Ok(self.query.replay.exit(document.report.verdict));
+        };
+        let (fail_on, rows) = (FailOn::default(), &self.query.rows);
+        let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
+        let quieter = &reporter.quieter();
+        let run =
+            &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| quieter.run_with(replay, own, &mut history);
+        let source = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
+        let diagnosis = diagnose(source, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
+        let (mut found, report) = (diagnosis.report, diagnosis.audit.map_or_else(|| audit::of_nothing(&path), Ok)?);
+        found.problems.retain(|problem| problem.open);
+        if self.output.style.format != Format::Table {
+            self.output.document(&FrontDocument {
+                report: &report,
+                coverage: found.coverage.as_ref(),
+                problems: &found.problems,
+                incidents: found.listed_incidents(),
+            })?;
+        } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
+            let end = replay.range.1;
+            let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
+            let what = match (report.evidence.first_index, &found.coverage) {
+                (Some(_), _) => "the raft log",
+                (None, Some(_)) => "the printed state",
+                (None, None) => "a snapshot of the state",
+            };
+            self.output.text(&format!(
+                "{shown}: {what} of a Nomad server, up to entry {end}{}\n\n",
+                time.unwrap_or_default()
+            ))?;
+            // The audit explains wrong counts in full.
+            found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
+            let mut words = ProblemText::new(&found, &self.output.style);
+            words.headlines(&found.incidents(true), "`raftscope doctor`");
+            let overview =
+                text::overview(&report, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
+            self.output
+                .ready_text(&(words.text + &overview + &text::limits(found.coverage.as_ref(), &self.output.style)))?;
+            print_last(history, &self.output)?;
+            let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);
+            let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
+            let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
+            self.output.ready_text(&format!(
+                "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
+            ))?;
+            pipe::explain_suggestions(&path, reporter);
+        }
+        Ok(self.query.replay.exit(report.verdict))
+    }
+}

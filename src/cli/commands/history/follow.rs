@@ -1,0 +1,138 @@
+//! `history --follow`: one line for each act as it happens, and one more if a new leader takes it back.
+
+use std::path::Path;
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use raftscope::error::Error;
+use raftscope::evidence;
+use raftscope::feed::{ActFeed, FeedLine, LineId};
+use raftscope::follow::FollowPlan;
+use raftscope::history::ActHistory;
+use raftscope::history::subject::{Haystack, Subject};
+use raftscope::ledger::LedgerFile;
+use raftscope::render::Format;
+use raftscope::render::text::visible;
+use raftscope::replay::range::{LogMoment, Range};
+use raftscope::words::times::TimeStyle;
+
+use super::HistoryCommand;
+use crate::cli::commands::follow;
+use crate::cli::exit::Exit;
+use crate::cli::legacy;
+use crate::cli::terminal::Reporter;
+
+/// `--follow`, and the ID that `--since` may hold.
+#[derive(Debug)]
+pub struct FollowFlag {
+    pub is_set: bool,
+    after: Option<LineId>,
+    /// `--since` is empty, because the stream's file has no whole line to take an ID from.
+    lacks_id: bool,
+}
+
+/// Parses `--since`, which also takes the ID of a line.
+pub fn since(text: &str) -> Result<LogMoment, String> {
+    match text.parse::<LineId>() {
+        Ok(id) => Ok(LogMoment::At(id.event.index.0)),
+        Err(_) if text.is_empty() => Ok(LogMoment::At(1)),
+        Err(_) => legacy::range::since(text),
+    }
+}
+
+impl clap::Args for FollowFlag {
+    fn augment_args(command: Command) -> Command {
+        let help = "Keep printing acts as a running server logs them. In NDJSON, each has an ID, and \
+                    --since ID resumes after it";
+        command.arg(Arg::new("follow").long("follow").action(ArgAction::SetTrue).help(help))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl clap::FromArgMatches for FollowFlag {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let since = matches.get_raw("since").and_then(|mut values| values.next()?.to_str());
+        let (after, lacks_id) = (since.and_then(|text| text.parse().ok()), since == Some(""));
+        let is_set = matches.get_flag("follow");
+        if lacks_id && !is_set {
+            let text = "--since is empty; give an index, a time such as 15:30, or a duration such as 10m";
+            return Err(clap::Error::raw(clap::error::ErrorKind::ValueValidation, text));
+        }
+        Ok(FollowFlag { is_set, after, lacks_id })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|flag| *self = flag)
+    }
+}
+
+impl HistoryCommand {
+    pub(super) fn follow(&self, what: Option<&str>, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        follow::check_format(&self.output, "acts")?;
+        // A directory that has no log yet looks like the name of a job.
+        let (what, path) = match &self.ask.operands[..] {
+            [only] if only.is_dir() && (only.is_absolute() || evidence::last_entry(path).is_err()) => {
+                (None, only.as_path())
+            }
+            _ => (what, path),
+        };
+        let mut range = self.range.get();
+        if self.follow.lacks_id {
+            reporter.immediate().warn("--since is empty; printing the whole log, which can repeat earlier lines");
+            range = Range { since: None, ..range };
+        }
+        let plan = FollowPlan { whole_log: true, ..self.replay.follow_plan(range, &self.types.0)? };
+        let mut following = self.replay.follow(path, plan, reporter)?;
+        if LedgerFile::open(path)?.is_some() {
+            return Err(Error::Usage("--follow cannot watch a ledger; give the server's directory".into()));
+        }
+        let bodies = following.bodies();
+        let Some(mut replay) = following.start()? else { return Ok(following.exit()) };
+        if self.filter.needs_type() {
+            return Err(Error::Usage(
+                "--filter type= does not work with --follow; try `raftscope logs --follow`".into(),
+            ));
+        }
+        self.filter.check(&replay.evidence)?;
+        let wanted = self.wanted(what, Haystack::Log(&replay))?;
+        let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
+        let namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(str::to_owned);
+        let (scope, reporter) = (wanted.scope(), reporter.immediate());
+        let mut feed = ActFeed::new(wanted, namespace, replay.since().unwrap_or_default(), self.follow.after);
+        feed.filter = self.filter.clone();
+        if let Some(gap) = feed.missed(&replay) {
+            reporter.warn(format!("{}; the server has compacted them", gap.event.text));
+            self.write_line(&gap, "")?;
+        }
+        loop {
+            let mut history = ActHistory::of_log(&replay, &bodies, scope);
+            history.set_secret_values(self.output.secret_values());
+            while following.advance(&mut replay, &mut [&mut history])? {
+                let news = feed.news(history.news(replay.state()), &replay);
+                if let Some(id) = news.foreign {
+                    reporter.warn(format!("{id} is not in this log, as after a rebuild; printing the whole log"));
+                }
+                for line in &news.lines {
+                    self.write_line(line, &history.namesakes().distinct(&line.event.by, &line.event.accessor))?;
+                }
+            }
+            drop((history, replay));
+            let Some(next) = following.start()? else { return Ok(following.exit()) };
+            replay = next;
+            feed.start_over(following.cause()).iter().try_for_each(|line| self.write_line(line, &line.event.by))?;
+        }
+    }
+
+    /// Later lines are unknown, so the columns of the table have fixed widths.
+    fn write_line(&self, line: &FeedLine, sender: &str) -> Result<(), Error> {
+        if self.output.style.format != Format::Table {
+            return self.output.document(line);
+        }
+        let event = &line.event;
+        let time = event.time.map(|at| TimeStyle::Full.of(at.time)).unwrap_or_default();
+        let text = format!("{time:<23}  {:>7}  {sender:<16}  {}", event.index.0, event.sentence());
+        self.output.ready_text(&format!("{}\n", visible(&text)))
+    }
+}

@@ -1,0 +1,188 @@
+//! The `history` command lists who did what, and when.
+//!
+//! This file declares the options and collects the events. `lines.rs` prints one line for each event, and `follow.rs`
+//! implements `--follow`.
+
+mod follow;
+mod lines;
+
+use clap::Args;
+use raftscope::error::Error;
+use raftscope::filter::Filter;
+use raftscope::history::subject::{self, Haystack, Subject};
+use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
+use raftscope::ledger::LedgerFile;
+use raftscope::replay::Replay;
+use raftscope::replay::range::LogMoment;
+use raftscope::replay::range::Range;
+use raftscope::rows::LogBodies;
+use raftscope::types::Index;
+
+use crate::cli::ask::{self, ActFilterFlag, AskFlags};
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
+use crate::cli::ledger::{committed, judge, unless_in_gap};
+use crate::cli::live::LiveFlag;
+use crate::cli::live_past::{ClusterPast, PastQuestion};
+use crate::cli::terminal::Reporter;
+pub use lines::EventLines;
+
+/// Show who did what to the cluster, a job, a node or another object.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
+    mut_arg("since", |since| since.value_parser(follow::since)),
+    before_help = "Examples:
+  # Show what people and tools did to the cluster.
+  raftscope history server/raft
+  # Show what happened to the job web.
+  raftscope history web server/raft
+  # Show what a running cluster still knows of that job.
+  raftscope history --live web
+  # Show what happened to an allocation, or to another object with this ID.
+  raftscope history 34b015a4 server/raft
+  # Show what one token did.
+  raftscope history --by 'Bootstrap Token' server/raft"
+)]
+pub struct HistoryCommand {
+    #[command(flatten)]
+    ask: AskFlags,
+    #[command(flatten)]
+    filter_flag: ActFilterFlag,
+    #[arg(skip)]
+    filter: Filter,
+    /// The last entry of a ledger, from which `--filter index=~N` counts.
+    #[arg(skip)]
+    last: Option<Index>,
+    /// Also print what servers and clients do by themselves.
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    follow: follow::FollowFlag,
+    #[command(flatten)]
+    types: TypeNames,
+    #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
+    replay: ReplayFlags,
+    #[command(flatten)]
+    range: RangeFlags,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl HistoryCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.filter = self.filter_flag.parse(&self.types.0)?;
+        if self.live.is_set {
+            let AskFlags { operands, namespace, .. } = &self.ask;
+            let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
+            let ClusterPast { replay, name } =
+                self.replay.read_past(question, operands, namespace.as_deref(), reporter)?;
+            return self.of_replay(name.as_deref(), replay, reporter);
+        }
+        let (name, path) = self.ask.name_and_path("history")?;
+        let what = name.map(|name| name.text);
+        if self.follow.is_set {
+            return self.follow(what.as_deref(), &path, reporter);
+        }
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            if self.filter.needs_type() {
+                return Err(Error::Usage("--filter type= needs a log; a ledger has the view v_entry_types".into()));
+            }
+            ask::learn_nodes(&self.filter, &ledger)?;
+            self.last = ledger.span(&Range::default(), ())?.entries.map(|(_, last)| last);
+            return self.of_ledger(what.as_deref(), ledger, reporter);
+        }
+        let Some(replay) = self.replay.open_whole_log(&path, self.range.get(), &self.types.0, reporter)? else {
+            self.lines(Wanted::default()).finish()?;
+            return Ok(Exit::Success);
+        };
+        self.of_replay(what.as_deref(), replay, reporter)
+    }
+
+    fn of_replay(&self, what: Option<&str>, mut replay: Replay, reporter: &Reporter) -> Result<Exit, Error> {
+        self.filter.check(&replay.evidence)?;
+        let wanted = self.wanted(what, Haystack::Log(&replay))?;
+        let subject = wanted.subject.clone();
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut history = ActHistory::answering_with(&wanted, &replay, &bodies, self.output.secret_values());
+        history.operations = Some(OperationList::default());
+        if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
+            let hint = if self.ask.by.is_some() { "; some entries do not say who sent them" } else { "" };
+            reporter.note(format!("there is no such event{hint}"));
+        }
+        if self.live.is_set {
+            return Ok(self.replay.judge_past(replay, subject.as_ref(), reporter));
+        }
+        Ok(self.replay.judge(replay, reporter))
+    }
+
+    fn lines(&self, wanted: Wanted) -> EventLines<'_> {
+        let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
+        let mut lines = EventLines::new(wanted, &self.output);
+        lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        if let Some(LogMoment::At(index)) = self.range.get().since {
+            lines.asked_entry = Some(Index(index));
+        }
+        (lines.filter, lines.last) = (self.filter.clone(), self.last.unwrap_or_default());
+        lines
+    }
+
+    fn wanted(&self, what: Option<&str>, haystack: Haystack<'_>) -> Result<Wanted, Error> {
+        let subject = what.map(|what| subject::find(what, self.ask.namespace.as_deref(), haystack)).transpose()?;
+        Ok(Wanted { all: self.all, ..self.ask.wanted(subject, haystack)? })
+    }
+
+    /// A ledger has what people did and the lives of jobs, for as long as it was kept.
+    fn of_ledger(&self, what: Option<&str>, ledger: LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+        let span = ledger.event_span(&committed(&ledger, self.range.get(), &self.replay, reporter)?, reporter)?;
+        if let Some(warning) = ledger.unrecorded_events()? {
+            reporter.warn(warning);
+            if ledger.first_event()?.is_none() {
+                self.lines(Wanted::default()).finish()?;
+                return Ok(judge(&span.gaps, &self.replay, reporter));
+            }
+        }
+        let wanted = (|| {
+            let subject = what.map(|what| ledger.find(what, self.ask.namespace.as_deref())).transpose()?;
+            let by = self.ask.by_token().map(|by| ledger.find_token(by)).transpose()?.or(self.ask.by.clone());
+            Ok(Wanted { subject, by, all: self.all, only: None })
+        })();
+        let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
+        ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.note(what));
+        let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
+        let namesakes = ledger.namesakes(&span)?;
+        let mut lines = self.lines(wanted);
+        let operations = ledger.operations(asked.subject.as_ref(), &span)?;
+        if let Some((first, last)) = span.entries {
+            lines.begin(ledger.began()?, "ledger")?;
+            lines.fold_operations(&operations, &(first..=last), &namesakes);
+        }
+        ledger.acts(&asked, &span, &mut |mut acts| {
+            acts.retain(|act| {
+                !self.replay.committed_only || matches!(act.standing(), ActStanding::Current | ActStanding::Undone)
+            });
+            lines.print_with(acts, &operations, &namesakes)
+        })?;
+        lines.print_operations(Index(u64::MAX), &namesakes)?;
+        lines.finish()?;
+        Ok(judge(&span.gaps, &self.replay, reporter))
+    }
+}
+
+/// Prints the last events of a history whose replay has finished.
+pub fn print_last(mut history: ActHistory<'_>, output: &Output) -> Result<(), Error> {
+    const SHOWN: usize = 5;
+    let mut events = history.finish();
+    if events.is_empty() {
+        return Ok(());
+    }
+    output.text("\nLast changes:\n")?;
+    let mut lines = EventLines::new(Wanted::default(), output);
+    // The first line of the page has the date and zone of the last entry.
+    lines.shown_time = history.time().map(|at| at.time);
+    lines.print(events.split_off(events.len().saturating_sub(SHOWN)), history.namesakes())?;
+    lines.finish().map(drop)
+}

@@ -1,0 +1,344 @@
+//! The `info` command describes what a log, a backup or a ledger holds.
+//!
+//! `info/contents.rs` prints the tables that `--types` shows for a snapshot, and `info/partial.rs` describes a printed
+//! state or a debug bundle.
+
+use std::fmt::Write as _;
+use std::ops::ControlFlow;
+
+use clap::Args;
+use raftscope::entry::message_type::number_of;
+use raftscope::error::Error;
+use raftscope::evidence::configuration::Server;
+use raftscope::evidence::salvage::{self, Carver};
+use raftscope::evidence::{self, Evidence, Log, Scanned};
+use raftscope::ledger::LedgerFile;
+use raftscope::questions::busiest::{BusyName, BusyTally};
+use raftscope::questions::contents::SnapshotContents;
+use raftscope::questions::info::{
+    DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
+};
+use raftscope::render::{Field, Format};
+use raftscope::replay;
+use raftscope::types::Index;
+use raftscope::words::times::{self, TimeStyle};
+
+use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, PathArg, TypeNames};
+use crate::cli::terminal::Reporter;
+
+mod contents;
+mod partial;
+
+use partial::PartialInfo;
+
+/// The columns of the one row in CSV.
+const LOG: &str = "path store size first_index last_index entries bytes complete terms gaps damage undecodable servers \
+                   writer stable";
+
+static TYPES: &[Field<TypeCount>] = &[
+    Field::text("Type", "type").shown(|row| row.label().into()),
+    Field::number("Number", "number").spare(),
+    Field::number("Entries", "entries"),
+    Field::number("Bytes", "bytes"),
+    Field::number("Largest", "largest"),
+    Field::number("First", "first_index"),
+    Field::number("Last", "last_index"),
+];
+
+static LARGEST: &[Field<LargeEntry>] = &[
+    Field::number("Index", "index"),
+    Field::number("Term", "term"),
+    Field::text("Entry", "entry"),
+    Field::number("Bytes", "bytes"),
+];
+
+static BUSIEST: &[Field<BusyName>] = &[
+    Field::text("Busiest", "kind"),
+    Field::text("Name", "name"),
+    Field::number("Evaluations", "evaluations"),
+    Field::number("Bytes", "bytes"),
+    Field::text("Mostly since", "").shown(|row| row.time.map(|at| TimeStyle::Full.of(at)).unwrap_or_default().into()),
+    Field::number("Index", "since"),
+];
+
+/// Describe what a log, a backup or a ledger holds.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope info [OPTIONS] [PATH]",
+    mut_arg("paths", PathArg::with_ledger),
+    before_help = "Examples:
+  # Show which entries and snapshots a log has.
+  raftscope info server/raft
+  # Show which jobs and nodes fill the log.
+  raftscope info --types server/raft
+  # List the log's terms.
+  raftscope info --jq '.terms[].term' server/raft"
+)]
+pub struct InfoCommand {
+    #[command(flatten)]
+    path: PathArg,
+    /// Count the entries by type, list the largest, and name the jobs, nodes and triggers that fill the log. For a
+    /// snapshot, list its tables and largest jobs.
+    #[arg(long)]
+    types: bool,
+    /// Also count entries that the log has dropped and whose bytes are still in the file.
+    #[arg(long)]
+    salvage: bool,
+    #[command(flatten)]
+    names: TypeNames,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl InfoCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.path.one("info")?;
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            if self.types || self.salvage {
+                return Err(Error::Usage(
+                    "--types and --salvage need a log; a ledger has the view v_entry_types".into(),
+                ));
+            }
+            return crate::cli::ledger::info(&ledger, &self.output, reporter);
+        }
+        let (evidence, carver) =
+            if self.salvage { salvage::open(&path, number_of)? } else { (replay::open(&path)?, None) };
+        let Evidence { log, window, snapshots } = &evidence;
+        window.notes.iter().for_each(|n| reporter.note(n.as_str()));
+        let (mut tally, mut busy) = (LogTally::default(), BusyTally::default());
+        if let Some((first, last)) = log.bounds() {
+            let mut progress = reporter.progress("reading", first, last);
+            log.scan(first..=last, &mut |scanned| {
+                match scanned {
+                    Scanned::Entry(record) => {
+                        progress.tick(record.index);
+                        tally.entry(&record, &self.names.0);
+                        if self.types {
+                            busy.entry(&record);
+                        }
+                    }
+                    Scanned::Damaged(damage) => tally.damage.push(damage),
+                }
+                ControlFlow::Continue(())
+            })?;
+            tally.damage.extend(evidence::damage_outside(&**log, first)?);
+        } else {
+            match evidence::check_empty(&**log, &window.path) {
+                Err(error) if !self.salvage => return Err(error.into()),
+                Err(error) => reporter.warn(error.to_string()),
+                Ok(()) if !snapshots.is_empty() => {}
+                Ok(()) => reporter.note(format!("{}: the log is empty", window.path)),
+            }
+        }
+        tally.finish(&evidence, &self.names.0)?;
+        for damage in &tally.damage {
+            reporter.warn(damage.detail.as_str());
+        }
+        let snapshots: Vec<_> = snapshots.iter().map(SnapshotCheck::of).collect();
+        for problem in snapshots.iter().filter_map(|snapshot| snapshot.problem.as_ref()) {
+            reporter.warn(problem.as_str());
+        }
+        let all_bad = !snapshots.is_empty() && snapshots.iter().all(|snapshot| snapshot.problem.is_some());
+        let lost = log.bounds().is_none() && (carver.is_some() || all_bad);
+        let mut info = EvidenceInfo::new(&**log, window, &tally, snapshots, self.types, &self.names.0);
+        info.busiest = self.types.then(|| busy.busiest());
+        let newest = evidence.snapshots.iter().rfind(|snapshot| self.types && snapshot.is_usable());
+        info.contents = newest.map(SnapshotContents::of).transpose()?;
+        if let Some(carver) = &carver {
+            info.salvaged = Some(carved(carver, &**log, reporter)?);
+        } else if self.salvage {
+            reporter.note(NOTHING_TO_CARVE);
+        }
+        self.print(&info, PartialInfo::of(&evidence)?.as_ref())?;
+        Ok(if lost || tally.is_damaged() { Exit::Incomplete } else { Exit::Success })
+    }
+
+    /// With `--types`, NDJSON and CSV have a row for each type, or for each table of a snapshot without a log.
+    fn print(&self, info: &EvidenceInfo<'_>, partial: Option<&PartialInfo>) -> Result<(), Error> {
+        let output = &self.output;
+        let mut document = serde_json::to_value(info).map_err(|error| Error::Internal(error.to_string()))?;
+        if let Some(members) = document.as_object_mut() {
+            members.retain(|_, value| !value.is_null());
+            if let Some(partial) = partial {
+                members.insert("store".into(), partial.source.name().into());
+                members.insert("coverage".into(), serde_json::json!(partial));
+            }
+        }
+        match (output.style.format, &info.types) {
+            (Format::Json, _) => output.document(&document),
+            (Format::Ndjson | Format::Csv, Some(types)) => match &info.contents {
+                Some(snapshot) if types.is_empty() => output.rows(contents::TABLES).write_all(&snapshot.tables),
+                _ => output.rows(TYPES).write_all(types),
+            },
+            (Format::Ndjson | Format::Csv, None) => output.records(LOG, [&document]),
+            (_, types) => {
+                output.exact_text(&partial.map_or_else(|| summary(info), |partial| partial.summary(info)))?;
+                if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
+                    output.text("\n")?;
+                    output.rows(TYPES).write_all(types)?;
+                    output.text("\nThe largest entries\n\n")?;
+                    output.rows(LARGEST).write_all(info.largest.unwrap_or_default())?;
+                    output.text("\n")?;
+                    output.rows(BUSIEST).write_all(info.busiest.iter().flatten())?;
+                }
+                info.contents.as_ref().map_or(Ok(()), |snapshot| contents::print(snapshot, output))
+            }
+        }
+    }
+}
+
+fn carved(carver: &Carver, log: &dyn Log, reporter: &Reporter) -> Result<SalvageCount, Error> {
+    let mut found = SalvageCount { page_size: carver.page_size(), ..SalvageCount::default() };
+    carver.carve(log, Index(0)..=Index(u64::MAX), &mut |carved| {
+        found.add(&carved);
+        ControlFlow::Continue(())
+    })?;
+    if !carver.is_unchanged() {
+        reporter.warn(OVERTAKEN);
+    }
+    Ok(found)
+}
+
+/// The facts about the log, a line each.
+fn summary(report: &EvidenceInfo<'_>) -> String {
+    let mut text = String::new();
+    let mut line = |label: &str, value: &str| {
+        // Writing to a String cannot fail.
+        let _ = writeln!(text, "{label:<10} {value}");
+    };
+    line("Path", report.path);
+    let store = serde_json::to_value(report.store).ok().and_then(|v| v.as_str().map(str::to_owned)).unwrap_or_default();
+    line("Store", &(store + &report.size.map(|size| format!(", {size} bytes")).unwrap_or_default()));
+    let entries = match (report.first_index, report.last_index) {
+        (Some(first), Some(last)) => format!("{}, from index {first} to {last}", report.entries),
+        _ => "none".to_owned(),
+    };
+    let until = report.time.map(|last| format!(", until {}", times::of_entry(last))).unwrap_or_default();
+    line("Entries", &(entries + &until));
+    for span in terms(report) {
+        line("Term", &span);
+    }
+    for index in &report.restores {
+        let is_whole = report.gaps.iter().all(|gap| gap.last != *index);
+        let missing = if is_whole { "; no entry is missing there" } else { ", after a gap" };
+        line("Restore", &format!("snapshot restored at index {index}{missing}"));
+    }
+    if let Some(count) = report.enterprise_entries {
+        let entries = if count == 1 { "entry" } else { "entries" };
+        line("Enterprise", &format!("{count} {entries} of Nomad Enterprise, which raftscope cannot replay"));
+    }
+    for gap in &report.gaps {
+        line("Gap", &format!("indexes {} to {} are missing", gap.first, gap.last));
+    }
+    for damage in &report.damage {
+        line("Damage", &damage.detail);
+    }
+    if let Some(first) = report.undecodable_first {
+        let n = report.undecodable;
+        let list = first.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let more = if n > first.len() as u64 { ", …" } else { "" };
+        line("Undecodable", &format!("{n} entries: {list}{more}"));
+    }
+    for snapshot in &report.snapshots {
+        line("Snapshot", &snapshot_words(snapshot));
+    }
+    let (base, states) = reach_words(&report.window);
+    line("Base", &base);
+    line("States", &states);
+    if let Some(found) = &report.salvaged {
+        line("Carved", &carved_words(found));
+    }
+    match report.servers {
+        Some(found) => {
+            let source = match report.servers_snapshot {
+                Some(index) => format!("the snapshot at index {index}"),
+                None => format!("entry {}", found.index),
+            };
+            for Server { suffrage, address, id } in &found.servers {
+                line("Server", &format!("{suffrage} {address} ({id}, by {source})"));
+            }
+        }
+        None => line("Servers", "not named by any entry or snapshot"),
+    }
+    if let Some(chosen) = report.chosen {
+        line("Version", &format!("Nomad {}", chosen.versions()));
+    }
+    line("Writer", &writer(report));
+    if let Some(term) = report.stable.current_term {
+        let vote = match (&report.stable.last_vote_candidate, report.stable.last_vote_term) {
+            (Some(candidate), Some(term)) => format!(", last vote for {candidate} in term {term}"),
+            _ => String::new(),
+        };
+        line("Stable", &format!("current term {term}{vote}"));
+    }
+    for option in &report.suggested_options {
+        line("Try", &format!("{option}: bodies of this type have exactly the shape of job restarts"));
+    }
+    text
+}
+
+fn carved_words(found: &SalvageCount) -> String {
+    let (Some(first), Some(last)) = (found.first_index, found.last_index) else {
+        return "nothing that the log does not hold".to_owned();
+    };
+    format!(
+        "{} entries between index {first} and {last}: {} not in the log, {} of another term than the log's, {} of other content",
+        found.entries, found.not_in_log, found.superseded, found.other_content
+    )
+}
+
+/// The terms; of many the first and the last.
+fn terms(report: &EvidenceInfo<'_>) -> Vec<String> {
+    const SHOWN: usize = 12;
+    let one = |term: &DatedTerm| {
+        let since = term.time.map(|at| format!(" since {}", times::of_entry(at))).unwrap_or_default();
+        format!("{}{since}, entries {} to {}", term.span.term, term.span.first_index, term.span.last_index)
+    };
+    match &report.terms[..] {
+        [first, .., last] if report.terms.len() > SHOWN => {
+            vec![one(first), format!("({} more; all are in --json)", report.terms.len() - 2), one(last)]
+        }
+        all => all.iter().map(one).collect(),
+    }
+}
+
+fn writer(report: &EvidenceInfo<'_>) -> String {
+    let Some(writer) = &report.writer else { return "unknown: no entry tells".to_owned() };
+    let range = match (writer.release.at_least, writer.release.before) {
+        (Some(least), Some(before)) => format!("{least} or newer, before {before}"),
+        (Some(least), None) => format!("{least} or newer"),
+        (None, Some(before)) => format!("before {before}"),
+        (None, None) => "of any version".to_owned(),
+    };
+    // After an upgrade, the range holds only for the leader that wrote the entry.
+    let has_upgrade = report.chosen.is_some_and(|chosen| chosen.stretches.len() > 1);
+    let own = report.terms.iter().rfind(|term| term.span.first_index <= writer.index).filter(|_| has_upgrade);
+    let scope = own.map(|term| format!(", in term {}", term.span.term)).unwrap_or_default();
+    format!("Nomad {range}{scope} (by the keys of entry {})", writer.index)
+}
+
+fn snapshot_words(row: &SnapshotCheck) -> String {
+    let checksum = match (row.checksum, &row.problem) {
+        (_, Some(problem)) => return format!("index {} (term {}), cannot be used: {problem}", row.index, row.term),
+        ("none", _) => "without a checksum",
+        _ => "checksum fits",
+    };
+    format!("index {} (term {}), {} bytes, {checksum}: {}", row.index, row.term, row.size, row.path)
+}
+
+/// What can be answered, in words: where a replay starts, and which states there are.
+fn reach_words(reach: &ReplayReach) -> (String, String) {
+    let base = match &reach.base {
+        Some(base) if base.kind == "empty" => "before the first entry".to_owned(),
+        Some(base) => format!("the snapshot at index {}", base.index),
+        None => "none: the log begins above index 1, and no snapshot that can be used leads to it".to_owned(),
+    };
+    let run = |run: &IndexRun| {
+        if run.first == run.last { run.first.to_string() } else { format!("{} to {}", run.first, run.last) }
+    };
+    let states: Vec<String> = reach.states.iter().map(run).collect();
+    let states = if states.is_empty() { "none".to_owned() } else { format!("after index {}", states.join(", ")) };
+    (base, states)
+}

@@ -1,0 +1,320 @@
+//! The `logs` command prints the decoded entries of the log.
+//!
+//! This file selects the entries, and `row.rs` turns each one into a row. `replayed.rs` lists entries along a replay,
+//! which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use clap::Args;
+use raftscope::error::Error;
+use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
+use raftscope::filter::attribution::{AttributedEntry, Attribution};
+use raftscope::filter::{Facts, carried};
+use raftscope::render::{Format, RowWriter};
+use raftscope::replay::rules::RulesName;
+use raftscope::replay::{self, Replayed};
+use raftscope::types::Index;
+
+use crate::cli::backup::BackupFlag;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, RangeFlags, ReplayFlags, Selection};
+use crate::cli::job_operand::JobOperands;
+use crate::cli::terminal::Reporter;
+
+mod follow;
+mod replayed;
+mod row;
+pub mod salvage;
+mod status;
+mod unattributed;
+
+use replayed::ListedLog;
+use row::{LogRow, RowDecoder, SalvageMark};
+use unattributed::Unattributed;
+
+const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
+                        directory or a copy of its log; \
+                        it defaults to the current directory";
+
+/// Print the decoded entries of the log.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope logs [OPTIONS] [JOB] [PATH]",
+    mut_arg("operands", |operands| operands.help(OPERANDS)),
+    before_help = "Examples:
+  # List the registrations of the job web and its children.
+  raftscope logs --filter type=JobRegister web server/raft
+  # Print five minutes of entries with their bodies.
+  raftscope logs --since 14:05 --until 14:10 --format ndjson server/raft
+  # Print the ID of each job that was registered.
+  raftscope logs --filter type=JobRegister --jq '.[].Body.Job.ID' server/raft"
+)]
+pub struct LogsCommand {
+    #[command(flatten)]
+    operands: JobOperands,
+    /// Show the jobs of entries that name only an allocation, evaluation or deployment. JOB, and a filter by parent,
+    /// job or namespace, find these entries without this option.
+    #[arg(long)]
+    resolve: bool,
+    /// For --resolve, replay as this version of Nomad, such as 1.0.4.
+    #[arg(long, value_name = "VERSION", requires = "resolve")]
+    rules: Vec<RulesName>,
+    /// Also print the entries that the log has dropped, if their bytes are still in the file. These are older copies,
+    /// removed or replaced entries, and entries on damaged pages. They are marked, and printed after the log.
+    #[arg(long, conflicts_with_all = ["resolve", "backup"])]
+    salvage: bool,
+    /// Keep printing entries as a running server appends them.
+    #[arg(long, conflicts_with_all = ["resolve", "salvage"])]
+    follow: bool,
+    /// Leave out the entries that are not proven to be committed.
+    #[arg(long, conflicts_with = "salvage")]
+    committed_only: bool,
+    #[command(flatten)]
+    backups: BackupFlag,
+    #[command(flatten)]
+    range: RangeFlags,
+    #[command(flatten)]
+    rows: Selection,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl LogsCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.rows.take_job("logs", &self.operands.operands)?;
+        self.look_up_job(&path, reporter)?;
+        if self.follow {
+            return follow::print(self, &path, reporter);
+        }
+        if self.salvage {
+            return salvage::print(&self, &path, reporter);
+        }
+        let mut out = self.output.rows(row::FIELDS);
+        let evidence = self.open(&path, reporter)?;
+        let log = &*evidence.log;
+        let Some((first, last)) = log.bounds() else {
+            evidence::check_empty(log, &evidence.window.path)?;
+            reporter.note(format!("{}: the log is empty", evidence.window.path));
+            return out.finish().map(|()| Exit::Success);
+        };
+        let Some((from, to)) = self.range.get().resolve(log, first, last, reporter)? else {
+            return out.finish().map(|()| Exit::Success);
+        };
+        let missing = self.range.get().until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
+        let (from, to) = self.rows.filter.index_bounds(from, to);
+        let mut pass = Pass::new(&self, last, out, reporter);
+        let mut listed = ListedLog::new(&self, evidence, reporter)?;
+        listed.list(&mut pass, from, to)?;
+        pass.look_behind(&*listed.evidence.log, to)?;
+        if let Some(gap) = missing.filter(|_| !pass.is_done()) {
+            pass.damage(&gap);
+        }
+        pass.end()
+    }
+
+    fn look_up_job(&self, path: &Path, reporter: &Reporter) -> Result<(), Error> {
+        if self.rows.name.is_none() {
+            return Ok(());
+        }
+        let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
+        let replay =
+            flags.open_whole_log(path, replay::range::Range::default(), &self.rows.types, &reporter.muted())?;
+        replay.map_or(Ok(()), |mut replay| self.rows.look_up_name(&mut replay))
+    }
+
+    fn open(&self, path: &Path, reporter: &Reporter) -> Result<Evidence, Error> {
+        // Opening a source reads every snapshot in full, which a plain listing does not need.
+        if !self.committed_only && self.backups.paths.is_empty() {
+            let evidence = replay::open(path)?;
+            crate::cli::partial::require_specifications(&evidence)?;
+            self.rows.filter.check(&evidence)?;
+            evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+            return Ok(evidence);
+        }
+        let mut source = replay::ReplaySource::open(path, reporter)?;
+        crate::cli::partial::require_specifications(&source.evidence)?;
+        source.add_backups(&self.backups.paths, reporter)?;
+        self.rows.filter.check(&source.evidence)?;
+        if self.committed_only {
+            source.leave_out_uncommitted(reporter)?;
+        }
+        Ok(source.evidence)
+    }
+
+    fn replay_flags(&self) -> ReplayFlags {
+        ReplayFlags {
+            backups: self.backups.clone(),
+            rules: self.rules.clone(),
+            committed_only: self.committed_only,
+            ..ReplayFlags::default()
+        }
+    }
+
+    fn needs_replay(&self) -> bool {
+        self.resolve || self.rows.filter.needs_jobs()
+    }
+
+    /// Messages about the replay are printed only if the user asked for a replay.
+    fn replay_reporter(&self, reporter: &Reporter) -> Reporter {
+        if self.resolve { reporter.clone() } else { reporter.muted() }
+    }
+}
+
+/// The index of the restore that left this gap. The listing can end inside the skipped indexes.
+fn restore_at(evidence: &Evidence, gap: &Damage) -> Option<Index> {
+    let (next, _) = evidence::at_or_after(&*evidence.log, gap.last.filter(|_| gap.offset.is_none())?)?;
+    evidence.is_restore(&Damage { last: Some(next.prev()), ..gap.clone() }).then(|| next.prev())
+}
+
+struct Pass<'p> {
+    command: &'p LogsCommand,
+    reporter: &'p Reporter,
+    /// The last index of the log, from which `index=~10` counts.
+    last: Index,
+    decoder: RowDecoder,
+    out: RowWriter<'p, LogRow>,
+    printed: usize,
+    /// Entries that were left out but might have matched, had they been readable to the end.
+    unsure: Vec<Index>,
+    /// `None` if the jobs that an entry names are enough.
+    attribution: Option<Attribution>,
+    unattributed: Unattributed,
+    damaged: bool,
+    has_enterprise: bool,
+    failed: Option<Error>,
+}
+
+impl<'p> Pass<'p> {
+    fn new(command: &'p LogsCommand, last: Index, out: RowWriter<'p, LogRow>, reporter: &'p Reporter) -> Self {
+        command.output.suggest_json(reporter);
+        let decoder = RowDecoder::new(command.output.redactor(), command.output.style.format == Format::Table);
+        Pass {
+            command,
+            reporter,
+            last,
+            decoder,
+            out,
+            printed: 0,
+            unsure: Vec::new(),
+            attribution: None,
+            unattributed: Unattributed::default(),
+            damaged: false,
+            has_enterprise: false,
+            failed: None,
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.failed.is_some() || self.command.rows.limit.is_some_and(|limit| self.printed >= limit)
+    }
+
+    fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), Error> {
+        self.decoder.learn_before(&*evidence.log, from);
+        if from > to || self.is_done() {
+            return Ok(());
+        }
+        let mut progress = self.reporter.progress("reading", from, to);
+        evidence.log.scan(from..=to, &mut |scanned| {
+            match &scanned {
+                Scanned::Entry(record) => {
+                    progress.tick(record.index);
+                    self.entry(record, None, None);
+                }
+                Scanned::Damaged(damage) => match restore_at(evidence, damage) {
+                    Some(index) => {
+                        self.reporter.note(format!("snapshot restored at index {index}; no entry is missing there"))
+                    }
+                    None => self.damage(damage),
+                },
+            }
+            if self.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok(())
+    }
+
+    /// Prints an entry if the filter lets it through. `replayed` is `None` for an entry without a state, and `salvaged`
+    /// is the origin of a carved entry.
+    fn entry(&mut self, record: &Record<'_>, replayed: Option<&Replayed<'_>>, salvaged: Option<SalvageMark>) {
+        let Selection { filter, types, .. } = &self.command.rows;
+        self.decoder.learn_variables(record);
+        if self.is_done() || !filter.may_match(record.index, record.term, carried::entry_type(record), self.last) {
+            return;
+        }
+        let mut facts = None;
+        if filter.needs_body() || self.attribution.is_some() {
+            facts = self.matching_facts(record, replayed);
+            if facts.is_none() {
+                return;
+            }
+        }
+        let row = self.decoder.row(record, types, facts, replayed, salvaged);
+        self.damaged |= row.error.is_some();
+        if row.is_enterprise && !std::mem::replace(&mut self.has_enterprise, true) {
+            self.reporter
+                .note(format!("entry {} is from Nomad Enterprise, whose types have only numbers", record.index));
+        }
+        self.printed += 1;
+        self.failed = self.out.row(&row).err();
+    }
+
+    /// Returns the facts to show for an entry, or `None` if the filter rejects it.
+    fn matching_facts<'a>(&mut self, record: &Record<'a>, replayed: Option<&Replayed<'_>>) -> Option<Facts<'a>> {
+        let filter = &self.command.rows.filter;
+        let AttributedEntry { mut facts, named_jobs, is_complete, error } = match &mut self.attribution {
+            Some(attribution) => attribution.attribute(record, replayed),
+            None => AttributedEntry::of_carried(record),
+        };
+        let is_match = filter.matches(&facts, self.last);
+        if error.is_some() && !is_match {
+            self.unsure.push(record.index);
+        } else if !is_complete && filter.depends_on_other_jobs(&facts, self.last) {
+            self.unattributed.add(record.index, is_match);
+        }
+        if !is_match {
+            return None;
+        }
+        // A job that an entry changes without naming it is shown only if nothing else explains the match.
+        if !filter.needs_jobs() || facts.jobs.iter().take(named_jobs).any(|job| filter.asks_for(job)) {
+            facts.jobs.truncate(named_jobs);
+        }
+        // The table labels an entry with its first job.
+        if let Some(entry) = replayed {
+            status::lead_with_subtracted(&mut facts.jobs, entry);
+        }
+        facts.jobs.sort_by_key(|job| !filter.asks_for(job));
+        Some(facts)
+    }
+
+    /// Warns of entries that are lost after the last one, where the listing was to come to it.
+    fn look_behind(&mut self, log: &dyn Log, to: Index) -> Result<(), Error> {
+        let last = log.bounds().filter(|(_, last)| *last == to && self.command.range.get().is_open(*last));
+        if let Some((first, _)) = last.filter(|_| !self.is_done()) {
+            evidence::damage_outside(log, first)?.iter().for_each(|damage| self.damage(damage));
+        }
+        Ok(())
+    }
+
+    fn damage(&mut self, damage: &Damage) {
+        self.damaged = true;
+        self.reporter.warn(damage.detail.as_str());
+    }
+
+    /// Writes what is due, warns of what was left out, and decides the exit code.
+    fn end(mut self) -> Result<Exit, Error> {
+        if let Some(error) = self.failed {
+            return Err(error);
+        }
+        self.out.finish()?;
+        self.unattributed.report(self.reporter);
+        if let Some(first) = self.unsure.first() {
+            self.reporter.warn(format!(
+                "{} entries that cannot be decoded are left out, though they might match the filter: index {first}{}; \
+                 leave the filter out to see them",
+                self.unsure.len(),
+                if self.unsure.len() > 1 { " and others" } else { "" },
+            ));
+        }
+        Ok(if self.damaged || !self.unsure.is_empty() { Exit::Incomplete } else { Exit::Success })
+    }
+}

@@ -1,0 +1,58 @@
+//! `man`: the manual pages, as roff. A terminal gets the same descriptions as plain text.
+
+use clap::{Args, CommandFactory};
+use raftscope::error::Error;
+use raftscope::types::suggest;
+
+use crate::cli::exit::Exit;
+use crate::cli::help;
+use crate::cli::terminal::{self, Reporter};
+
+/// Print the manual page, of raftscope or of one command.
+#[derive(Args, Debug)]
+#[command(before_help = "Examples:
+  # Read the main page.
+  raftscope man | man -l -
+  # Read the page of one command.
+  raftscope man logs | man -l -
+  # Save that page.
+  raftscope man logs > raftscope-logs.1")]
+pub struct ManCommand {
+    /// COMMAND is the command to describe. Without it, `man` prints the main page.
+    #[arg(value_name = "COMMAND")]
+    command: Option<String>,
+}
+
+impl ManCommand {
+    pub fn run(self, _: &Reporter) -> Result<Exit, Error> {
+        let mut page = crate::cli::Cli::command();
+        page.build();
+        if let Some(name) = &self.command {
+            let hint = suggest::hint(name, page.get_subcommands().map(clap::Command::get_name));
+            let found = page.find_subcommand(name).cloned();
+            page = found.ok_or_else(|| Error::Usage(format!("man: there is no command `{name}`{hint}")))?;
+        }
+        if terminal::width().is_some() {
+            return crate::cli::print_paged(&help::in_full(crate::cli::Cli::command(), self.command.as_deref()));
+        }
+        let examples = page.get_before_help().map(examples).unwrap_or_default();
+        let mut roff = Vec::new();
+        clap_mangen::Man::new(page).render(&mut roff).map_err(Error::Output)?;
+        roff.extend_from_slice(examples.as_bytes());
+        crate::cli::print(&roff)
+    }
+}
+
+/// The section of the examples that `--help` begins with, which clap_mangen leaves out: each on lines of its own.
+fn examples(help: &clap::builder::StyledStr) -> String {
+    let mut section = ".SH EXAMPLES\n.nf\n".to_owned();
+    // Its first line is the heading.
+    for line in help.to_string().lines().skip(1) {
+        // `\&` keeps a line from being taken for a request.
+        section += "\\&";
+        section +=
+            &line.strip_prefix("  ").unwrap_or(line).replace('\\', "\\e").replace('-', "\\-").replace('\'', "\\(aq");
+        section.push('\n');
+    }
+    section + ".fi\n"
+}

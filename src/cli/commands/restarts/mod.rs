@@ -1,0 +1,356 @@
+//! The `restarts` command lists every job restart in the log.
+//!
+//! `restarts/follow.rs` implements `--follow`, which prints the steps of restarts as they happen.
+
+use std::path::Path;
+
+use clap::Args;
+use jiff::Timestamp;
+use raftscope::audit::words::job_name;
+use raftscope::error::Error;
+use raftscope::filter::{EntryType, Facts, JobFact, launcher};
+use raftscope::render::{Cell, Field, Format, Tone};
+use raftscope::replay::{Purpose, Replay};
+use raftscope::restarts::json::SCHEMA_VERSION;
+use raftscope::restarts::listing::{ListedRestart, RestartList, RestartLister};
+use raftscope::restarts::story::RestartStep;
+use raftscope::restarts::threshold::Amount;
+use raftscope::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
+use raftscope::rows::LogBodies;
+use raftscope::types::Term;
+use raftscope::words::times;
+use serde_json::json;
+
+use crate::cli::ask::AskFlags;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query};
+use crate::cli::legacy::plan::PlanFlags;
+use crate::cli::terminal::Reporter;
+
+mod follow;
+
+const BELOW: Field<ListedRestart> = Field::text("Below", "below").shown(|listed| {
+    let Some(Below { threshold, longest, .. }) = listed.restart.below else { return "-".into() };
+    let group = in_group(&listed.restart, listed.below_group.as_deref());
+    let longest = longest.map(|longest| format!(" for {}", short(longest))).unwrap_or_default();
+    format!("{threshold}{group}{longest}").into()
+});
+
+const BY: Field<ListedRestart> = Field::text("By", "by").shown(|listed| {
+    let names = listed.restart.driver.by.iter().chain(&listed.restart.driver.continued_by);
+    let names = names.map(String::as_str).collect::<Vec<_>>().join(", then ");
+    listed.stopped_by_other().map_or_else(|| names.clone(), |stop| format!("{names}; {stop}")).into()
+});
+
+const RESTARTS: [Field<ListedRestart>; 19] = [
+    Field::hidden("namespace"),
+    Field::text("Job", "job").shown(|ListedRestart { restart, .. }| job_name(&restart.job).into()),
+    Field::hidden("group"),
+    Field::text("Kind", "kind").shown(|ListedRestart { restart, .. }| match restart.variable {
+        Some(_) => "nomad-restart".into(),
+        None => restart.kind.into(),
+    }),
+    Field::hidden("variable"),
+    Field::hidden("id"),
+    Field::hidden("status"),
+    Field::text("Entries", "")
+        .shown(|ListedRestart { restart, .. }| format!("{}-{}", restart.first, restart.last).into()),
+    Field::hidden("first_index"),
+    Field::hidden("last_index"),
+    Field::text("Started", "started")
+        .shown(|ListedRestart { restart, .. }| restart.started.map(to_the_second).unwrap_or_default().into()),
+    Field::hidden("finished"),
+    Field::text("Took", "duration_s")
+        .shown(|ListedRestart { restart, .. }| restart.duration.map(short).unwrap_or_default().into()),
+    Field::hidden("batch_size"),
+    Field::hidden("batch_wait_s"),
+    Field::text("Batches", "batches").shown(|ListedRestart { restart, .. }| batches(restart).into()),
+    Field::text("Least", "").shown(least),
+    Field::text("Early", "").shown(|ListedRestart { restart, .. }| early(&restart.batches)),
+    Field::text("Status", "").shown(|ListedRestart { restart, .. }| {
+        let tone = match restart.status {
+            RestartStatus::Complete => Tone::Plain,
+            RestartStatus::Failed => Tone::Bad,
+            _ => Tone::Doubtful,
+        };
+        Cell::toned(&restart.status, tone)
+    }),
+];
+
+static STEPS: &[Field<RestartStep>] = &[
+    Field::number("Index", "index"),
+    Field::number("Term", "term"),
+    Field::text("Time", "time").shown(|step| step.time.as_deref().map(in_zone).unwrap_or_default().into()),
+    Field::number("Batch", "batch"),
+    Field::text("Alloc", "alloc").shown(|step| alloc(step).into()),
+    Field::text("What", "what"),
+];
+
+fn alloc(step: &RestartStep) -> &str {
+    let alloc = step.alloc.as_deref().unwrap_or_default();
+    alloc.get(..8).unwrap_or(alloc)
+}
+
+const OPERANDS: &str = "NAME is a job, as in `web` or `shop/web`, or a node. PATH is a server's data directory, a copy of \
+                        its log or a backup; it defaults to the current directory";
+
+/// List job restarts, with their batches and the fewest running allocations.
+///
+/// A running allocation may not be serving yet: the log has no results of checks.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope restarts [OPTIONS] [NAME] [PATH]",
+    mut_arg("operands", |operands| operands.help(OPERANDS)),
+    before_help = "Examples:
+  # List every restart.
+  raftscope restarts server/raft
+  # Print the steps of one restart.
+  raftscope restarts --id web@80 server/raft
+  # Show how long web ran less than 75% of its allocations.
+  raftscope restarts --min-running 75% web server/raft"
+)]
+pub struct RestartsCommand {
+    #[command(flatten)]
+    ask: AskFlags,
+    /// Print the steps of one restart. Give an ID from the list or from nomad-restart, or the beginning of one.
+    #[arg(long, value_name = "ID")]
+    id: Option<String>,
+    /// Show how long a group ran fewer allocations than this number, or than this percentage of its count.
+    #[arg(long, value_name = "N|P%")]
+    min_running: Option<Amount>,
+    /// Also list restarts of single allocations, which look like `nomad alloc restart` and `alloc stop`.
+    #[arg(long)]
+    single: bool,
+    /// Keep printing the steps of restarts as a running server logs them; with --id, until that restart ends.
+    #[arg(long, conflicts_with = "plan")]
+    follow: bool,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    planning: PlanFlags,
+}
+
+impl RestartsCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.planning.namespace.clone_from(&self.ask.namespace);
+        let path = self.ask.narrow(&mut self.query, "restarts")?;
+        match &self.id {
+            _ if self.follow => self.query.look_up_name(&path, reporter).and_then(|()| self.follow(&path, reporter)),
+            Some(id) => self.one(&path, id, reporter),
+            None if self.planning.plan => self.planning.run(&path, &self.query, &self.output, reporter),
+            None => self.list(&path, reporter),
+        }
+    }
+
+    fn list(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some((found, replay)) = self.find(path, reporter)? else {
+            return self.print(&[]).map(|()| Exit::Success);
+        };
+        let RestartList { mut restarts, mut singles, notes, .. } = found;
+        if self.single {
+            restarts.append(&mut singles);
+            restarts.sort_by(|a, b| (a.restart.first, &a.restart.job).cmp(&(b.restart.first, &b.restart.job)));
+        } else if let [ListedRestart { restart: first, .. }, ..] = singles.as_slice() {
+            let what = match singles.len() {
+                1 => format!("a restart of a single allocation, {}, is", first.id),
+                n => format!("{n} restarts of single allocations, the first {}, are", first.id),
+            };
+            reporter.note(format!(
+                "{what} not listed: nothing tells it from `nomad alloc restart` or `nomad alloc stop`; --single lists it"
+            ));
+        }
+        restarts.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
+        notes.iter().for_each(|note| reporter.note(note.as_str()));
+        for ListedRestart { restart, .. } in &restarts {
+            restart.notes.iter().for_each(|note| reporter.note(format!("{}: {note}", restart.id)));
+        }
+        self.print(&restarts)?;
+        if !restarts.is_empty() {
+            reporter.note("the counts are of running allocations, which may not be serving yet");
+        }
+        Ok(self.query.replay.judge(replay, reporter))
+    }
+
+    fn print(&self, restarts: &[ListedRestart]) -> Result<(), Error> {
+        match self.output.style.format {
+            Format::Json => self.output.document(&json!({"schema_version": SCHEMA_VERSION, "restarts": restarts})),
+            _ => {
+                let mut fields = Vec::from(RESTARTS);
+                fields.extend(self.min_running.map(|_| BELOW));
+                let has_sender = restarts.iter().any(|listed| listed.restart.driver.by.is_some());
+                fields.push(if has_sender { BY } else { Field::hidden("by") });
+                self.output.rows(fields.leak()).write_all(restarts)
+            }
+        }
+    }
+
+    fn one(&self, path: &Path, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
+        let (listed, notes, replay) = self.find_one(path, id, reporter)?;
+        notes.iter().chain(&listed.restart.notes).for_each(|note| reporter.note(note.as_str()));
+        let steps = &listed.story()[..];
+        match self.output.style.format {
+            Format::Json => {
+                let document = json!({"schema_version": SCHEMA_VERSION, "restart": listed, "steps": steps});
+                self.output.document(&document)?;
+            }
+            _ => self.output.rows(STEPS).write_all(steps)?,
+        }
+        Ok(self.query.replay.judge(replay, reporter))
+    }
+
+    fn find(&self, path: &Path, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
+        let Some(mut replay) = self.query.open(path, Purpose::History, reporter)? else { return Ok(None) };
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut lister = RestartLister::new(&bodies);
+        reporter.run(&mut replay, &mut [&mut lister])?;
+        Ok(Some((self.found(&lister, &replay), replay)))
+    }
+
+    fn found(&self, lister: &RestartLister<'_>, replay: &Replay) -> RestartList {
+        let mut found = lister.list(self.min_running);
+        if self.id.is_none() {
+            found.restarts.retain(|listed| self.wants(listed, replay));
+            found.singles.retain(|listed| self.wants(listed, replay));
+        }
+        found
+    }
+
+    /// With the notes on the whole log.
+    fn find_one(
+        &self,
+        path: &Path,
+        id: &str,
+        reporter: &Reporter,
+    ) -> Result<(ListedRestart, Vec<String>, Replay), Error> {
+        let Some((found, replay)) = self.find(path, reporter)? else { return Err(no_such(id, &[])) };
+        Ok((pick(&found, id)?, found.notes, replay))
+    }
+
+    /// Whether the range and the filter let a restart through.
+    fn wants(&self, listed: &ListedRestart, replay: &Replay) -> bool {
+        let restart = &listed.restart;
+        if replay.since().is_some_and(|since| restart.last < since) {
+            return false;
+        }
+        if self.query.rows.filter.is_empty() {
+            return true;
+        }
+        // One without an entry of its own has the type of the entries that show it: reports, or transitions.
+        let number = match restart.kind {
+            RestartKind::InPlace => Some(9),
+            RestartKind::Reschedule => Some(27),
+            RestartKind::Entry => self.query.rows.types.lookup("JobRestart"),
+        };
+        let term = restart.batches.first().and_then(|b| b.members.first()).map_or(Term(0), |m| m.asked.term);
+        let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
+        facts.sender = listed.sender_for(&self.query.rows.filter).map(Into::into);
+        let stored = replay.state().job(&restart.job).map(|job| &*job.parent_id);
+        let parent = stored.or_else(|| launcher(&restart.job.id)).unwrap_or_default();
+        facts.add_job(JobFact {
+            parent: Some(parent.into()),
+            status: Some(restart.status.to_string().into()),
+            ..JobFact::of(&restart.job)
+        });
+        for member in restart.batches.iter().flat_map(|batch| &batch.members) {
+            facts.nodes.extend(replay.state().alloc(&member.alloc).map(|alloc| alloc.node_id.to_string().into()));
+            facts.allocs.push(member.alloc.to_string().into());
+            facts.allocs.extend(member.replacement.as_ref().map(|id| id.to_string().into()));
+        }
+        self.query.rows.filter.matches(&facts, replay.last())
+    }
+}
+
+/// The restart with that ID, or the only one whose ID begins like that.
+fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, Error> {
+    let restarts: Vec<&ListedRestart> = found.restarts.iter().chain(&found.singles).collect();
+    let exact = restarts.iter().find(|listed| listed.restart.id == id);
+    let begins = |ListedRestart { restart, .. }: &&ListedRestart| {
+        restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id))
+    };
+    let begin: Vec<&ListedRestart> = restarts.iter().copied().filter(begins).collect();
+    match (exact, begin.as_slice()) {
+        (Some(listed), _) | (None, [listed]) => Ok((*listed).clone()),
+        (None, []) => Err(no_such(id, &restarts)),
+        (None, several) => {
+            let ids = several.iter().map(|listed| listed.restart.id.as_str()).collect::<Vec<_>>().join(", ");
+            Err(Error::Usage(format!("--id: `{id}` is the beginning of several: {ids}")))
+        }
+    }
+}
+
+fn no_such(id: &str, restarts: &[&ListedRestart]) -> Error {
+    const SHOWN: usize = 5;
+    let mut ids: Vec<&str> = restarts.iter().map(|r| r.restart.id.as_str()).take(SHOWN).collect();
+    if restarts.len() > SHOWN {
+        ids.push("…");
+    }
+    let there =
+        if ids.is_empty() { "there is none in this log".to_owned() } else { format!("there are {}", ids.join(", ")) };
+    Error::Usage(format!("--id: no restart `{id}`; {there}"))
+}
+
+fn to_the_second(nanos: i64) -> String {
+    Timestamp::from_second(nanos.div_euclid(1_000_000_000)).map(|time| times::rfc3339(time, None)).unwrap_or_default()
+}
+
+fn in_zone(time: &str) -> String {
+    time.parse().map_or_else(|_| time.to_owned(), |time| times::rfc3339(time, None))
+}
+
+/// A duration in few characters.
+fn short(nanos: i64) -> String {
+    let seconds = nanos as f64 / 1e9;
+    match seconds {
+        s if s < 0.05 => "0s".to_owned(),
+        s if s < 10.0 => format!("{s:.1}s"),
+        s if s < 600.0 => format!("{s:.0}s"),
+        s if s < 36_000.0 => format!("{:.0}m", s / 60.0),
+        s => format!("{:.0}h", s / 3600.0),
+    }
+}
+
+/// `2+2, 3.0s` or `3x1`: how many allocations each batch has, and the wait between them.
+fn batches(restart: &Restart) -> String {
+    let sizes: Vec<usize> = restart.batches.iter().map(|b| b.members.len()).collect();
+    let text = match sizes.as_slice() {
+        [] => return String::new(),
+        [first, .., last] if sizes.len() > 2 && sizes[..sizes.len() - 1].iter().all(|s| s == first) => {
+            let whole = if last == first { sizes.len() } else { sizes.len() - 1 };
+            let rest = if last == first { String::new() } else { format!("+{last}") };
+            format!("{whole}x{first}{rest}")
+        }
+        [head @ .., _] if head.len() > 5 => format!("{} of up to {}", sizes.len(), sizes.iter().max().unwrap_or(&0)),
+        sizes => sizes.iter().map(usize::to_string).collect::<Vec<_>>().join("+"),
+    };
+    match restart.batch_wait {
+        Some(wait) => format!("{text}, {}", short(wait)),
+        None => text,
+    }
+}
+
+/// The fewest of a group that ran at once, of how many.
+fn least(listed: &ListedRestart) -> Cell {
+    let Some(least) = &listed.least else { return Cell::default() };
+    let (worst, group) = (least.value, in_group(&listed.restart, Some(&least.group)));
+    let tone = if worst.running == 0 && worst.count > 0 { Tone::Bad } else { Tone::Plain };
+    Cell::toned(format!("{}/{}{group}", worst.running, worst.count), tone)
+}
+
+/// Names the group of a count, if the restart touched several.
+fn in_group(restart: &Restart, group: Option<&str>) -> String {
+    group.filter(|_| restart.groups.len() > 1).map(|group| format!(" {group}")).unwrap_or_default()
+}
+
+/// Whether a batch began before the one before it was `running`, or `healthy`.
+fn early(batches: &[Batch]) -> Cell {
+    if batches.iter().any(|b| b.next_before_running == Some(true)) {
+        return Cell::toned("running", Tone::Doubtful);
+    }
+    if batches.iter().any(|b| b.next_before_healthy == Some(true)) {
+        return Cell::toned("healthy", Tone::Doubtful);
+    }
+    Cell::from("-")
+}

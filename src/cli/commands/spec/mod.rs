@@ -1,0 +1,309 @@
+//! The `spec` command prints a job's specification, ready to be submitted again.
+//!
+//! `spec/all.rs` implements `--all`, which writes every job into a folder. `spec/tags.rs` finds the version of a job
+//! that has a given tag.
+
+mod all;
+mod tags;
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use raftscope::entry::json_text;
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::entry::redact::holds_marker;
+use raftscope::error::Error;
+use raftscope::fsm::state::fold;
+use raftscope::fsm::table::TableName;
+use raftscope::history::subject::{self, Haystack};
+use raftscope::ledger::LedgerFile;
+use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, UnprovenEntries, in_older_snapshot};
+use raftscope::replay::Replay;
+use raftscope::replay::range::{LogMoment, Range};
+use raftscope::rows::LogBodies;
+use raftscope::types::JobKey;
+use raftscope::words::times::TimeStyle;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::ReplayFlags;
+use crate::cli::live::LiveFlag;
+use crate::cli::live_past::{ClusterPast, PastQuestion};
+use crate::cli::operands;
+use crate::cli::terminal::Reporter;
+use tags::VersionTags;
+
+/// Print a job as it was submitted, even after a purge.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope spec [OPTIONS] JOB [PATH]\n       raftscope spec [OPTIONS] --all -o DIR [PATH]",
+    disable_version_flag = true,
+    before_help = "Examples:
+  # Print the latest version of the job web.
+  raftscope spec web server/raft
+  # Print it from a running cluster.
+  raftscope spec --live web
+  # Save it for `nomad job run -json web.json`.
+  raftscope spec web --json server/raft > web.json
+  # Print an earlier version.
+  raftscope spec web --version 1 server/raft
+  # Print the job as it was after entry 200.
+  raftscope spec web --until 200 server/raft
+  # Write every job of a backup to a file.
+  raftscope spec --all -o jobs backup.snap
+  # Print the job as it was at some time, from a ledger.
+  raftscope spec web --until '2026-11-30 15:30' ledger.db",
+    after_help = "`spec` prints the submitted file if running it gives the same job again. Otherwise, as for a job that \
+was run with -var, it prints JSON for `nomad job run -json` and says why.
+
+The output contains the job's secrets, because the job would not run without them. The submitter's tokens are left out."
+)]
+pub struct SpecCommand {
+    /// JOB is a job's name, as in `web` or `shop/web`. PATH is a server's data directory, a copy of its log, a backup, or
+    /// a ledger that was written with --keep-specs. It defaults to the current directory.
+    #[arg(value_name = "JOB PATH")]
+    operands: Vec<PathBuf>,
+    /// Write every job that people submitted, and print the commands that run them on an empty cluster.
+    #[arg(long, requires = "output", conflicts_with = "version")]
+    all: bool,
+    /// Write the files of --all to this folder. No file in it is overwritten.
+    #[arg(short = 'o', long, value_name = "DIR", requires = "all")]
+    output: Option<PathBuf>,
+    /// Look only in this namespace.
+    #[arg(long, value_name = "NAME")]
+    namespace: Option<String>,
+    /// Print the job as it was at this moment, such as 15:30, 10m or 1609.
+    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
+    until: Option<LogMoment>,
+    /// Print the version of the job that has this number or tag.
+    #[arg(id = "version", long = "version", value_name = "N|TAG")]
+    number_or_tag: Option<String>,
+    #[arg(skip)]
+    version: Option<u64>,
+    /// Print the stored file even if running it would not give this job.
+    #[arg(long)]
+    hcl: bool,
+    /// Print JSON for `nomad job run -json`, even if the stored file would do.
+    #[arg(long, conflicts_with = "hcl")]
+    json: bool,
+    /// This is another way to write --hcl or --json.
+    #[arg(long, value_name = "FORMAT", conflicts_with_all = ["hcl", "json"])]
+    format: Option<SpecFormat>,
+    #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
+    replay: ReplayFlags,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum SpecFormat {
+    Hcl,
+    Json,
+}
+
+impl SpecCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        if let Some(folder) = self.output.as_ref().filter(|_| self.all) {
+            return self.write_all(folder, reporter);
+        }
+        self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
+        let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
+        if self.live.is_set {
+            if self.operands.is_empty() {
+                return Err(Error::Usage("spec: JOB is missing; write `raftscope spec --live JOB`".into()));
+            }
+            let ClusterPast { replay, name } = self.read_cluster(reporter)?;
+            return self.print_from(&name.unwrap_or_default(), tag, replay, reporter);
+        }
+        let ([name], path) = operands::split("spec", &crate::cli::ask::name_first(&self.operands), ["JOB"])?;
+        let range = Range { since: None, until: self.until };
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            if tag.is_some() {
+                let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
+                return Err(Error::Usage(text.into()));
+            }
+            return self.of_ledger(&name, &ledger, &range, reporter);
+        }
+        let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
+        let replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        self.print_from(&name, tag, replay, reporter)
+    }
+
+    /// Fails if a job is known only from the list of jobs, which would pass for a specification without groups.
+    fn read_cluster(&self, reporter: &Reporter) -> Result<ClusterPast, Error> {
+        let past =
+            self.replay.read_past(PastQuestion::Specification, &self.operands, self.namespace.as_deref(), reporter)?;
+        let state = past.replay.state();
+        let named = past
+            .name
+            .as_ref()
+            .map(|name| subject::find_job(name, self.namespace.as_deref(), Haystack::Log(&past.replay)))
+            .transpose()?;
+        let asked = named.map_or_else(|| Vec::from_iter(state.jobs().map(|job| job.key.clone())), |job| vec![job]);
+        if let Some(unread) = asked.iter().find(|job| state.versions(&fold(job)).is_empty()) {
+            let right =
+                state.coverage().and_then(|coverage| coverage.of(TableName::JobVersions).missing_right.as_ref());
+            let advice = right.map(|right| format!("; the token needs the right \"{right}\"")).unwrap_or_default();
+            return Err(Error::OutOfEvidence(format!("the specification of {unread} could not be read{advice}")));
+        }
+        Ok(past)
+    }
+
+    fn print_from(
+        &mut self,
+        name: &str,
+        tag: Option<String>,
+        mut replay: Replay,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        // The base and the entries up to it tell more about an earlier version, such as its number.
+        let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
+        replay.range.1 = replay.range.1.max(replay.base.index());
+        let key = subject::find_job(name, self.namespace.as_deref(), Haystack::Log(&replay))?;
+        let mut keeper = SpecKeeper::new(key.clone());
+        let unproven = UnprovenEntries::of(&key, &replay);
+        let mut tags = VersionTags::new(key.clone());
+        reporter.run(&mut replay, &mut [&mut keeper, &mut tags])?;
+        if let Some(tag) = tag {
+            self.version = Some(tags.version(&tag)?);
+        }
+        let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
+        let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
+        if found.is_none() {
+            crate::cli::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
+        }
+        let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
+        let exit = self.replay.judge_tables(replay, is_current, reporter);
+        let found = found.ok_or_else(|| self.not_found(&key))?;
+        self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
+        found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
+        let unproven = unproven.behind(&found);
+        if let Some(at) = unproven {
+            reporter.warn(format!(
+                "entry {at} is unproven: the cluster may not have committed this change of {key}; --committed-only \
+                 leaves it out"
+            ));
+        }
+        let is_unsure = unproven.is_some()
+            || found
+                .caveats
+                .iter()
+                .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
+        Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
+    }
+
+    fn of_ledger(&self, name: &str, ledger: &LedgerFile, range: &Range, reporter: &Reporter) -> Result<Exit, Error> {
+        if let Some(warning) = ledger.unrecorded_specs()? {
+            reporter.warn(warning);
+        }
+        let span =
+            ledger.event_span(&crate::cli::ledger::committed(ledger, *range, &self.replay, reporter)?, reporter)?;
+        let missing = |error| crate::cli::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
+        let key = ledger.find_job(name, self.namespace.as_deref()).map_err(missing)?;
+        let (_, mut until) = span.entries.unwrap_or_default();
+        let (spec, unproven) = loop {
+            let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
+            match ledger.unproven_spec(&key, &spec, until)? {
+                Some(at) if self.replay.committed_only => until = at.prev(),
+                unproven => break (spec, unproven),
+            }
+        };
+        // A ledger marks an unknown number with the highest one.
+        self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
+        let doubts = ledger.spec_doubts(&key, &span)?;
+        let exit = crate::cli::ledger::judge(&doubts.gaps, &self.replay, reporter);
+        if let Some(at) = unproven {
+            reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
+            return Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete });
+        }
+        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(exit) };
+        reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
+        Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete })
+    }
+
+    fn not_found(&self, key: &JobKey) -> Error {
+        let what = self.version.map_or("specification".to_owned(), |n| format!("version {n}"));
+        let when = self.until.map(|until| format!(" as of {until}")).unwrap_or_default();
+        Error::Usage(format!("there is no {what} of job {key} here{when}"))
+    }
+
+    fn print(&self, key: &JobKey, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<(), Error> {
+        let text = self.text(spec, version, reporter)?;
+        crate::cli::print(&text)?;
+        if holds_marker(&String::from_utf8_lossy(&text)) {
+            reporter.warn(
+                "the evidence was printed with hidden values, such as [Env#1]; replace them before you run the job",
+            );
+        }
+        if let Some((at, time)) = spec.purged {
+            let time = time.map(|time| format!("at {} ", TimeStyle::Full.of(time.time))).unwrap_or_default();
+            let last = if self.version.is_none() { "; this is its last specification" } else { "" };
+            reporter.note(format!("{key} was removed {time}by entry {at}{last}"));
+        }
+        if spec.has_secrets {
+            reporter
+                .note("arguments, environment variables and the like are shown as they are, with any secrets in them");
+        }
+        Ok(())
+    }
+
+    fn text(&self, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<Vec<u8>, Error> {
+        if self.json || self.format == Some(SpecFormat::Json) {
+            return Ok(json(spec, reporter));
+        }
+        let wants_file = self.hcl || self.format == Some(SpecFormat::Hcl);
+        let version = version.map_or("this version".to_owned(), |n| format!("version {n}"));
+        let doubt = spec.check_file().err().map(|flaw| match flaw {
+            FileFlaw::Missing if self.live.is_set => format!("the cluster gave no file for {version}"),
+            FileFlaw::Missing => format!("the log has no file for {version}"),
+            FileFlaw::Outdated => format!("{version} was changed after its file was submitted"),
+            flaw => format!("the file of {version} {flaw}"),
+        });
+        match (&spec.file, doubt) {
+            (Some(file), None) => {
+                if file.format != "hcl2" {
+                    reporter.note(format!("run it with `nomad job run -{}`", file.format));
+                }
+                if let Some(region) = spec.unstated_region() {
+                    reporter.note(format!("the file names no region; run it in {region}, or use --json"));
+                }
+                Ok(file.source.clone().into())
+            }
+            (Some(file), Some(doubt)) if wants_file => {
+                reporter.warn(doubt);
+                Ok(file.source.clone().into())
+            }
+            (None, Some(doubt)) if wants_file => Err(Error::Usage(format!("{doubt}; use --json instead"))),
+            (file, doubt) => {
+                let hint = if file.is_some() { "; --hcl prints it" } else { "" };
+                reporter.note(format!("{}{hint}; this is JSON for `nomad job run -json`", doubt.unwrap_or_default()));
+                Ok(json(spec, reporter))
+            }
+        }
+    }
+}
+
+fn json(spec: &JobSpec, reporter: &Reporter) -> Vec<u8> {
+    if spec.was_child {
+        reporter.note("it was a child; submitted again, it becomes a job of its own");
+    }
+    let mut text = Vec::new();
+    json_text::indent(&spec.json, &mut text, 0);
+    text.push(b'\n');
+    text
+}
+
+fn report_caveat(key: &JobKey, caveat: SpecCaveat, reporter: &Reporter) {
+    match caveat {
+        SpecCaveat::RemovedByRestore(at) => {
+            reporter.note(format!("{key} was removed by the snapshot restore at index {at}"))
+        }
+        SpecCaveat::GoneBy(at) => reporter.note(format!("{key} no longer existed after index {at}")),
+        SpecCaveat::FromPlan(at) => reporter
+            .note(format!("{key} was registered before the log begins; this is the copy in the plan at entry {at}")),
+        SpecCaveat::BeforeGap(at) => {
+            reporter.warn(format!("{key} may have changed since: the log has a gap or a restore at index {at}"))
+        }
+        SpecCaveat::PreservedUnknown => reporter
+            .warn("counts or resources may be wrong: they were preserved from a version that is not in the evidence"),
+    }
+}

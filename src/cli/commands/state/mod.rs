@@ -1,0 +1,197 @@
+//! The `state` command prints the whole server state right after an entry.
+//!
+//! In `state/`, `choice.rs` selects the rows. `columns.rs` prints them as tables or CSV, and `json.rs` prints them as
+//! JSON. `claims.rs` lists the claims on volumes.
+
+mod choice;
+mod claims;
+mod columns;
+mod json;
+
+use std::path::Path;
+
+use clap::Args;
+use raftscope::error::Error;
+use raftscope::evidence::coverage::CoverageRow;
+use raftscope::fsm::state::State;
+use raftscope::fsm::table::{Printed, TableName};
+use raftscope::jq::{Program, Reach};
+use raftscope::questions::diff::TableRows;
+use raftscope::render::Format;
+use raftscope::replay::Purpose;
+use raftscope::rows::TablePrinter;
+
+pub use choice::RowChoice;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query};
+use crate::cli::job_operand::JobOperands;
+use crate::cli::legacy::db::LedgerFlag;
+use crate::cli::live::{LiveFlag, LiveNeed};
+use crate::cli::partial;
+use crate::cli::terminal::Reporter;
+
+const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
+                        directory, a copy of its log, a backup, a printed state or a debug bundle; \
+                        it defaults to the current directory";
+
+/// Print the whole state of the server at one moment.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope state [OPTIONS] [JOB] [PATH]",
+    mut_arg("operands", |operands| operands.help(OPERANDS)),
+    before_help = "Examples:
+  # Print the state after entry 1608.
+  raftscope state --last-index 1608 server/raft
+  # Print two tables for the job web and its children.
+  raftscope state --tables Jobs,JobSummaries --format table web server/raft
+  # Print the summaries that have a negative count.
+  raftscope state --jq '.JobSummaries[] | select(.Children.Running < 0)' server/raft"
+)]
+pub struct StateCommand {
+    #[command(flatten)]
+    operands: JobOperands,
+    /// Print only these tables, as in Jobs,JobSummaries. Some tables, such as Variables, are printed only if you name
+    /// them here, but --jq sees them all.
+    #[arg(long, value_name = "TABLES", value_delimiter = ',')]
+    tables: Vec<TableName>,
+    /// Print the claims on CSI volumes and dynamic host volumes instead, each with its allocation, node and state.
+    #[arg(long, conflicts_with = "tables")]
+    claims: bool,
+    #[command(flatten)]
+    db: LedgerFlag,
+    #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The tables of `--tables` in order, or all tables if it names none.
+pub fn tables(asked: &[TableName]) -> Vec<TableName> {
+    TableName::ALL.iter().copied().filter(|table| asked.is_empty() || asked.contains(table)).collect()
+}
+
+/// Returns the coverage of each of these tables that is not whole, so that the output does not pass for a whole state.
+fn limited_tables(tables: &[TableName], state: &State) -> Vec<CoverageRow> {
+    let Some(coverage) = state.coverage() else { return Vec::new() };
+    tables.iter().filter(|table| !coverage.of(**table).is_whole()).map(|table| coverage.row(*table)).collect()
+}
+
+impl StateCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.output.style.width.is_none() {
+            self.output.by_default(Format::Json);
+        }
+        let mut tables = tables(&self.tables);
+        if self.tables.is_empty() {
+            tables.retain(|table| table.printed() != Printed::OnRequest || self.jq_can_reach(*table));
+        }
+        if self.output.style.format == Format::Table {
+            columns::sort_for_people(&mut tables);
+        }
+        if self.output.style.format == Format::Csv && tables.len() != 1 && !self.claims {
+            return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
+        }
+        let path = if self.live.is_set {
+            let need = LiveNeed::Tables(self.tables_to_read(&tables));
+            self.query.read_cluster("state", &self.operands.operands, None, need, reporter)?
+        } else {
+            self.query.rows.take_job("state", &self.operands.operands)?
+        };
+        self.query.replay.takes_stubs = true;
+        if self.claims {
+            return self.print_claims(&path, reporter);
+        }
+        let Some(mut replay) = self.db.open(&self.query, &path, Purpose::State, reporter)? else {
+            self.print_empty(&tables)?;
+            return Ok(Exit::Success);
+        };
+        reporter.run(&mut replay, &mut [])?;
+        let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
+        let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
+        let wanted = choice.first(self.query.rows.limit.unwrap_or(usize::MAX), &tables)?;
+        let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
+        match self.output.style.format {
+            Format::Table => {
+                // Somebody who names the tables for a pipe gets only those.
+                if self.tables.is_empty() || self.output.style.width.is_some() {
+                    columns::print_moment(&self.output, &replay)?;
+                }
+                columns::print_tables(&self.output, &wanted, printer)?;
+            }
+            Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,
+            Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
+            _ => json::print(&self.output, &wanted, &limited_tables(&tables, replay.state()), printer)?,
+        }
+        if self.output.style.format == Format::Table {
+            let claims = claims::of_rows(&wanted, &replay)?;
+            if !claims.is_empty() {
+                self.output.ready_text(&format!("\nClaims of these volumes ({})\n\n", claims.len()))?;
+                self.output.rows(claims::FIELDS).write_all(&claims)?;
+            }
+        }
+        // The program ends sooner than it could free the rows.
+        std::mem::forget(wanted);
+        Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
+    }
+
+    /// Returns the tables that a cluster must be asked for, if these are to be printed.
+    fn tables_to_read(&self, printed: &[TableName]) -> Vec<TableName> {
+        if self.claims || !self.query.rows.filter.is_empty() {
+            return TableName::ALL.to_vec();
+        }
+        printed.iter().copied().filter(|table| self.output.style.jq.is_none() || self.jq_can_reach(*table)).collect()
+    }
+
+    /// Removes the tables that the evidence lacks, so that none is printed as empty. It returns false if rows that the
+    /// user has asked for are missing.
+    fn keep_known(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> Result<bool, Error> {
+        let Some(coverage) = state.coverage() else { return Ok(true) };
+        let is_in_jq = |table: &TableName| self.output.style.jq.as_ref().is_some_and(|jq| jq.mentions(table.name()));
+        if !self.query.replay.allow_incomplete {
+            partial::require_tables(state, &Vec::from_iter(tables.iter().copied().filter(is_in_jq)), "--jq")?;
+        }
+        let named = Vec::from_iter(tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)));
+        let scope = self.query.rows.filter.scope();
+        // A token that may not read the jobs gets hardly any state.
+        let denied = [TableName::Jobs, TableName::Allocs].into_iter().filter(|table| {
+            named.is_empty() && coverage.of(*table).is_missing() && coverage.of(*table).missing_right.is_some()
+        });
+        let needed = Vec::from_iter(named.iter().copied().chain(denied));
+        let has_tables =
+            partial::check_tables(state, if named.is_empty() { tables } else { &named }, &needed, scope, reporter);
+        tables.retain(|table| !coverage.of(*table).is_missing());
+        Ok(has_tables)
+    }
+
+    /// `--filter` and `--since` choose the volumes.
+    fn print_claims(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some(mut replay) = self.db.open(&self.query, path, Purpose::State, reporter)? else {
+            return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
+        };
+        reporter.run(&mut replay, &mut [])?;
+        let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
+        let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
+        self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.query.rows.limit.unwrap_or(usize::MAX)))?;
+        let scope = self.query.rows.filter.scope();
+        let has_tables = partial::check_tables(replay.state(), &claims::TABLES, &claims::TABLES, scope, reporter);
+        Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
+    }
+
+    fn jq_can_reach(&self, table: TableName) -> bool {
+        let style = &self.output.style;
+        let sees_all = |jq: &Program| style.format == Format::Ndjson || jq.reach == Reach::Everything;
+        style.jq.as_ref().is_some_and(|jq| sees_all(jq) || jq.mentions(table.name()))
+    }
+
+    /// Without a log, the state has no rows.
+    fn print_empty(&self, tables: &[TableName]) -> Result<(), Error> {
+        let tables: Vec<TableRows> = tables.iter().map(|table| (*table, Vec::new())).collect();
+        match self.output.style.format {
+            Format::Table | Format::Csv | Format::Ndjson => Ok(()),
+            _ => json::print_document(&self.output, &tables, &[], &mut |_, _| Ok(())),
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! `timeline`: every index at which a job's status or summary changed.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use raftscope::audit::words::job_name;
+use raftscope::entry::message_type::short;
+use raftscope::error::Error;
+use raftscope::filter::{EntryType, Facts, JobFact, carried};
+use raftscope::fsm::row::{Children, GroupSummary};
+use raftscope::fsm::state::State;
+use raftscope::questions::timeline::{JobView, TimelineRow, all_jobs, changed_jobs, differing_jobs};
+use raftscope::render::{Cell, Field, Tone};
+use raftscope::replay::clock::{EntryRef, EntryTime};
+use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
+use raftscope::types::{Index, JobKey, Term};
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query, Selection};
+use crate::cli::job_operand::JobOperands;
+use crate::cli::legacy::db::LedgerFlag;
+use crate::cli::terminal::Reporter;
+
+static FIELDS: &[Field<TimelineRow>] = &[
+    Field::text("Time", "").shown(|row| Cell::time(row.time.map(|at| at.time))),
+    Field::number("Index", "index"),
+    Field::number("Term", "term").spare(),
+    Field::hidden("time"),
+    Field::text("Entry", "entry").spare().shown(|row| short(&row.entry).into()),
+    Field::hidden("namespace"),
+    Field::text("Job", "job").shown(|row| job_name(&row.job).into()),
+    Field::text("Status", "status").shown(|row| match &row.view {
+        Some(view) => view.status.as_str().into(),
+        None => Cell::toned("(gone)", Tone::Dim),
+    }),
+    Field::hidden("children"),
+    Field::number("Pending", "").shown(|row| count(row, |children| children.pending)),
+    Field::number("Running", "").shown(|row| count(row, |children| children.running)),
+    Field::number("Dead", "").shown(|row| count(row, |children| children.dead)),
+    Field::text("Groups", "groups").shown(|row| row.view.as_ref().map(groups).unwrap_or_default().into()),
+    Field::hidden("deleted"),
+];
+
+fn count(row: &TimelineRow, counter: fn(Children) -> i64) -> Cell {
+    match row.view.as_ref().and_then(|view| view.children).map(counter) {
+        Some(n) if n < 0 => Cell::toned(n, Tone::Bad),
+        Some(n) => n.into(),
+        None => Cell::default(),
+    }
+}
+
+/// List each entry that changed a job's status or summary.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope timeline [OPTIONS] [JOB] [PATH]",
+    before_help = "Examples:
+  # List the changes of the job web and its children.
+  raftscope timeline web server/raft
+  # List 20 changes of its children, beginning at entry 1600.
+  raftscope timeline --filter parent=web --since 1600 --limit 20 server/raft
+  # Print every change as JSON, under the rules of Nomad 1.0.4.
+  raftscope timeline --format ndjson --rules 1.0.4 server/raft"
+)]
+pub struct TimelineCommand {
+    #[command(flatten)]
+    operands: JobOperands,
+    #[command(flatten)]
+    db: LedgerFlag,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl TimelineCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.query.rows.take_job("timeline", &self.operands.operands)?;
+        let out = self.output.rows(FIELDS);
+        let Some(mut replay) = self.db.open(&self.query, &path, Purpose::History, reporter)? else {
+            out.write_all([])?;
+            return Ok(Exit::Success);
+        };
+        let mut found = FoundRows {
+            rows: Vec::new(),
+            wanted: &self.query.rows,
+            from: replay.range.0,
+            with_base: replay.since().is_none(),
+            last: replay.last(),
+        };
+        reporter.run(&mut replay, &mut [&mut found])?;
+        out.write_all(&found.rows)?;
+        Ok(self.query.replay.judge(replay, reporter))
+    }
+}
+
+struct FoundRows<'p> {
+    rows: Vec<TimelineRow>,
+    wanted: &'p Selection,
+    from: Index,
+    with_base: bool,
+    last: Index,
+}
+
+impl FoundRows<'_> {
+    /// Adds a row if the filter lets it through. `facts` are those of the entry, without jobs.
+    fn add(&mut self, row: TimelineRow, parent: Option<&str>, facts: &Facts<'_>) {
+        if self.is_done() {
+            return;
+        }
+        let filter = &self.wanted.filter;
+        if !filter.is_empty() {
+            let job = JobFact {
+                parent: Some(parent.unwrap_or_default().into()),
+                status: row.view.as_ref().map(|v| v.status.as_str().into()),
+                ..JobFact::of(&row.job)
+            };
+            if !filter.matches(&Facts { jobs: vec![job], ..facts.clone() }, self.last) {
+                return;
+            }
+        }
+        self.rows.push(row);
+    }
+
+    /// Rows of a snapshot; a job's parent is looked up in the first of the states that has the job.
+    fn snapshot(&mut self, jobs: BTreeMap<JobKey, Option<JobView>>, states: &[&State], index: Index, term: Term) {
+        let facts = Facts::of(index, term, EntryType::Snapshot);
+        for job in jobs {
+            let parent = states.iter().find_map(|s| s.job(&job.0)).map(|j| j.parent_id.to_string());
+            let row = TimelineRow { entry: "snapshot".into(), ..TimelineRow::new(index, term, job) };
+            self.add(row, parent.as_deref(), &facts);
+        }
+    }
+}
+
+impl Subscriber for FoundRows<'_> {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        if self.with_base && index > Index(0) {
+            self.snapshot(all_jobs(state), &[state], index, term);
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        if rebased.index >= self.from {
+            let jobs = differing_jobs(rebased.before, rebased.state);
+            self.snapshot(jobs, &[rebased.state, rebased.before], rebased.index, rebased.term);
+        }
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        let record = entry.record;
+        let kind = carried::entry_type(record);
+        let (filter, last) = (&self.wanted.filter, self.last);
+        if record.index < self.from || !filter.may_match(record.index, record.term, kind, last) {
+            return;
+        }
+        let changed = changed_jobs(&entry);
+        if changed.is_empty() {
+            return;
+        }
+        let mut facts = Facts::of(record.index, record.term, kind);
+        if filter.needs_body() {
+            facts = Facts { jobs: Vec::new(), ..carried::facts(record).0 };
+        }
+        let (name, time) = (EntryRef::of(record, &self.wanted.types).entry.to_string(), EntryTime::of(&entry));
+        for job in changed {
+            let parent = parent(&job.0, &entry);
+            let row = TimelineRow { time, entry: name.clone(), ..TimelineRow::new(record.index, record.term, job) };
+            self.add(row, parent.as_deref(), &facts);
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.wanted.limit.is_some_and(|limit| self.rows.len() >= limit)
+    }
+}
+
+/// Returns the ParentID of a job, also if the entry deleted the job.
+fn parent(key: &JobKey, entry: &Replayed<'_>) -> Option<String> {
+    let deleted = || entry.net.jobs.iter().find(|row| row.key == key).and_then(|row| row.before);
+    entry.state.job(key).or_else(deleted).map(|job| job.parent_id.to_string())
+}
+
+/// `web: running 2, complete 1; db: -`: the numbers that are not zero.
+pub fn groups(view: &JobView) -> String {
+    let Some(groups) = &view.groups else { return "no summary".into() };
+    let texts = groups.iter().map(|(name, group)| format!("{name}: {}", numbers(group)));
+    texts.collect::<Vec<_>>().join("; ")
+}
+
+fn numbers(group: &GroupSummary) -> String {
+    let all = [
+        ("queued", group.queued),
+        ("starting", Some(group.starting)),
+        ("running", Some(group.running)),
+        ("unknown", Some(group.unknown)),
+        ("complete", Some(group.complete)),
+        ("failed", Some(group.failed)),
+        ("lost", Some(group.lost)),
+    ];
+    let shown = all.into_iter().filter_map(|(name, n)| match n {
+        Some(0) => None,
+        Some(n) => Some(format!("{name} {n}")),
+        None => Some(format!("{name} ?")),
+    });
+    let text = shown.collect::<Vec<_>>().join(" ");
+    if text.is_empty() { "-".into() } else { text }
+}

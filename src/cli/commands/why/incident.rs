@@ -1,0 +1,70 @@
+//! `why` with the ID of a page, an incident or a problem. It prints what `doctor` says of them, with their causes.
+
+use std::path::Path;
+
+use raftscope::audit::report::{AuditPlan, FailOn};
+use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
+use raftscope::doctor::IdPrefix;
+use raftscope::error::Error;
+use raftscope::filter::Filter;
+use raftscope::ledger::{LedgerFile, LedgerSpan};
+use raftscope::replay::range::LogMoment;
+use raftscope::replay::{Replay, Subscriber};
+
+use super::{SHORT_ID, WhyCommand};
+use crate::cli::commands::doctor::ProblemListing;
+use crate::cli::terminal::Reporter;
+
+/// A small number is an entry, even if the evidence lacks that entry.
+fn as_id(what: &str) -> Option<IdPrefix> {
+    IdPrefix::parse(what).filter(|_| what.len() >= SHORT_ID || what.parse::<LogMoment>().is_err())
+}
+
+impl WhyCommand {
+    /// Returns false, with the replay at its base, if nothing has the ID.
+    pub(super) fn incident_in_log(
+        &self,
+        what: &str,
+        replay: &mut Replay,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<bool, Error> {
+        let Some(id) = as_id(what) else { return Ok(false) };
+        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.types.0 };
+        let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
+        let is_known = self.incident(&id, DiagnosisSource::Log { replay, plan, prove: false, run }, path, reporter)?;
+        if !is_known {
+            replay.rewind()?;
+        }
+        Ok(is_known)
+    }
+
+    /// Returns false if nothing has the ID.
+    pub(super) fn incident_in_ledger(
+        &self,
+        what: &str,
+        ledger: &LedgerFile,
+        span: &LedgerSpan,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<bool, Error> {
+        let Some(id) = as_id(what) else { return Ok(false) };
+        self.incident(&id, DiagnosisSource::Ledger { ledger, span, has_ended_too: false }, path, reporter)
+    }
+
+    fn incident(
+        &self,
+        id: &IdPrefix,
+        source: DiagnosisSource<'_>,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<bool, Error> {
+        let problems = DiagnosisQuestion::about_problems(&self.filter, path);
+        let diagnosis = diagnose(source, &DiagnosisQuestion { id: Some(id), ..problems }, reporter)?;
+        if diagnosis.unmatched_id == Some(UnmatchedId::Unknown) {
+            return Ok(false);
+        }
+        ProblemListing { all: true, limit: None }.print(diagnosis, &self.output, reporter)?;
+        Ok(true)
+    }
+}

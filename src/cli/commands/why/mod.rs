@@ -1,0 +1,325 @@
+//! The `why` command explains one entry, or why an allocation or evaluation was created and why it ended.
+//!
+//! `why/ledger.rs` answers from a ledger, `why/incident.rs` looks up the ID on a page, and
+//! `why/panic.rs` explains a pasted Go panic.
+
+mod incident;
+mod ledger;
+mod panic;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use raftscope::error::Error;
+use raftscope::filter::Filter;
+use raftscope::fsm::id::Id;
+use raftscope::history::chain::ChainTracer;
+use raftscope::history::focus::JobFocus;
+use raftscope::history::panic::PanicClue;
+use raftscope::history::subject::{self, Haystack, Subject};
+use raftscope::history::why::{EntryProbe, Explanation};
+use raftscope::history::{ActHistory, Event, Scope, Wanted};
+use raftscope::ledger::LedgerFile;
+use raftscope::render::Format;
+use raftscope::replay::Replay;
+use raftscope::replay::range::{LogMoment, Range};
+use raftscope::rows::LogBodies;
+use raftscope::shell;
+use raftscope::types::{Index, JobKey};
+
+use super::history::EventLines;
+use crate::cli::ask::{ActFilterFlag, AskFlags};
+use crate::cli::changes;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, ReplayFlags, TypeNames};
+use crate::cli::legacy::keys::WhyDocument;
+use crate::cli::live::LiveFlag;
+use crate::cli::live_past::{ClusterPast, PastQuestion};
+use crate::cli::partial;
+use crate::cli::terminal::Reporter;
+
+/// The length to which Nomad shortens an ID.
+const SHORT_ID: usize = 8;
+
+const WHAT: &str = "WHAT is an entry, a job, a node, the ID of an allocation, evaluation or incident, an error as the \
+                    server logs it, or a Go panic. PATH is a log or a ledger; it defaults to the current directory";
+
+/// Explain an entry, an allocation, an error or a panic.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope why [OPTIONS] WHAT [PATH]",
+    mut_arg("operands", |operands| operands.value_name("WHAT PATH").help(WHAT)),
+    before_help = "Examples:
+  # Show what an entry did, and who sent it.
+  raftscope why 1609 server/raft
+  # Trace an allocation from start to end.
+  raftscope why 34b015a4 server/raft
+  # Trace the allocation that best explains the job web, on a running cluster.
+  raftscope why --live web
+  # List the requests that ended with this error.
+  raftscope why 'max claims reached' server/raft"
+)]
+pub struct WhyCommand {
+    #[command(flatten)]
+    ask: AskFlags,
+    #[command(flatten)]
+    filter_flag: ActFilterFlag,
+    #[arg(skip)]
+    filter: Filter,
+    #[command(flatten)]
+    types: TypeNames,
+    #[command(flatten)]
+    live: LiveFlag,
+    #[command(flatten)]
+    replay: ReplayFlags,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl WhyCommand {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.filter = self.filter_flag.parse(&self.types.0)?;
+        self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
+        if self.live.is_set {
+            let AskFlags { operands, namespace, .. } = &self.ask;
+            if operands.is_empty() {
+                let advice = "give a job or an ID, or run `raftscope doctor --live` for the whole cluster";
+                return Err(Error::Usage(format!("why: WHAT is missing; {advice}")));
+            }
+            let ClusterPast { replay, name } =
+                self.replay.read_past(PastQuestion::ObjectHistory, operands, namespace.as_deref(), reporter)?;
+            return self.of_replay(&name.unwrap_or_default(), replay, Path::new("--live"), reporter);
+        }
+        let (what, path) = self.what_and_path()?;
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            crate::cli::ask::learn_nodes(&self.filter, &ledger)?;
+            return match &PanicClue::read(&what) {
+                Some(clue) => self.panic_in_ledger(clue, &ledger, reporter),
+                None => self.of_ledger(&what, &ledger, &path, reporter),
+            };
+        }
+        let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
+        let replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
+        self.of_replay(&what, replay, &path, reporter)
+    }
+
+    fn of_replay(&self, what: &str, mut replay: Replay, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        self.filter.check(&replay.evidence)?;
+        let panic = PanicClue::read(what);
+        if let Some(evidence) = partial::name_without_log(&replay.evidence)
+            && (panic.is_some() || PanicClue::is_about_missing_entry(what))
+        {
+            reporter.warn(format!("{evidence} has no log entries; use the log of the server that panicked"));
+            return Ok(Exit::Findings);
+        }
+        if PanicClue::is_about_missing_entry(what) {
+            return self.missing_entries(&replay, reporter);
+        }
+        if let Some(clue) = &panic {
+            return self.panic_in_log(clue, replay, reporter);
+        }
+        let question = Question::of(what, self.ask.namespace.as_deref(), &replay, reporter);
+        let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
+        if is_unknown && self.incident_in_log(what, &mut replay, path, reporter)? {
+            return Ok(self.replay.judge(replay, reporter));
+        }
+        match question? {
+            Question::Entry(at) if replay.evidence.restored_at(at) => {
+                // A restore can change thousands of allocations and evaluations. Their own histories show that.
+                let is_listed = move |event: &Event| event.index == at && event.scope < Scope::Object;
+                let wanted = Wanted { only: Some(Box::new(is_listed)), ..Wanted::default() };
+                self.print(wanted, None, &mut replay, reporter)?;
+            }
+            Question::Entry(_) if !self.filter.is_empty() => {
+                return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
+            }
+            Question::Entry(at) => self.explain(at, &mut replay, reporter)?,
+            Question::Subject(subject) => {
+                self.trace(subject.clone(), &mut replay, reporter)?;
+                if self.live.is_set {
+                    return Ok(self.replay.judge_past(replay, Some(&subject), reporter));
+                }
+            }
+            Question::Error { not_a_name } => {
+                if !self.refusals(what, &mut replay, reporter)? {
+                    not_a_name.map_or(Ok(()), Err)?;
+                    reporter.warn(no_such_error(&replay));
+                    return Ok(Exit::Findings);
+                }
+            }
+        }
+        Ok(self.replay.judge(replay, reporter))
+    }
+
+    fn what_and_path(&self) -> Result<(String, PathBuf), Error> {
+        // A pasted text can begin like a path, as in `...0x87, 0xa9`.
+        if let [what, path] = &self.ask.operands[..]
+            && let Some(text) = what.to_str().filter(|text| text.contains(char::is_whitespace) && !what.exists())
+        {
+            return Ok((text.to_owned(), path.clone()));
+        }
+        match (self.ask.name_and_path("why")?, &self.ask.operands[..]) {
+            ((Some(name), path), _) => Ok((name.text, path)),
+            (_, [what, path]) => Ok((what.to_string_lossy().into_owned(), path.clone())),
+            (_, [what]) if !what.exists() && !what.has_root() => Ok((what.to_string_lossy().into_owned(), ".".into())),
+            _ => Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into())),
+        }
+    }
+
+    fn trace(&self, mut subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+        let (mut wanted, mut traced) = (Wanted::default(), None);
+        if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
+            let mut tracer = ChainTracer::default();
+            reporter.run(replay, &mut [&mut tracer])?;
+            traced = match &subject {
+                Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
+                Subject::Job(job) => self.focus_of(job, replay, reporter),
+                _ => None,
+            };
+            replay.rewind()?;
+            // What happened to an object before the log is read from the snapshot only if it is the subject.
+            match &traced {
+                Some(id) if replay.state().alloc(id).is_some() => subject = Subject::Alloc(id.clone()),
+                Some(id) if replay.state().eval(id).is_some() => subject = Subject::Eval(id.clone()),
+                _ => {}
+            }
+            if let Some(chain) = traced.as_ref().map(|id| tracer.chain(id)) {
+                wanted.only = Some(Box::new(move |event| chain.takes(event)));
+            }
+        }
+        self.print(Wanted { subject: Some(subject), ..wanted }, traced.as_ref(), replay, reporter)?;
+        let alloc = traced.and_then(|id| replay.state().alloc(&id));
+        match alloc.filter(|alloc| alloc.is_server_terminal() && alloc.client_status == "running") {
+            Some(alloc) => self.say_still_runs(&alloc.id, reporter),
+            None => Ok(()),
+        }
+    }
+
+    fn focus_of(&self, job: &JobKey, replay: &Replay, reporter: &Reporter) -> Option<Id> {
+        let JobFocus { id, role } = JobFocus::of(job, replay.state(), &LogBodies::of(&replay.evidence))?;
+        let command = if self.live.is_set { "raftscope history --live" } else { "raftscope history" };
+        reporter.note(format!("this is {role}; `{command} {}` shows the whole job", shell::quote(&job.to_string())));
+        Some(id)
+    }
+
+    fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), Error> {
+        let text =
+            format!("{:.8} was told to stop, but still runs, according to its client's last report", alloc.to_string());
+        if self.output.style.format == Format::Table {
+            return self.output.text(&format!("\nAllocation {text}.\n"));
+        }
+        reporter.note(format!("allocation {text}"));
+        Ok(())
+    }
+
+    /// `--namespace`, `--by` and `--filter` choose among the lines of an answer.
+    fn lines(&self, wanted: Wanted) -> EventLines<'_> {
+        let spans_namespaces = wanted.subject.is_none();
+        let mut lines = EventLines::new(wanted, &self.output);
+        lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        lines.filter = self.filter.clone();
+        lines
+    }
+
+    fn print(
+        &self,
+        wanted: Wanted,
+        traced: Option<&Id>,
+        replay: &mut Replay,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let history = ActHistory::answering(&wanted, replay, &bodies);
+        let mut lines = self.lines(wanted);
+        lines.traced = traced.map(Id::to_string);
+        if !lines.of_replay(history, replay, reporter)? {
+            reporter.note(match partial::name_without_log(&evidence) {
+                Some(evidence) => format!("{evidence} shows no event of it"),
+                None => "the log mentions it, but no entry changed it".to_owned(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Prints the requests that ended with an error; false if there are none.
+    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let history = ActHistory::of_error(error, replay, &bodies);
+        let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
+        self.lines(wanted).of_replay(history, replay, reporter)
+    }
+
+    fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut probe = EntryProbe::in_log(at, replay, &bodies);
+        reporter.run_to(replay, at, &mut [&mut probe])?;
+        let Some(entry) = &probe.entry else {
+            let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
+            return Err(Error::OutOfEvidence(format!("the replay does not come to entry {at}{why}")));
+        };
+        let mut redactor = self.output.redactor_for(&[replay]);
+        let mut explanation = Explanation::new(entry, &bodies, &self.types.0, &mut redactor, &replay.altered)?;
+        let style = &self.output.style;
+        if style.format == Format::Json {
+            return self.output.document(&WhyDocument::new(explanation, &*evidence.log, at)?);
+        }
+        if style.format == Format::Table {
+            explanation.changes.retain(|line| !line.is_index_only());
+            self.output.text(&(explanation.lines().join("\n") + "\n\n"))?;
+            if explanation.changes.is_empty() {
+                return Ok(());
+            }
+        }
+        self.output.rows(changes::FIELDS).write_all(&explanation.changes)
+    }
+}
+
+/// What WHAT means in one log.
+enum Question {
+    Entry(Index),
+    Subject(Subject),
+    /// With the reason why a single word names nothing.
+    Error {
+        not_a_name: Option<Error>,
+    },
+}
+
+impl Question {
+    fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, Error> {
+        let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
+        let Ok(moment) = what.parse::<LogMoment>() else {
+            // Several words are no name.
+            return Ok(match what.contains(' ') {
+                true => Question::Error { not_a_name: None },
+                false => subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) }),
+            });
+        };
+        let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
+        let entry = match partial::name_without_log(&replay.evidence) {
+            Some(evidence) if replay.evidence.coverage().is_some() => {
+                let text = format!("{evidence} has no log entries; to explain one, give a server's log");
+                let is_misuse = entry.is_err_and(|error| Exit::from(&error) == Exit::Failure);
+                Err(if is_misuse { Error::Usage(text) } else { Error::OutOfEvidence(text) })
+            }
+            _ => entry.map(Question::Entry),
+        };
+        // One short ID in forty has only digits.
+        let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
+        if can_be_id { subject().or(entry) } else { entry }
+    }
+}
+
+fn no_such_error(replay: &Replay) -> String {
+    if let Some(evidence) = partial::name_without_log(&replay.evidence) {
+        return format!("{evidence} does not show which requests were refused; give a server's log");
+    }
+    match replay.base.index() {
+        base if replay.range.0 < base => {
+            format!("no request after entry {base} ended with such an error; how earlier ones ended is unknown")
+        }
+        _ => "no request in this log ended with such an error".to_owned(),
+    }
+}
