@@ -17,7 +17,7 @@ use raftscope::replay::{self, Purpose};
 
 use super::flags::{Query, Selection, one_path};
 use super::live::{GateOptions, LiveFlag, LiveNeed};
-use super::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
 pub struct AskFlags {

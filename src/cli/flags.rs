@@ -36,15 +36,15 @@ use unicode_width::UnicodeWidthStr;
 use super::ask::{AskedId, AskedName};
 use super::backup::BackupFlag;
 use super::commitment;
-use super::exit::Exit;
-use super::json_out::JsonOut;
 use super::legacy::{self, append::AppendFlag, range::FromIndexFlag};
 use super::live::LiveAnswer;
-use super::pager::{self, Out};
 use super::partial;
-use super::progress::ProgressWhen;
 use super::salvage;
-use super::terminal::{self, Reporter};
+use crate::cli::output::exit::Exit;
+use crate::cli::output::json_out::JsonOut;
+use crate::cli::output::pager::{self, Out};
+use crate::cli::output::progress::ProgressWhen;
+use crate::cli::output::terminal::{self, Reporter};
 
 /// Lets commands flatten `$group`: clap parses `$flags`, of which `$group::from_flags` makes one value or says what is wrong.
 macro_rules! group {

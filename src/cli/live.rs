@@ -22,7 +22,7 @@ use raftscope::shell::quote;
 
 use super::ask::{self, AskedName};
 use super::flags::Query;
-use super::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 /// It stands where a path would in suggested commands.
 pub const OPTION: &str = "--live";

@@ -20,32 +20,28 @@ use raftscope::replay;
 
 mod ask;
 mod backup;
-mod changes;
 mod commands;
 mod commitment;
-mod exit;
 mod flags;
 mod guess;
 mod help;
 mod job_operand;
-mod json_out;
 mod ledger;
 mod legacy;
 mod live;
 mod live_past;
 mod operands;
-mod pager;
+mod output;
 mod partial;
 mod pipe;
-mod progress;
 mod retry;
 mod salvage;
-mod terminal;
 mod usage;
 mod zone;
 
-pub use exit::Exit;
-use terminal::Reporter;
+pub use output::exit::Exit;
+use output::terminal::Reporter;
+use output::{json_out, pager};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -9,7 +9,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::types::Index;
 
 use super::flags::one_path;
-use super::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 /// Takes the operands that `names` tells apart from the path behind them.
 pub fn split<const N: usize>(

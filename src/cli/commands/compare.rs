@@ -12,9 +12,9 @@ use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 
 use crate::cli::commitment;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, all_different};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// The maximum number of differences that the text output describes.
 const SHOWN: usize = 20;

@@ -4,8 +4,8 @@ use clap::{Args, CommandFactory};
 use clap_complete::Shell;
 use raftscope::error::Error;
 
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// Print the completion script of a shell.
 #[derive(Args, Debug)]

@@ -12,11 +12,11 @@ use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
 use crate::cli::ledger::judge;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// Write a ledger's tables as Parquet, for tools such as DuckDB or Spark.
 #[derive(Args, Debug)]

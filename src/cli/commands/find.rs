@@ -22,11 +22,11 @@ use raftscope::rows::LogBodies;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query, Selection};
 use crate::cli::operands;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::{self, Reporter};
 use crate::cli::partial;
-use crate::cli::terminal::{self, Reporter};
 
 /// An entry after which the expression is true.
 #[derive(Serialize)]

@@ -4,9 +4,9 @@ use clap::{Args, CommandFactory};
 use raftscope::error::Error;
 use raftscope::types::suggest;
 
-use crate::cli::exit::Exit;
 use crate::cli::help;
-use crate::cli::terminal::{self, Reporter};
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::{self, Reporter};
 
 /// Print the manual page, of raftscope or of one command.
 #[derive(Args, Debug)]

@@ -13,10 +13,10 @@ use raftscope::restarts::threshold::Amount;
 use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;
 use crate::cli::backup::BackupFlag;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{LineOutput, Query, RangeFlags, ReplayFlags, Selection, TypeNames};
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use crate::cli::pipe;
-use crate::cli::terminal::Reporter;
 
 const USAGE: &str = "write `raftscope record LEDGER PATH`";
 

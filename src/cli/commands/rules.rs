@@ -7,9 +7,9 @@ use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Version;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::Output;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 const SWITCH: Field<RuleRow> = Field::text("Switch", "switch");
 const SINCE: Field<RuleRow> = Field::text("Since", "since").shown(|row| row.since.join(", ").into());

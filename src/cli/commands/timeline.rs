@@ -15,11 +15,11 @@ use raftscope::replay::clock::{EntryRef, EntryTime};
 use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query, Selection};
 use crate::cli::job_operand::JobOperands;
 use crate::cli::legacy::db::LedgerFlag;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 static FIELDS: &[Field<TimelineRow>] = &[
     Field::text("Time", "").shown(|row| Cell::time(row.time.map(|at| at.time))),

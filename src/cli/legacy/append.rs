@@ -16,7 +16,7 @@ use raftscope::types::{Index, IndexSpan, Position, Term};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 const IGNORE_FLAG: u8 = 0x80;
 const BATCH_DEREGISTER: u8 = 26;

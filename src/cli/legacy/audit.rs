@@ -8,9 +8,9 @@ use raftscope::error::Error;
 
 use super::baseline::{self, Baseline};
 use crate::cli::commands::audit::AuditCommand;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, PathArg, Query};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug, Default)]
 pub struct OldAuditFlags {

@@ -14,7 +14,7 @@ use raftscope::error::Error;
 use raftscope::render::text::visible;
 use serde::{Deserialize, Serialize};
 
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 const SCHEMA_VERSION: u32 = 1;
 

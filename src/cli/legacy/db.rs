@@ -10,7 +10,7 @@ use raftscope::replay::{Purpose, Replay};
 
 use crate::cli::commands::audit;
 use crate::cli::flags::Query;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
 pub struct LedgerFlag {

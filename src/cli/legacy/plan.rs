@@ -18,9 +18,9 @@ use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Plan")]

@@ -20,7 +20,7 @@ use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 
 use super::AtCommand;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 type Signals = SignalsInfo<WithOrigin>;
 

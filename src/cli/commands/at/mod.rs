@@ -18,10 +18,10 @@ use raftscope::replay::{Purpose, Replay};
 use raftscope::types::Index;
 use raftscope::words::times;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{ReplayFlags, TypeNames};
 use crate::cli::operands;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 #[cfg(unix)]
 use child::run_with_api;
 

@@ -17,8 +17,8 @@ use raftscope::replay::Replay;
 use super::AuditCommand;
 use super::follow::{FindingLines, INTERVAL};
 use crate::cli::commands::follow::{Turn, check_format};
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 impl AuditCommand {
     pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {

@@ -19,12 +19,12 @@ use raftscope::render::{Format, Style};
 
 use super::{COLUMNS, text};
 use crate::cli::commands::follow::{self, StopSignal};
-use crate::cli::exit::Exit;
 use crate::cli::flags::Output;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{AuditDocument, FindingRow};
-use crate::cli::pager;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::pager;
+use crate::cli::output::terminal::Reporter;
 
 pub const INTERVAL: Duration = Duration::from_millis(500);
 

@@ -21,14 +21,14 @@ use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
 
 use super::follow::metrics::MetricsFlags;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{self, Output, Query};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{self, AuditDocument};
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::live::{LiveFlag, LiveNeed};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 mod continuous;
 pub mod follow;

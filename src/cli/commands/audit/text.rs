@@ -12,7 +12,7 @@ use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 
 use crate::cli::legacy::keys::AuditDocument;
-use crate::cli::terminal;
+use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
 const LONGEST: usize = 100;

@@ -16,8 +16,8 @@ use super::{DiffCommand, overview};
 use crate::cli::ask::is_spelled_as_path;
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::{RowChoice, tables};
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// Splits the job off `JOB PATH PATH`.
 pub fn job_and_rest(operands: &[PathBuf]) -> (Option<&Path>, &[PathBuf]) {

@@ -27,12 +27,12 @@ use serde::Serialize;
 use super::at::entry_words;
 use super::state::{RowChoice, tables};
 use crate::cli::ask::AskedName;
-use crate::cli::changes;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query, ReplayFlags};
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
 use crate::cli::operands;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::changes;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 static APART: &[Field<FieldApart>] = &[
     Field::hidden("table"),

@@ -13,8 +13,8 @@ use raftscope::types::Index;
 use super::text::ProblemText;
 use super::{COLUMNS, DoctorCommand};
 use crate::cli::commands::follow::{Turn, check_format};
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 impl DoctorCommand {
     pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {

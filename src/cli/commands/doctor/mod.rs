@@ -24,10 +24,10 @@ use raftscope::types::Index;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::ask::AskFlags;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{self, Output, Query};
 use crate::cli::live::{self, GateOptions, LiveFlag};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use text::ProblemText;
 
 /// The columns of a problem in CSV.

@@ -9,7 +9,7 @@ use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::{self, counted};
 
-use crate::cli::terminal;
+use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
 const LONGEST: usize = 120;

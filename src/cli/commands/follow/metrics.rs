@@ -4,7 +4,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::metrics::{DEFAULT_LIMIT, MetricsServer};
 
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Metrics")]

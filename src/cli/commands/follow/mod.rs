@@ -24,10 +24,10 @@ use raftscope::types::Index;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, ReplayFlags};
-use crate::cli::pager;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::pager;
+use crate::cli::output::terminal::Reporter;
 
 /// Between two reads of the log.
 const INTERVAL: Duration = Duration::from_millis(200);

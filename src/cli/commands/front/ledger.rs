@@ -16,9 +16,9 @@ use raftscope::words::times::TimeStyle;
 use super::FrontPage;
 use crate::cli::commands::doctor::text::ProblemText;
 use crate::cli::commands::history::EventLines;
-use crate::cli::exit::Exit;
 use crate::cli::ledger;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// The page lists up to `LAST_ACTS` acts, and looks for them in the last `LAST_ENTRIES` entries.
 const LAST_ACTS: usize = 5;

@@ -26,11 +26,11 @@ use serde::Serialize;
 use super::audit::{self, text};
 use super::doctor::text::ProblemText;
 use super::history::print_last;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{MessageFlags, Output, PathArg, Query};
 use crate::cli::legacy::keys::AuditDocument;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use crate::cli::pipe;
-use crate::cli::terminal::Reporter;
 
 /// What this is, and what is wrong now.
 #[derive(Debug, Parser)]

@@ -17,9 +17,9 @@ use raftscope::words::times::TimeStyle;
 
 use super::HistoryCommand;
 use crate::cli::commands::follow;
-use crate::cli::exit::Exit;
 use crate::cli::legacy;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// `--follow`, and the ID that `--since` may hold.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, Term};
 
 use crate::cli::flags::Output;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 use raftscope::filter::{EntryType, Filter, carried};
 use raftscope::fsm::table::TableName;
 use raftscope::replay::base::Base;

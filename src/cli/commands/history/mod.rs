@@ -19,12 +19,12 @@ use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
 use crate::cli::ask::{self, ActFilterFlag, AskFlags};
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
 use crate::cli::ledger::{committed, judge, unless_in_gap};
 use crate::cli::live::LiveFlag;
 use crate::cli::live_past::{ClusterPast, PastQuestion};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 pub use lines::EventLines;
 
 /// Show who did what to the cluster, a job, a node or another object.

@@ -24,9 +24,9 @@ use raftscope::types::Index;
 use raftscope::words::times::{self, TimeStyle};
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, PathArg, TypeNames};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 mod contents;
 mod partial;

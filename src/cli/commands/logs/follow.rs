@@ -12,8 +12,8 @@ use raftscope::types::Index;
 use super::replayed::Listing;
 use super::{LogsCommand, Pass, row};
 use crate::cli::commands::follow::{self, Following};
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
     follow::check_format(&command.output, "entries")?;

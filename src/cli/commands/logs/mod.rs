@@ -17,10 +17,10 @@ use raftscope::replay::{self, Replayed};
 use raftscope::types::Index;
 
 use crate::cli::backup::BackupFlag;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, RangeFlags, ReplayFlags, Selection};
 use crate::cli::job_operand::JobOperands;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 mod follow;
 mod replayed;

@@ -10,7 +10,7 @@ use raftscope::replay::{Purpose, Replay, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
 
 use super::{LogsCommand, Pass};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 /// The log to list, with a replay at its base if the command needs one.
 pub(super) struct ListedLog {

@@ -12,8 +12,8 @@ use raftscope::types::{Index, IndexSpan};
 use super::replayed::ListedLog;
 use super::row::{self, SalvageMark};
 use super::{LogsCommand, Pass};
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 pub(super) fn print(command: &LogsCommand, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
     let (evidence, carver) = salvage::open(path, number_of)?;

@@ -2,7 +2,7 @@
 
 use raftscope::types::Index;
 
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 /// A note lists this many indexes.
 const LISTED: usize = 5;

@@ -16,7 +16,7 @@ use raftscope::report::review::PeriodReview;
 use super::text::not_listed_before;
 use super::{MadePage, ReportCommand, fitted};
 use crate::cli::ledger;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 impl ReportCommand {
     pub(super) fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {

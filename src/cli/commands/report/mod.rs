@@ -36,13 +36,13 @@ use raftscope::types::{Index, JobKey, Term};
 use super::audit;
 use super::export::cannot_write;
 use crate::cli::ask::AskFlags;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Query, Selection};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
 use crate::cli::live::LiveFlag;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use crate::cli::print;
-use crate::cli::terminal::Reporter;
 
 /// Of a page, in bytes, so that it can be sent around.
 const LARGEST: usize = 2_000_000;

@@ -11,7 +11,7 @@ use raftscope::report::postmortem::PostMortem;
 use raftscope::types::Index;
 
 use super::{MadePage, ReportCommand};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 impl ReportCommand {
     pub(super) fn markdown_of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {

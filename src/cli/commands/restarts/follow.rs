@@ -15,8 +15,8 @@ use serde::Serialize;
 use super::{RestartsCommand, alloc, pick};
 use crate::cli::commands::audit;
 use crate::cli::commands::follow;
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 #[derive(Serialize)]
 struct StepLine<'l> {

@@ -22,10 +22,10 @@ use raftscope::words::times;
 use serde_json::json;
 
 use crate::cli::ask::AskFlags;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query};
 use crate::cli::legacy::plan::PlanFlags;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 mod follow;
 

@@ -15,8 +15,8 @@ use raftscope::shell::quote;
 use serde_json::json;
 
 use super::{SpecCommand, SpecFormat};
-use crate::cli::exit::Exit;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 impl SpecCommand {
     pub(super) fn write_all(&self, folder: &Path, reporter: &Reporter) -> Result<Exit, Error> {

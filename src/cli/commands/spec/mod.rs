@@ -24,12 +24,12 @@ use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
 use raftscope::words::times::TimeStyle;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::ReplayFlags;
 use crate::cli::live::LiveFlag;
 use crate::cli::live_past::{ClusterPast, PastQuestion};
 use crate::cli::operands;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
 
 /// Print a job as it was submitted, even after a purge.

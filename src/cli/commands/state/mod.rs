@@ -23,13 +23,13 @@ use raftscope::rows::TablePrinter;
 
 pub use choice::RowChoice;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query};
 use crate::cli::job_operand::JobOperands;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::live::{LiveFlag, LiveNeed};
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use crate::cli::partial;
-use crate::cli::terminal::Reporter;
 
 const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
                         directory, a copy of its log, a backup, a printed state or a debug bundle; \

@@ -10,9 +10,9 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{PathArg, ReplayFlags, TypeNames};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// Browse the cluster in Nomad's web UI, at any moment of a log.
 #[derive(Args, Debug)]

@@ -13,9 +13,9 @@ use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
 
 use super::UiCommand;
-use crate::cli::exit::Exit;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use crate::cli::print;
-use crate::cli::terminal::Reporter;
 
 impl UiCommand {
     pub(super) fn serve(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {

@@ -13,7 +13,7 @@ use raftscope::replay::{Replay, Subscriber};
 
 use super::{SHORT_ID, WhyCommand};
 use crate::cli::commands::doctor::ProblemListing;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 /// A small number is an entry, even if the evidence lacks that entry.
 fn as_id(what: &str) -> Option<IdPrefix> {

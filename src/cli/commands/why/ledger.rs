@@ -12,9 +12,9 @@ use raftscope::replay::range::{LogMoment, Range};
 use raftscope::words::times::TimeStyle;
 
 use super::{SHORT_ID, WhyCommand};
-use crate::cli::exit::Exit;
 use crate::cli::ledger::{judge, unless_in_gap};
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// The columns of an entry in CSV.
 const COLUMNS: &str = "index term log_type entry time what by accessor bytes outcome detail counters";

@@ -29,14 +29,14 @@ use raftscope::types::{Index, JobKey};
 
 use super::history::EventLines;
 use crate::cli::ask::{ActFilterFlag, AskFlags};
-use crate::cli::changes;
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, ReplayFlags, TypeNames};
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::live::LiveFlag;
 use crate::cli::live_past::{ClusterPast, PastQuestion};
+use crate::cli::output::changes;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 use crate::cli::partial;
-use crate::cli::terminal::Reporter;
 
 /// The length to which Nomad shortens an ID.
 const SHORT_ID: usize = 8;

@@ -10,9 +10,9 @@ use raftscope::replay::base::{Holdings, Hole};
 use raftscope::replay::range::{LogMoment, Range};
 
 use super::WhyCommand;
-use crate::cli::exit::Exit;
 use crate::cli::ledger::judge;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 static FIELDS: &[Field<PanicCandidate>] = &[
     Field::text("Time", "time").shown(|found| Cell::time(found.time)),

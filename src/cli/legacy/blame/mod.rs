@@ -16,10 +16,10 @@ use raftscope::replay::Purpose;
 use raftscope::types::{JobKey, suggest};
 use serde::Serialize;
 
-use crate::cli::exit::Exit;
 use crate::cli::flags::{Output, Query};
 use crate::cli::operands;
-use crate::cli::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 mod units;
 

@@ -12,10 +12,10 @@ use raftscope::replay::{Replay, Subscriber};
 use raftscope::types::Index;
 
 use super::exit::Exit;
-use super::flags::{ColorWhen, MessageFlags};
 use super::pager;
 use super::progress::{Progress, ProgressWhen};
-use super::salvage;
+use crate::cli::flags::{ColorWhen, MessageFlags};
+use crate::cli::salvage;
 
 /// The width of the terminal that stdout is; `None` when it is none.
 pub fn width() -> Option<usize> {
