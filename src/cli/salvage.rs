@@ -17,7 +17,7 @@ use raftscope::replay::{Replay, ReplaySource, committed};
 use raftscope::types::{Index, IndexSpan, Term};
 
 use super::commands::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
-use crate::cli::output::terminal::Reporter;
+use super::output::terminal::Reporter;
 
 const EVERYTHING: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 

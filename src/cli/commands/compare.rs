@@ -11,8 +11,8 @@ use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 
+use crate::cli::args::flags::{Output, all_different};
 use crate::cli::commitment;
-use crate::cli::flags::{Output, all_different};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

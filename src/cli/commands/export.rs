@@ -12,7 +12,7 @@ use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
-use crate::cli::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
+use crate::cli::args::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
 use crate::cli::ledger::judge;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use crate::cli::output::exit::Exit;

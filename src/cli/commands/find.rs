@@ -22,8 +22,8 @@ use raftscope::rows::LogBodies;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
 
-use crate::cli::flags::{Output, Query, Selection};
-use crate::cli::operands;
+use crate::cli::args::flags::{Output, Query, Selection};
+use crate::cli::args::operands;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
 use crate::cli::partial;

@@ -4,7 +4,7 @@ use clap::{Args, CommandFactory};
 use raftscope::error::Error;
 use raftscope::types::suggest;
 
-use crate::cli::help;
+use crate::cli::args::help;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
 

@@ -7,7 +7,7 @@ use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Version;
 
-use crate::cli::flags::Output;
+use crate::cli::args::flags::Output;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

@@ -7,8 +7,8 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::baseline::{self, Baseline};
+use crate::cli::args::flags::{Output, PathArg, Query};
 use crate::cli::commands::audit::AuditCommand;
-use crate::cli::flags::{Output, PathArg, Query};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

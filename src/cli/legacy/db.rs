@@ -8,8 +8,8 @@ use raftscope::error::Error;
 use raftscope::record::AuditOptions;
 use raftscope::replay::{Purpose, Replay};
 
+use crate::cli::args::flags::Query;
 use crate::cli::commands::audit;
-use crate::cli::flags::Query;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]

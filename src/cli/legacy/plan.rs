@@ -18,7 +18,7 @@ use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cli::flags::{Output, Query};
+use crate::cli::args::flags::{Output, Query};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

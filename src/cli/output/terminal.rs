@@ -14,7 +14,7 @@ use raftscope::types::Index;
 use super::exit::Exit;
 use super::pager;
 use super::progress::{Progress, ProgressWhen};
-use crate::cli::flags::{ColorWhen, MessageFlags};
+use crate::cli::args::flags::{ColorWhen, MessageFlags};
 use crate::cli::salvage;
 
 /// The width of the terminal that stdout is; `None` when it is none.

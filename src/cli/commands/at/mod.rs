@@ -18,8 +18,8 @@ use raftscope::replay::{Purpose, Replay};
 use raftscope::types::Index;
 use raftscope::words::times;
 
-use crate::cli::flags::{ReplayFlags, TypeNames};
-use crate::cli::operands;
+use crate::cli::args::flags::{ReplayFlags, TypeNames};
+use crate::cli::args::operands;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 #[cfg(unix)]

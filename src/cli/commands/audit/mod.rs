@@ -21,7 +21,7 @@ use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
 
 use super::follow::metrics::MetricsFlags;
-use crate::cli::flags::{self, Output, Query};
+use crate::cli::args::flags::{self, Output, Query};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{self, AuditDocument};

@@ -13,7 +13,7 @@ use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 
 use super::{DiffCommand, overview};
-use crate::cli::ask::is_spelled_as_path;
+use crate::cli::args::ask::is_spelled_as_path;
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::{RowChoice, tables};
 use crate::cli::output::exit::Exit;

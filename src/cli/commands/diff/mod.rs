@@ -26,10 +26,10 @@ use serde::Serialize;
 
 use super::at::entry_words;
 use super::state::{RowChoice, tables};
-use crate::cli::ask::AskedName;
-use crate::cli::flags::{Output, Query, ReplayFlags};
+use crate::cli::args::ask::AskedName;
+use crate::cli::args::flags::{Output, Query, ReplayFlags};
+use crate::cli::args::operands;
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
-use crate::cli::operands;
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;

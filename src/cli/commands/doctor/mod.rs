@@ -23,8 +23,8 @@ use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::types::Index;
 
 use super::follow::metrics::MetricsFlags;
-use crate::cli::ask::AskFlags;
-use crate::cli::flags::{self, Output, Query};
+use crate::cli::args::ask::AskFlags;
+use crate::cli::args::flags::{self, Output, Query};
 use crate::cli::live::{self, GateOptions, LiveFlag};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;

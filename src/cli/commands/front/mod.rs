@@ -26,7 +26,7 @@ use serde::Serialize;
 use super::audit::{self, text};
 use super::doctor::text::ProblemText;
 use super::history::print_last;
-use crate::cli::flags::{MessageFlags, Output, PathArg, Query};
+use crate::cli::args::flags::{MessageFlags, Output, PathArg, Query};
 use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;

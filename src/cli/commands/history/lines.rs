@@ -15,7 +15,7 @@ use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, Term};
 
-use crate::cli::flags::Output;
+use crate::cli::args::flags::Output;
 use crate::cli::output::terminal::Reporter;
 use raftscope::filter::{EntryType, Filter, carried};
 use raftscope::fsm::table::TableName;

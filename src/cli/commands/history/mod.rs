@@ -18,8 +18,8 @@ use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
-use crate::cli::ask::{self, ActFilterFlag, AskFlags};
-use crate::cli::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
+use crate::cli::args::ask::{self, ActFilterFlag, AskFlags};
+use crate::cli::args::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
 use crate::cli::ledger::{committed, judge, unless_in_gap};
 use crate::cli::live::LiveFlag;
 use crate::cli::live_past::{ClusterPast, PastQuestion};

@@ -24,7 +24,7 @@ use raftscope::types::Index;
 use raftscope::words::times::{self, TimeStyle};
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
-use crate::cli::flags::{Output, PathArg, TypeNames};
+use crate::cli::args::flags::{Output, PathArg, TypeNames};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

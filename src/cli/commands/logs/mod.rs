@@ -16,9 +16,9 @@ use raftscope::replay::rules::RulesName;
 use raftscope::replay::{self, Replayed};
 use raftscope::types::Index;
 
+use crate::cli::args::flags::{Output, RangeFlags, ReplayFlags, Selection};
+use crate::cli::args::job_operand::JobOperands;
 use crate::cli::backup::BackupFlag;
-use crate::cli::flags::{Output, RangeFlags, ReplayFlags, Selection};
-use crate::cli::job_operand::JobOperands;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

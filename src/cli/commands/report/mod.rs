@@ -35,8 +35,8 @@ use raftscope::types::{Index, JobKey, Term};
 
 use super::audit;
 use super::export::cannot_write;
-use crate::cli::ask::AskFlags;
-use crate::cli::flags::{Query, Selection};
+use crate::cli::args::ask::AskFlags;
+use crate::cli::args::flags::{Query, Selection};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
 use crate::cli::live::LiveFlag;

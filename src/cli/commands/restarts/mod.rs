@@ -21,8 +21,8 @@ use raftscope::types::Term;
 use raftscope::words::times;
 use serde_json::json;
 
-use crate::cli::ask::AskFlags;
-use crate::cli::flags::{Output, Query};
+use crate::cli::args::ask::AskFlags;
+use crate::cli::args::flags::{Output, Query};
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;

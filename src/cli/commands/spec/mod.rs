@@ -24,10 +24,10 @@ use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
 use raftscope::words::times::TimeStyle;
 
-use crate::cli::flags::ReplayFlags;
+use crate::cli::args::flags::ReplayFlags;
+use crate::cli::args::operands;
 use crate::cli::live::LiveFlag;
 use crate::cli::live_past::{ClusterPast, PastQuestion};
-use crate::cli::operands;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
@@ -114,7 +114,7 @@ impl SpecCommand {
             let ClusterPast { replay, name } = self.read_cluster(reporter)?;
             return self.print_from(&name.unwrap_or_default(), tag, replay, reporter);
         }
-        let ([name], path) = operands::split("spec", &crate::cli::ask::name_first(&self.operands), ["JOB"])?;
+        let ([name], path) = operands::split("spec", &crate::cli::args::ask::name_first(&self.operands), ["JOB"])?;
         let range = Range { since: None, until: self.until };
         if let Some(ledger) = LedgerFile::open(&path)? {
             if tag.is_some() {

@@ -23,8 +23,8 @@ use raftscope::rows::TablePrinter;
 
 pub use choice::RowChoice;
 
-use crate::cli::flags::{Output, Query};
-use crate::cli::job_operand::JobOperands;
+use crate::cli::args::flags::{Output, Query};
+use crate::cli::args::job_operand::JobOperands;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::live::{LiveFlag, LiveNeed};
 use crate::cli::output::exit::Exit;

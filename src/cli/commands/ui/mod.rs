@@ -10,7 +10,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 
-use crate::cli::flags::{PathArg, ReplayFlags, TypeNames};
+use crate::cli::args::flags::{PathArg, ReplayFlags, TypeNames};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

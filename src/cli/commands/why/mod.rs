@@ -28,8 +28,8 @@ use raftscope::shell;
 use raftscope::types::{Index, JobKey};
 
 use super::history::EventLines;
-use crate::cli::ask::{ActFilterFlag, AskFlags};
-use crate::cli::flags::{Output, ReplayFlags, TypeNames};
+use crate::cli::args::ask::{ActFilterFlag, AskFlags};
+use crate::cli::args::flags::{Output, ReplayFlags, TypeNames};
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::live::LiveFlag;
 use crate::cli::live_past::{ClusterPast, PastQuestion};
@@ -92,7 +92,7 @@ impl WhyCommand {
         }
         let (what, path) = self.what_and_path()?;
         if let Some(ledger) = LedgerFile::open(&path)? {
-            crate::cli::ask::learn_nodes(&self.filter, &ledger)?;
+            crate::cli::args::ask::learn_nodes(&self.filter, &ledger)?;
             return match &PanicClue::read(&what) {
                 Some(clue) => self.panic_in_ledger(clue, &ledger, reporter),
                 None => self.of_ledger(&what, &ledger, &path, reporter),

@@ -16,8 +16,8 @@ use raftscope::replay::Purpose;
 use raftscope::types::{JobKey, suggest};
 use serde::Serialize;
 
-use crate::cli::flags::{Output, Query};
-use crate::cli::operands;
+use crate::cli::args::flags::{Output, Query};
+use crate::cli::args::operands;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

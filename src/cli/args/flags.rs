@@ -34,17 +34,17 @@ use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use super::ask::{AskedId, AskedName};
-use super::backup::BackupFlag;
-use super::commitment;
-use super::legacy::{self, append::AppendFlag, range::FromIndexFlag};
-use super::live::LiveAnswer;
-use super::partial;
-use super::salvage;
+use crate::cli::backup::BackupFlag;
+use crate::cli::commitment;
+use crate::cli::legacy::{self, append::AppendFlag, range::FromIndexFlag};
+use crate::cli::live::LiveAnswer;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::json_out::JsonOut;
 use crate::cli::output::pager::{self, Out};
 use crate::cli::output::progress::ProgressWhen;
 use crate::cli::output::terminal::{self, Reporter};
+use crate::cli::partial;
+use crate::cli::salvage;
 
 /// Lets commands flatten `$group`: clap parses `$flags`, of which `$group::from_flags` makes one value or says what is wrong.
 macro_rules! group {
@@ -105,7 +105,7 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
     // `command` may include options after its name. `raftscope PATH` has no subcommand, and takes every option named here.
     let has_option = |long: &str| {
         let name = command.split(' ').next().unwrap_or(command);
-        let all = super::Cli::command();
+        let all = crate::cli::Cli::command();
         all.find_subcommand(name).is_none_or(|own| own.get_arguments().any(|arg| arg.get_long() == Some(long)))
     };
     let filter = first.to_str().and_then(|text| text.split_once('=')).filter(|_| !first.exists());

@@ -3,7 +3,7 @@
 use clap::Command;
 use raftscope::types::suggest;
 
-use crate::cli::usage::is_current;
+use crate::cli::args::usage::is_current;
 
 /// Each command, with the words that other tools have for it.
 const SYNONYMS: [(&str, &[&str]); 5] = [

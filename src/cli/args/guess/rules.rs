@@ -9,7 +9,7 @@ use raftscope::shell::quote;
 use super::line::{TypedLine, TypedOption, declared, misspelt};
 use super::words::{self, counterpart};
 use crate::cli::Cli;
-use crate::cli::ask;
+use crate::cli::args::ask;
 use crate::cli::live;
 
 /// The commands that need a log, each with the one that comes closest on a running cluster.

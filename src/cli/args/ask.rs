@@ -16,7 +16,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Purpose};
 
 use super::flags::{Query, Selection, one_path};
-use super::live::{GateOptions, LiveFlag, LiveNeed};
+use crate::cli::live::{GateOptions, LiveFlag, LiveNeed};
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
@@ -202,7 +202,7 @@ pub fn name_and_path(
 /// Turns `PATH NAME` into `NAME PATH`, if the second operand cannot be a path and the first is a log or a ledger.
 pub fn name_first(operands: &[PathBuf]) -> Vec<PathBuf> {
     match operands {
-        [path, name] if !name.exists() && !is_spelled_as_path(name) && super::is_log_or_ledger(path) => {
+        [path, name] if !name.exists() && !is_spelled_as_path(name) && crate::cli::is_log_or_ledger(path) => {
             vec![name.clone(), path.clone()]
         }
         _ => operands.to_vec(),

@@ -1,0 +1,10 @@
+//! Turns the command line into values, and explains mistakes in it.
+
+pub mod ask;
+pub mod flags;
+pub mod guess;
+pub mod help;
+pub mod job_operand;
+pub mod operands;
+pub mod usage;
+pub mod zone;
