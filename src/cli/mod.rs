@@ -19,19 +19,11 @@ use raftscope::ledger::LedgerFile;
 use raftscope::replay;
 
 mod args;
-mod backup;
 mod commands;
-mod commitment;
-mod ledger;
 mod legacy;
-mod live;
-mod live_past;
 mod output;
-mod partial;
-mod pipe;
-mod retry;
-mod salvage;
 
+use args::source::{backup, ledger, live, retry, salvage};
 use args::{flags, guess, help, operands, usage, zone};
 pub use output::exit::Exit;
 use output::terminal::Reporter;

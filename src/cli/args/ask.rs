@@ -16,7 +16,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Purpose};
 
 use super::flags::{Query, Selection, one_path};
-use crate::cli::live::{GateOptions, LiveFlag, LiveNeed};
+use crate::cli::args::source::live::{GateOptions, LiveFlag, LiveNeed};
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]

@@ -34,17 +34,17 @@ use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use super::ask::{AskedId, AskedName};
-use crate::cli::backup::BackupFlag;
-use crate::cli::commitment;
+use crate::cli::args::source::backup::BackupFlag;
+use crate::cli::args::source::commitment;
+use crate::cli::args::source::live::LiveAnswer;
+use crate::cli::args::source::partial;
+use crate::cli::args::source::salvage;
 use crate::cli::legacy::{self, append::AppendFlag, range::FromIndexFlag};
-use crate::cli::live::LiveAnswer;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::json_out::JsonOut;
 use crate::cli::output::pager::{self, Out};
 use crate::cli::output::progress::ProgressWhen;
 use crate::cli::output::terminal::{self, Reporter};
-use crate::cli::partial;
-use crate::cli::salvage;
 
 /// Lets commands flatten `$group`: clap parses `$flags`, of which `$group::from_flags` makes one value or says what is wrong.
 macro_rules! group {

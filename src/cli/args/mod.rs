@@ -6,5 +6,6 @@ pub mod guess;
 pub mod help;
 pub mod job_operand;
 pub mod operands;
+pub mod source;
 pub mod usage;
 pub mod zone;

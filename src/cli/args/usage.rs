@@ -12,7 +12,7 @@ use raftscope::shell::quote;
 use raftscope::types::suggest;
 
 use super::guess::words;
-use crate::cli::live::BACKUP_ADVICE;
+use crate::cli::args::source::live::BACKUP_ADVICE;
 
 /// The line for a usage error. `command` is the whole tree, and `typed` what the user typed.
 pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString]) -> String {

@@ -12,7 +12,7 @@ use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 
 use crate::cli::args::flags::{Output, all_different};
-use crate::cli::commitment;
+use crate::cli::args::source::commitment;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -54,7 +54,9 @@ impl CompareCommand {
         }
         all_different("compare", &self.paths)?;
         let given = commitment::open(&self.paths, reporter)?;
-        given.iter().try_for_each(|server| crate::cli::partial::require_specifications(&server.evidence))?;
+        given
+            .iter()
+            .try_for_each(|server| crate::cli::args::source::partial::require_specifications(&server.evidence))?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);
         compare::compare_states(&given, &mut comparison, rules, &mut self.output.redactor(), reporter)?;

@@ -13,7 +13,7 @@ use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
 use crate::cli::args::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
-use crate::cli::ledger::judge;
+use crate::cli::args::source::ledger::judge;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;

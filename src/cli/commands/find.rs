@@ -24,9 +24,9 @@ use serde::Serialize;
 
 use crate::cli::args::flags::{Output, Query, Selection};
 use crate::cli::args::operands;
+use crate::cli::args::source::partial;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
-use crate::cli::partial;
 
 /// An entry after which the expression is true.
 #[derive(Serialize)]

@@ -13,10 +13,10 @@ use raftscope::restarts::threshold::Amount;
 use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::flags::{LineOutput, Query, RangeFlags, ReplayFlags, Selection, TypeNames};
-use crate::cli::backup::BackupFlag;
+use crate::cli::args::source::backup::BackupFlag;
+use crate::cli::args::source::pipe;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
-use crate::cli::pipe;
 
 const USAGE: &str = "write `raftscope record LEDGER PATH`";
 

@@ -15,7 +15,7 @@ use super::exit::Exit;
 use super::pager;
 use super::progress::{Progress, ProgressWhen};
 use crate::cli::args::flags::{ColorWhen, MessageFlags};
-use crate::cli::salvage;
+use crate::cli::args::source::salvage;
 
 /// The width of the terminal that stdout is; `None` when it is none.
 pub fn width() -> Option<usize> {

@@ -7,7 +7,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::types::suggest;
 
 use super::words::{self, counterpart};
-use crate::cli::live::{self, is_url};
+use crate::cli::args::source::live::{self, is_url};
 
 pub struct TypedOption {
     /// The name without its dashes.

@@ -19,7 +19,7 @@ use raftscope::history::subject::MisspeltName;
 use raftscope::types::suggest;
 
 use super::ask;
-use crate::cli::live;
+use crate::cli::args::source::live;
 use line::TypedLine;
 use rules::CorrectedLine;
 

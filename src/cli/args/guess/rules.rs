@@ -10,7 +10,7 @@ use super::line::{TypedLine, TypedOption, declared, misspelt};
 use super::words::{self, counterpart};
 use crate::cli::Cli;
 use crate::cli::args::ask;
-use crate::cli::live;
+use crate::cli::args::source::live;
 
 /// The commands that need a log, each with the one that comes closest on a running cluster.
 const SUBSTITUTES: [(&str, &str); 6] = [

@@ -69,7 +69,7 @@ impl AtCommand {
         let range = Range { since: None, until: Some(moment) };
         let replay = self.replay.open(&path, range, Purpose::State, &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
-        crate::cli::partial::note_missing_tables(replay.state(), reporter);
+        crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         if !self.replay.allow_incomplete && moment.is_past_end(&*replay.evidence.log, replay.last())? {
             let text = "the log ends before that time, so nothing ran; write -1 for the last entry";
             return Err(Error::OutOfEvidence(text.into()));

@@ -22,11 +22,11 @@ use raftscope::restarts::threshold::Amount;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::flags::{self, Output, Query};
+use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{self, AuditDocument};
 use crate::cli::legacy::preview::ReconcilePreview;
-use crate::cli::live::{LiveFlag, LiveNeed};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

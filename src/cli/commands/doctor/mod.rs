@@ -25,7 +25,7 @@ use raftscope::types::Index;
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
 use crate::cli::args::flags::{self, Output, Query};
-use crate::cli::live::{self, GateOptions, LiveFlag};
+use crate::cli::args::source::live::{self, GateOptions, LiveFlag};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use text::ProblemText;
@@ -117,7 +117,7 @@ impl DoctorCommand {
             return self.follow_log(&path, reporter);
         }
         if let Some(ledger) = &ledger {
-            let span = &crate::cli::ledger::asked_span(ledger, &self.query, reporter)?;
+            let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.query, reporter)?;
             let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
             return self.print(diagnose(source, &self.question(&path), reporter)?, reporter);
         }
@@ -142,7 +142,7 @@ impl DoctorCommand {
         }
         let exit = self.print(diagnosis, reporter);
         if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
-            crate::cli::pipe::explain_suggestions(&path, reporter);
+            crate::cli::args::source::pipe::explain_suggestions(&path, reporter);
         }
         // To free a large state takes a while, and the program ends now.
         std::mem::forget(replay);

@@ -121,7 +121,7 @@ pub struct Following {
 
 impl Following {
     pub fn open(path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Self, Error> {
-        if crate::cli::pipe::is_pipe(path) {
+        if crate::cli::args::source::pipe::is_pipe(path) {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         pager::never();

@@ -14,9 +14,9 @@ use raftscope::shell;
 use raftscope::words::times::TimeStyle;
 
 use super::FrontPage;
+use crate::cli::args::source::ledger;
 use crate::cli::commands::doctor::text::ProblemText;
 use crate::cli::commands::history::EventLines;
-use crate::cli::ledger;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

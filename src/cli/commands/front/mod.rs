@@ -27,10 +27,10 @@ use super::audit::{self, text};
 use super::doctor::text::ProblemText;
 use super::history::print_last;
 use crate::cli::args::flags::{MessageFlags, Output, PathArg, Query};
+use crate::cli::args::source::pipe;
 use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
-use crate::cli::pipe;
 
 /// What this is, and what is wrong now.
 #[derive(Debug, Parser)]

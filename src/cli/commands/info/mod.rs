@@ -101,7 +101,7 @@ impl InfoCommand {
                     "--types and --salvage need a log; a ledger has the view v_entry_types".into(),
                 ));
             }
-            return crate::cli::ledger::info(&ledger, &self.output, reporter);
+            return crate::cli::args::source::ledger::info(&ledger, &self.output, reporter);
         }
         let (evidence, carver) =
             if self.salvage { salvage::open(&path, number_of)? } else { (replay::open(&path)?, None) };

@@ -18,7 +18,7 @@ use raftscope::types::Index;
 
 use crate::cli::args::flags::{Output, RangeFlags, ReplayFlags, Selection};
 use crate::cli::args::job_operand::JobOperands;
-use crate::cli::backup::BackupFlag;
+use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -127,13 +127,13 @@ impl LogsCommand {
         // Opening a source reads every snapshot in full, which a plain listing does not need.
         if !self.committed_only && self.backups.paths.is_empty() {
             let evidence = replay::open(path)?;
-            crate::cli::partial::require_specifications(&evidence)?;
+            crate::cli::args::source::partial::require_specifications(&evidence)?;
             self.rows.filter.check(&evidence)?;
             evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
             return Ok(evidence);
         }
         let mut source = replay::ReplaySource::open(path, reporter)?;
-        crate::cli::partial::require_specifications(&source.evidence)?;
+        crate::cli::args::source::partial::require_specifications(&source.evidence)?;
         source.add_backups(&self.backups.paths, reporter)?;
         self.rows.filter.check(&source.evidence)?;
         if self.committed_only {

@@ -15,7 +15,7 @@ use raftscope::report::review::PeriodReview;
 
 use super::text::not_listed_before;
 use super::{MadePage, ReportCommand, fitted};
-use crate::cli::ledger;
+use crate::cli::args::source::ledger;
 use crate::cli::output::terminal::Reporter;
 
 impl ReportCommand {

@@ -26,8 +26,8 @@ use raftscope::words::times::TimeStyle;
 
 use crate::cli::args::flags::ReplayFlags;
 use crate::cli::args::operands;
-use crate::cli::live::LiveFlag;
-use crate::cli::live_past::{ClusterPast, PastQuestion};
+use crate::cli::args::source::live::LiveFlag;
+use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
@@ -169,7 +169,7 @@ impl SpecCommand {
         let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
         let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
         if found.is_none() {
-            crate::cli::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
+            crate::cli::args::source::partial::require_tables(replay.state(), &[TableName::JobVersions], "spec")?;
         }
         let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
         let exit = self.replay.judge_tables(replay, is_current, reporter);
@@ -195,9 +195,12 @@ impl SpecCommand {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
-        let span =
-            ledger.event_span(&crate::cli::ledger::committed(ledger, *range, &self.replay, reporter)?, reporter)?;
-        let missing = |error| crate::cli::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
+        let span = ledger.event_span(
+            &crate::cli::args::source::ledger::committed(ledger, *range, &self.replay, reporter)?,
+            reporter,
+        )?;
+        let missing =
+            |error| crate::cli::args::source::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
         let key = ledger.find_job(name, self.namespace.as_deref()).map_err(missing)?;
         let (_, mut until) = span.entries.unwrap_or_default();
         let (spec, unproven) = loop {
@@ -210,7 +213,7 @@ impl SpecCommand {
         // A ledger marks an unknown number with the highest one.
         self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
-        let exit = crate::cli::ledger::judge(&doubts.gaps, &self.replay, reporter);
+        let exit = crate::cli::args::source::ledger::judge(&doubts.gaps, &self.replay, reporter);
         if let Some(at) = unproven {
             reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
             return Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete });

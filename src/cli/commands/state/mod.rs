@@ -25,11 +25,11 @@ pub use choice::RowChoice;
 
 use crate::cli::args::flags::{Output, Query};
 use crate::cli::args::job_operand::JobOperands;
+use crate::cli::args::source::live::{LiveFlag, LiveNeed};
+use crate::cli::args::source::partial;
 use crate::cli::legacy::db::LedgerFlag;
-use crate::cli::live::{LiveFlag, LiveNeed};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
-use crate::cli::partial;
 
 const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
                         directory, a copy of its log, a backup, a printed state or a debug bundle; \

@@ -39,7 +39,7 @@ impl UiCommand {
     fn subject(&self, path: &Path, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
         let replay = self.replay.open(path, Range::default(), Purpose::History, &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
-        crate::cli::partial::note_missing_tables(replay.state(), reporter);
+        crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
         let (mut states, at_base) = (SavedStates::new(&replay), replay.fork());
         reporter.run(&mut replay, &mut [&mut states])?;

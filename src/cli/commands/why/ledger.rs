@@ -12,7 +12,7 @@ use raftscope::replay::range::{LogMoment, Range};
 use raftscope::words::times::TimeStyle;
 
 use super::{SHORT_ID, WhyCommand};
-use crate::cli::ledger::{judge, unless_in_gap};
+use crate::cli::args::source::ledger::{judge, unless_in_gap};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

@@ -30,13 +30,13 @@ use raftscope::types::{Index, JobKey};
 use super::history::EventLines;
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::{Output, ReplayFlags, TypeNames};
+use crate::cli::args::source::live::LiveFlag;
+use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
+use crate::cli::args::source::partial;
 use crate::cli::legacy::keys::WhyDocument;
-use crate::cli::live::LiveFlag;
-use crate::cli::live_past::{ClusterPast, PastQuestion};
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
-use crate::cli::partial;
 
 /// The length to which Nomad shortens an ID.
 const SHORT_ID: usize = 8;

@@ -10,7 +10,7 @@ use raftscope::replay::base::{Holdings, Hole};
 use raftscope::replay::range::{LogMoment, Range};
 
 use super::WhyCommand;
-use crate::cli::ledger::judge;
+use crate::cli::args::source::ledger::judge;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

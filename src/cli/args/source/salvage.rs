@@ -16,8 +16,8 @@ use raftscope::evidence::{Damage, EvidenceError, Log, LogSink, LogType, NoLog, R
 use raftscope::replay::{Replay, ReplaySource, committed};
 use raftscope::types::{Index, IndexSpan, Term};
 
-use super::commands::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
-use super::output::terminal::Reporter;
+use crate::cli::commands::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
+use crate::cli::output::terminal::Reporter;
 
 const EVERYTHING: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 

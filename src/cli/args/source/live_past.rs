@@ -10,9 +10,9 @@ use raftscope::history::subject::Subject;
 use raftscope::replay::{Purpose, Replay};
 
 use super::live::{LiveAnswer, LiveNeed};
-use super::output::exit::Exit;
-use super::output::terminal::Reporter;
 use crate::cli::args::flags::{Query, RangeFlags, ReplayFlags, Selection};
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// The question decides which tables are read. They are read whole, also for a job without a problem.
 #[derive(Clone, Copy)]

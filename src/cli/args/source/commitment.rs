@@ -9,7 +9,7 @@ use raftscope::replay::committed::by_snapshots;
 use raftscope::replay::{self, ReplaySource};
 use raftscope::types::Index;
 
-use super::output::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Error> {
     let open = |path: &PathBuf| {

@@ -4,9 +4,9 @@ use raftscope::error::Error;
 use raftscope::evidence::EvidenceError;
 use raftscope::rows::RowError;
 
-use super::output::exit::Exit;
-use super::output::pager;
-use super::output::terminal::Reporter;
+use crate::cli::output::exit::Exit;
+use crate::cli::output::pager;
+use crate::cli::output::terminal::Reporter;
 
 const ATTEMPTS: usize = 10;
 

@@ -20,9 +20,9 @@ use raftscope::history::SecretValues;
 use raftscope::replay::Replay;
 use raftscope::shell::quote;
 
-use super::output::terminal::Reporter;
 use crate::cli::args::ask::{self, AskedName};
 use crate::cli::args::flags::Query;
+use crate::cli::output::terminal::Reporter;
 
 /// It stands where a path would in suggested commands.
 pub const OPTION: &str = "--live";

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::output::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 pub fn is_pipe(path: &Path) -> bool {
     path.as_os_str() == "-" || path.metadata().is_ok_and(|about| !about.is_file() && !about.is_dir())

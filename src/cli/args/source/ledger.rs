@@ -6,9 +6,9 @@ use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo, LedgerSpan};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 
-use super::output::exit::Exit;
-use super::output::terminal::Reporter;
 use crate::cli::args::flags::{Output, Query, ReplayFlags};
+use crate::cli::output::exit::Exit;
+use crate::cli::output::terminal::Reporter;
 
 /// The columns of `info` in CSV.
 const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_index last_index first_time last_time entries \

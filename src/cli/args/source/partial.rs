@@ -8,7 +8,7 @@ use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::shell::quote;
 
-use super::output::terminal::Reporter;
+use crate::cli::output::terminal::Reporter;
 
 /// Fails if the evidence has only stubs of jobs, from which a command would read empty specifications.
 pub fn require_specifications(evidence: &Evidence) -> Result<(), Error> {
