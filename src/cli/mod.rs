@@ -23,8 +23,10 @@ mod commands;
 mod legacy;
 mod output;
 
+use crate::cli::args::flags::MessageFlags;
+use crate::cli::args::selection::filter_of;
 use args::source::{backup, ledger, live, retry, salvage};
-use args::{flags, guess, help, operands, usage, zone};
+use args::{guess, help, operands, usage, zone};
 pub use output::exit::Exit;
 use output::terminal::Reporter;
 use output::{json_out, pager};
@@ -60,7 +62,7 @@ means that there is no answer, 3 that evidence is missing, and 130 that the comm
 )]
 struct Cli {
     #[command(flatten)]
-    messages: flags::MessageFlags,
+    messages: MessageFlags,
     #[command(subcommand)]
     command: Commands,
 }
@@ -96,7 +98,7 @@ commands! {
     Timeline(commands::timeline::TimelineCommand),
     Diff(commands::diff::DiffCommand),
     Find(commands::find::FindCommand),
-    #[command(mut_arg("filter", |arg| arg.value_parser(flags::filter_of(StatusOwner::Restart))))]
+    #[command(mut_arg("filter", |arg| arg.value_parser(filter_of(StatusOwner::Restart))))]
     Restarts(commands::restarts::RestartsCommand),
     Compare(commands::compare::CompareCommand),
     Report(commands::report::ReportCommand),

@@ -15,7 +15,9 @@ use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Purpose};
 
-use super::flags::{Query, Selection, one_path};
+use crate::cli::args::flags::Query;
+use crate::cli::args::paths::one_path;
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::live::{GateOptions, LiveFlag, LiveNeed};
 use crate::cli::output::terminal::Reporter;
 

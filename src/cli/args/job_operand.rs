@@ -9,7 +9,8 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::ask::{self, AskedName};
-use super::flags::{Selection, all_different, one_path};
+use crate::cli::args::paths::{all_different, one_path};
+use crate::cli::args::selection::Selection;
 
 #[derive(Args, Debug)]
 pub struct JobOperands {

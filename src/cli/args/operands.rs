@@ -8,7 +8,7 @@ use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::types::Index;
 
-use super::flags::one_path;
+use crate::cli::args::paths::one_path;
 use crate::cli::output::terminal::Reporter;
 
 /// Takes the operands that `names` tells apart from the path behind them.

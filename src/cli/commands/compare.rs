@@ -11,9 +11,10 @@ use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 
-use crate::cli::args::flags::{Output, all_different};
+use crate::cli::args::paths::all_different;
 use crate::cli::args::source::commitment;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 /// The maximum number of differences that the text output describes.

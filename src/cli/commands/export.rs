@@ -12,7 +12,10 @@ use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
-use crate::cli::args::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
+use crate::cli::args::flags::TypeNames;
+use crate::cli::args::paths::PathArg;
+use crate::cli::args::range::RangeFlags;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::judge;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use crate::cli::output::exit::Exit;

@@ -22,10 +22,12 @@ use raftscope::rows::LogBodies;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
 
-use crate::cli::args::flags::{Output, Query, Selection};
+use crate::cli::args::flags::Query;
 use crate::cli::args::operands;
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::partial;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::{self, Reporter};
 
 /// An entry after which the expression is true.

@@ -12,10 +12,14 @@ use raftscope::restarts::threshold::Amount;
 
 use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;
-use crate::cli::args::flags::{LineOutput, Query, RangeFlags, ReplayFlags, Selection, TypeNames};
+use crate::cli::args::flags::{Query, TypeNames};
+use crate::cli::args::range::RangeFlags;
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::pipe;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::LineOutput;
 use crate::cli::output::terminal::Reporter;
 
 const USAGE: &str = "write `raftscope record LEDGER PATH`";

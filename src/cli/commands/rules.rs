@@ -7,8 +7,8 @@ use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Version;
 
-use crate::cli::args::flags::Output;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 const SWITCH: Field<RuleRow> = Field::text("Switch", "switch");

@@ -15,10 +15,12 @@ use raftscope::replay::clock::{EntryRef, EntryTime};
 use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
-use crate::cli::args::flags::{Output, Query, Selection};
+use crate::cli::args::flags::Query;
 use crate::cli::args::job_operand::JobOperands;
+use crate::cli::args::selection::Selection;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 static FIELDS: &[Field<TimelineRow>] = &[

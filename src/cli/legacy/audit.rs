@@ -7,9 +7,11 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::baseline::{self, Baseline};
-use crate::cli::args::flags::{Output, PathArg, Query};
+use crate::cli::args::flags::Query;
+use crate::cli::args::paths::PathArg;
 use crate::cli::commands::audit::AuditCommand;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug, Default)]

@@ -13,7 +13,7 @@ use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
-use crate::cli::args::flags::Selection;
+use crate::cli::args::selection::Selection;
 
 #[derive(Serialize)]
 pub struct JobApart {

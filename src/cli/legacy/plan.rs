@@ -18,8 +18,9 @@ use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cli::args::flags::{Output, Query};
+use crate::cli::args::flags::Query;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]

@@ -3,7 +3,7 @@
 use clap::Args;
 use raftscope::replay::range::LogMoment;
 
-use crate::cli::args::flags::nomads_index;
+use crate::cli::args::range::nomads_index;
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub struct FromIndexFlag {

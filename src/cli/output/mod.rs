@@ -2,6 +2,7 @@
 
 pub mod changes;
 pub mod exit;
+pub mod format;
 pub mod json_out;
 pub mod pager;
 pub mod progress;

@@ -6,8 +6,10 @@ use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo, LedgerSpan};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 
-use crate::cli::args::flags::{Output, Query, ReplayFlags};
+use crate::cli::args::flags::Query;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 /// The columns of `info` in CSV.

@@ -10,7 +10,10 @@ use raftscope::history::subject::Subject;
 use raftscope::replay::{Purpose, Replay};
 
 use super::live::{LiveAnswer, LiveNeed};
-use crate::cli::args::flags::{Query, RangeFlags, ReplayFlags, Selection};
+use crate::cli::args::flags::Query;
+use crate::cli::args::range::RangeFlags;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

@@ -2,6 +2,7 @@
 
 pub mod backup;
 pub mod commitment;
+pub mod flags;
 pub mod ledger;
 pub mod live;
 pub mod live_past;

@@ -18,8 +18,9 @@ use raftscope::replay::{Purpose, Replay};
 use raftscope::types::Index;
 use raftscope::words::times;
 
-use crate::cli::args::flags::{ReplayFlags, TypeNames};
+use crate::cli::args::flags::TypeNames;
 use crate::cli::args::operands;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 #[cfg(unix)]

@@ -18,11 +18,11 @@ use raftscope::follow::StartCause;
 use raftscope::render::{Format, Style};
 
 use super::{COLUMNS, text};
-use crate::cli::args::flags::Output;
 use crate::cli::commands::follow::{self, StopSignal};
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{AuditDocument, FindingRow};
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::pager;
 use crate::cli::output::terminal::Reporter;
 

@@ -21,13 +21,14 @@ use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
 
 use super::follow::metrics::MetricsFlags;
-use crate::cli::args::flags::{self, Output, Query};
+use crate::cli::args::flags::Query;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{self, AuditDocument};
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::{Output, formats};
 use crate::cli::output::terminal::Reporter;
 
 mod continuous;
@@ -48,7 +49,7 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
-    mut_arg("format", |format| format.value_parser(flags::formats(|_| true))),
+    mut_arg("format", |format| format.value_parser(formats(|_| true))),
     mut_arg("metrics_listen", |address| address.requires("db")),
     before_help = "Examples:
   # Check the counts of every job.

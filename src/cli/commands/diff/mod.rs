@@ -27,11 +27,13 @@ use serde::Serialize;
 use super::at::entry_words;
 use super::state::{RowChoice, tables};
 use crate::cli::args::ask::AskedName;
-use crate::cli::args::flags::{Output, Query, ReplayFlags};
+use crate::cli::args::flags::Query;
 use crate::cli::args::operands;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 static APART: &[Field<FieldApart>] = &[

@@ -24,9 +24,10 @@ use raftscope::types::Index;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::flags::{self, Output, Query};
+use crate::cli::args::flags::Query;
 use crate::cli::args::source::live::{self, GateOptions, LiveFlag};
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
 use text::ProblemText;
 
@@ -37,7 +38,7 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",
-    mut_arg("format", |format| format.value_parser(flags::formats_and_metrics())),
+    mut_arg("format", |format| format.value_parser(formats_and_metrics())),
     before_help = "Examples:
   # Show what is wrong now.
   raftscope doctor server/raft

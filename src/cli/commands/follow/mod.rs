@@ -24,8 +24,9 @@ use raftscope::types::Index;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
-use crate::cli::args::flags::{Output, ReplayFlags};
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::pager;
 use crate::cli::output::terminal::Reporter;
 

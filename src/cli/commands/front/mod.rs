@@ -26,10 +26,12 @@ use serde::Serialize;
 use super::audit::{self, text};
 use super::doctor::text::ProblemText;
 use super::history::print_last;
-use crate::cli::args::flags::{MessageFlags, Output, PathArg, Query};
+use crate::cli::args::flags::{MessageFlags, Query};
+use crate::cli::args::paths::PathArg;
 use crate::cli::args::source::pipe;
 use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 /// What this is, and what is wrong now.

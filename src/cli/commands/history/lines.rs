@@ -15,12 +15,13 @@ use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, Term};
 
-use crate::cli::args::flags::Output;
 use crate::cli::output::terminal::Reporter;
 use raftscope::filter::{EntryType, Filter, carried};
 use raftscope::fsm::table::TableName;
 use raftscope::replay::base::Base;
 use raftscope::words::times::{self, TimeStyle};
+
+use crate::cli::output::format::Output;
 
 /// A history that is printed while the replay runs waits for this many acts at a time.
 const BATCH: usize = 1024;

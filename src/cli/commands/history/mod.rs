@@ -19,11 +19,14 @@ use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
 use crate::cli::args::ask::{self, ActFilterFlag, AskFlags};
-use crate::cli::args::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
+use crate::cli::args::flags::TypeNames;
+use crate::cli::args::range::RangeFlags;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{committed, judge, unless_in_gap};
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 pub use lines::EventLines;
 

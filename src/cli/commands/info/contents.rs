@@ -4,7 +4,7 @@ use raftscope::error::Error;
 use raftscope::questions::contents::{JobSize, SnapshotContents, TableSize};
 use raftscope::render::Field;
 
-use crate::cli::args::flags::Output;
+use crate::cli::output::format::Output;
 
 pub static TABLES: &[Field<TableSize>] = &[
     Field::text("Table", "table"),

@@ -24,13 +24,15 @@ use raftscope::types::Index;
 use raftscope::words::times::{self, TimeStyle};
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
-use crate::cli::args::flags::{Output, PathArg, TypeNames};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 mod contents;
 mod partial;
 
+use crate::cli::args::flags::TypeNames;
+use crate::cli::args::paths::PathArg;
+use crate::cli::output::format::Output;
 use partial::PartialInfo;
 
 /// The columns of the one row in CSV.

@@ -16,7 +16,6 @@ use raftscope::replay::rules::RulesName;
 use raftscope::replay::{self, Replayed};
 use raftscope::types::Index;
 
-use crate::cli::args::flags::{Output, RangeFlags, ReplayFlags, Selection};
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::output::exit::Exit;
@@ -29,6 +28,10 @@ pub mod salvage;
 mod status;
 mod unattributed;
 
+use crate::cli::args::range::RangeFlags;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::output::format::Output;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;

@@ -22,9 +22,10 @@ use raftscope::words::times;
 use serde_json::json;
 
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::flags::{Output, Query};
+use crate::cli::args::flags::Query;
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 mod follow;

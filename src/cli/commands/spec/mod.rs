@@ -24,8 +24,8 @@ use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
 use raftscope::words::times::TimeStyle;
 
-use crate::cli::args::flags::ReplayFlags;
 use crate::cli::args::operands;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
 use crate::cli::output::exit::Exit;

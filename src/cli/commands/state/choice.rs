@@ -11,7 +11,7 @@ use raftscope::replay::Replay;
 use raftscope::rows::{self, KeyedRow, Row};
 use raftscope::types::{Index, JobKey, Term};
 
-use crate::cli::args::flags::Selection;
+use crate::cli::args::selection::Selection;
 
 /// Which rows of a state are printed. `index`, `term` and `type` of a row are those of the entry that changed it last;
 /// `parent` and `status` of a row that names a job are that job's.

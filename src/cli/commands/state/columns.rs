@@ -12,7 +12,7 @@ use raftscope::rows::TablePrinter;
 use raftscope::words::times;
 use serde_json::Value;
 
-use crate::cli::args::flags::Output;
+use crate::cli::output::format::Output;
 
 /// The columns that a narrow terminal does not show.
 const SPARE: [&str; 7] = ["CreateIndex", "DesiredStatus", "NodeID", "TriggeredBy", "StatusDescription", "Stop", "Type"];

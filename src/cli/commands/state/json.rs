@@ -11,7 +11,7 @@ use raftscope::questions::diff::TableRows;
 use raftscope::render::{self, JsonWriter, Style};
 use raftscope::rows::TablePrinter;
 
-use crate::cli::args::flags::Output;
+use crate::cli::output::format::Output;
 
 /// Hands the rows of a table as JSON, their secrets hidden, to a function, one after the other.
 type EachJson<'j> = dyn FnMut(&TableRows, &mut dyn FnMut(&[u8]) -> Result<(), Error>) -> Result<(), Error> + 'j;

@@ -23,12 +23,13 @@ use raftscope::rows::TablePrinter;
 
 pub use choice::RowChoice;
 
-use crate::cli::args::flags::{Output, Query};
+use crate::cli::args::flags::Query;
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::partial;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \

@@ -10,7 +10,9 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 
-use crate::cli::args::flags::{PathArg, ReplayFlags, TypeNames};
+use crate::cli::args::flags::TypeNames;
+use crate::cli::args::paths::PathArg;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

@@ -29,13 +29,15 @@ use raftscope::types::{Index, JobKey};
 
 use super::history::EventLines;
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
-use crate::cli::args::flags::{Output, ReplayFlags, TypeNames};
+use crate::cli::args::flags::TypeNames;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
 use crate::cli::args::source::partial;
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 /// The length to which Nomad shortens an ID.

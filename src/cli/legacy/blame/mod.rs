@@ -16,13 +16,14 @@ use raftscope::replay::Purpose;
 use raftscope::types::{JobKey, suggest};
 use serde::Serialize;
 
-use crate::cli::args::flags::{Output, Query};
 use crate::cli::args::operands;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 mod units;
 
+use crate::cli::args::flags::Query;
+use crate::cli::output::format::Output;
 use units::{CountUnit, UnitTracer};
 
 static FIELDS: &[Field<CountUnit>] = &[

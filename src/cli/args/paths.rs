@@ -1,0 +1,71 @@
+//! The PATH operands.
+
+use std::path::PathBuf;
+
+use clap::builder::TypedValueParser;
+use clap::{Args, CommandFactory};
+use raftscope::error::Error;
+use raftscope::replay::range::LogMoment;
+use raftscope::shell::quote;
+
+#[derive(Args, Debug)]
+pub struct PathArg {
+    /// PATH is a server's data directory, a copy of its log, a backup or a printed state. It defaults to the current directory.
+    #[arg(value_name = "PATH")]
+    paths: Vec<PathBuf>,
+}
+
+impl PathArg {
+    /// Corrects the help for a command that also reads a ledger.
+    pub fn with_ledger(arg: clap::Arg) -> clap::Arg {
+        arg.help(
+            "PATH is a server's data directory, a copy of its log, a backup, a printed state or a ledger. It defaults to \
+             the current directory",
+        )
+    }
+
+    /// The one path that `command` takes.
+    pub fn one(&self, command: &str) -> Result<PathBuf, Error> {
+        one_path(command, &self.paths)
+    }
+}
+
+/// The one path that `command` takes; `.` where none is given.
+pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
+    let [first, second, ..] = paths else {
+        return Ok(paths.first().cloned().unwrap_or_else(|| PathBuf::from(".")));
+    };
+    let [a, b] = [first, second].map(|path| quote(&path.to_string_lossy()).into_owned());
+    let is_index = |path: &PathBuf| !path.exists() && path.to_str().is_some_and(|t| t.parse::<LogMoment>().is_ok());
+    // `command` may include options after its name. `raftscope PATH` has no subcommand, and takes every option named here.
+    let has_option = |long: &str| {
+        let name = command.split(' ').next().unwrap_or(command);
+        let all = crate::cli::Cli::command();
+        all.find_subcommand(name).is_none_or(|own| own.get_arguments().any(|arg| arg.get_long() == Some(long)))
+    };
+    let filter = first.to_str().and_then(|text| text.split_once('=')).filter(|_| !first.exists());
+    let missing = [first, second].into_iter().find(|path| !path.exists() && path.as_os_str() != "-");
+    let text = if is_index(first) && is_index(second) && has_option("since") {
+        format!("no moments before the path; write --since {a} --until {b}")
+    } else if is_index(first) && has_option("until") {
+        format!("no moment before the path; write --until {a} {b}")
+    } else if let Some((key, value)) = filter.filter(|_| has_option("filter")) {
+        format!("one PATH; to filter, write --filter {}={} {b}", quote(key), quote(value))
+    } else if let Some(missing) = missing {
+        format!("one PATH, and `{}` is not a file or directory", quote(&missing.to_string_lossy()))
+    } else {
+        format!("one PATH, but `{a}` and `{b}` are given; run it once for each")
+    };
+    Err(Error::Usage(format!("{command} takes {text}")))
+}
+
+/// Checks that no path of several is another one once more.
+pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
+    let mut known = std::collections::BTreeSet::new();
+    match paths.iter().find(|path| !known.insert(path.canonicalize().unwrap_or_else(|_| path.to_path_buf()))) {
+        Some(path) => {
+            Err(Error::Usage(format!("{} is given twice; {command} takes one PATH for each server", path.display())))
+        }
+        None => Ok(()),
+    }
+}

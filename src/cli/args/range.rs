@@ -1,0 +1,38 @@
+//! `--since`, `--until` and `--last-index`.
+
+use clap::Args;
+use clap::builder::TypedValueParser;
+use raftscope::replay::range::{LogMoment, Range};
+
+use crate::cli::legacy::{self, range::FromIndexFlag};
+
+#[derive(Args, Clone, Copy, Debug, Default)]
+#[command(next_help_heading = "Range")]
+pub struct RangeFlags {
+    /// Start at this moment, which is written as for --until.
+    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, value_parser = legacy::range::since)]
+    since: Option<LogMoment>,
+    /// Stop at this moment. Give a time (15:30, "2026-11-30 15:30"), a duration before the last entry (10m), an index
+    /// (1609), or a count from the end (-3 is the third last entry).
+    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
+    until: Option<LogMoment>,
+    /// Stop at this index, counted as in Nomad: 0 is the last entry, and -3 is three entries before it. That is one
+    /// entry earlier than --until -3.
+    #[arg(long, value_name = "N", allow_hyphen_values = true, conflicts_with = "until", value_parser = nomads_index)]
+    last_index: Option<LogMoment>,
+    #[command(flatten)]
+    old: FromIndexFlag,
+}
+
+impl RangeFlags {
+    pub fn get(&self) -> Range {
+        Range { since: self.since.or(self.old.from_index), until: self.until.or(self.last_index) }
+    }
+}
+
+pub fn nomads_index(text: &str) -> Result<LogMoment, String> {
+    text.parse().map(|moment| match moment {
+        LogMoment::Back(n @ 1..) => LogMoment::Back(n.saturating_add(1)),
+        moment => moment,
+    })
+}
