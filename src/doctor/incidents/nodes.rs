@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::count_objects;
 use super::members::IncidentMember;
+use crate::acts::trouble::Trouble;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::places::Place;
 use crate::health::thresholds::JOINT_ONSET;
@@ -82,8 +83,20 @@ fn count_working_elsewhere(members: &[&IncidentMember<'_>]) -> usize {
 
 /// In a small cluster, unrelated jobs often fail on one node, so that alone does not blame the node.
 fn is_node_at_fault(members: &[&IncidentMember<'_>]) -> bool {
-    count_working_elsewhere(members) >= 2
-        || (count_objects(members) > 2 && places(members).any(|place| place.is_node_failing && place.cluster_size > 1))
+    if count_working_elsewhere(members) >= 2 {
+        return true;
+    }
+    let is_node_failing = places(members).any(|place| place.is_node_failing && place.cluster_size > 1);
+    is_node_failing && count_objects(members) > 2 && !have_different_exit_codes(members)
+}
+
+/// True if each task has exited by itself, and no two with the same code. That suggests a separate fault in each job.
+fn have_different_exit_codes(members: &[&IncidentMember<'_>]) -> bool {
+    let codes = members.iter().filter_map(|member| match member.first_failure()?.symptom.failure()?.trouble {
+        Trouble::Exit { code, signal: 0 } => Some(code),
+        _ => None,
+    });
+    BTreeSet::from_iter(codes).len() == members.len()
 }
 
 fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bool {

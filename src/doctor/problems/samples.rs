@@ -22,6 +22,7 @@ use crate::health::Mark;
 use crate::types::Index;
 
 pub const EXIT: &str = "a task ended with exit code 1";
+pub const OTHER_EXIT: &str = "a task ended with exit code 2";
 pub const RARE_EXIT: &str = "a task ended with exit code 132";
 
 /// Each second is also an entry.
@@ -34,6 +35,7 @@ pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<
     let parsed = ClientError::parse(error);
     let (trouble, shared) = match error {
         EXIT => (Trouble::Exit { code: 1, signal: 0 }, SharedError::common(error)),
+        OTHER_EXIT => (Trouble::Exit { code: 2, signal: 0 }, SharedError::common(error)),
         RARE_EXIT => (Trouble::Exit { code: 132, signal: 0 }, SharedError::common(error)),
         _ => (Trouble::Killed { message: Some(error.to_owned()) }, SharedError::reported(error, &parsed, &[job])),
     };

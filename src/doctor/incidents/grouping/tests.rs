@@ -5,7 +5,7 @@ use crate::doctor::checks::support::places::{NodeTrait, Place};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::members;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
+use crate::doctor::problems::samples::{EXIT, OTHER_EXIT, RARE_EXIT, deployed, failure, moment};
 use crate::fsm::table::global;
 
 const FAILED_CHECK: &str = "healthcheck: check \"ready\" unhealthy";
@@ -103,4 +103,20 @@ fn nodes_that_go_down_in_one_minute_need_more_in_common() {
 fn jobs_that_exit_with_1_after_their_own_updates_stay_apart() {
     let problems = ["a", "b", "c", "d"].map(|job| deployed(job, job, "birch", EXIT, &[NotWorkedSince]));
     assert_eq!(incidents(problems.into()), "a | b | c | d");
+}
+
+#[test]
+fn a_node_does_not_join_jobs_that_each_have_another_exit_code() {
+    let on_one_node = |errors: [&str; 3]| {
+        let place = Place { node: Some("ash".into()), is_node_failing: true, cluster_size: 2, ..Place::default() };
+        let mut problems = Vec::new();
+        for ((job, second), error) in [("a", 100), ("b", 200), ("c", 300)].into_iter().zip(errors) {
+            let mut problem = failure(job, second, "ash", error, Vec::new());
+            problem.links.place = Some(place.clone());
+            problems.push(problem);
+        }
+        incidents(problems)
+    };
+    assert_eq!(on_one_node([EXIT, EXIT, OTHER_EXIT]), "a b c");
+    assert_eq!(on_one_node([EXIT, RARE_EXIT, OTHER_EXIT]), "a | b | c");
 }
