@@ -1,7 +1,6 @@
 //! Implements the command line: it parses the arguments, runs one command and returns an exit code.
 //!
-//! Each command has its own file or folder, with its arguments, its `run` method and its columns. [`flags`] declares
-//! the options that commands share, `terminal.rs` prints notes and warnings, and `exit.rs` defines the exit codes.
+//! `args/` turns the arguments into a source and a selection, `commands/` asks the library, and `output/` prints.
 //! `legacy/` keeps the commands and options of the first release working.
 //!
 //! Only this module prints, parses arguments with clap and decides exit codes.
@@ -9,23 +8,21 @@
 use std::ffi::OsString;
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::thread;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftscope::error::Error;
 use raftscope::filter::StatusOwner;
-use raftscope::ledger::LedgerFile;
-use raftscope::replay;
 
 mod args;
 mod commands;
 mod legacy;
 mod output;
 
-use crate::cli::args::flags::MessageFlags;
-use crate::cli::args::selection::filter_of;
-use args::source::{backup, ledger, live, retry, salvage};
+use args::flags::MessageFlags;
+use args::selection::filter_of;
+use args::source::{is_log_or_ledger, live, options, retry};
 use args::{guess, help, operands, usage, zone};
 pub use output::exit::Exit;
 use output::terminal::Reporter;
@@ -167,12 +164,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     args = guess::in_usual_order(args, &command);
     operands::undash_durations(&mut args, &command);
     args.extend_from_slice(rest);
-    let matches = command
-        .clone()
-        .try_get_matches_from(&args)
-        .and_then(salvage::check)
-        .and_then(backup::check)
-        .and_then(live::check);
+    let matches = command.clone().try_get_matches_from(&args).and_then(options::check_line);
     let target = matches.as_ref().map(live::ClusterTarget::of).unwrap_or_default();
     let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
@@ -190,7 +182,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             let result = result.map_err(|error| guess::correct_name(error, &args, &command));
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
-                _ => guess::suggest_cluster(ledger::explain_refusal(error), &args, &command),
+                _ => guess::suggest_cluster(error, &args, &command),
             });
             if result.is_ok() && suggests_commands {
                 target.explain_suggestions(&reporter);
@@ -230,11 +222,6 @@ fn front_page_path(error: &clap::Error, args: &[OsString]) -> Option<PathBuf> {
         let path = commands::front::FrontPage::try_parse_from(args).ok()?.path().ok()?;
         (path.as_os_str() == "record").then_some(path)
     })
-}
-
-/// A ledger that cannot be opened gets its own error.
-fn is_log_or_ledger(path: &Path) -> bool {
-    replay::open(path).is_ok() || !matches!(LedgerFile::open(path), Ok(None))
 }
 
 /// A run consumes its command.

@@ -38,6 +38,10 @@ mod tests;
 pub use crate::acts::{EntryType, Facts, JobFact, carried};
 pub use parse::StatusOwner;
 
+/// The senders that commands show in place of a token's name.
+#[doc(hidden)]
+pub const TOKENLESS_SENDERS: [&str; 3] = ["server", "client", "unknown token"];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Key {
     Parent,

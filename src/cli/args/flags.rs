@@ -1,24 +1,14 @@
-//! The options that several commands share, each with its help beside it.
+//! The way in which commands share options, and the options for message types and for messages.
 //!
-//! A command flattens these groups into its own struct. A value that needs only its own text has a `FromStr`, which clap
+//! A command flattens groups of options into its own struct. A value that needs only its own text has a `FromStr`, which clap
 //! calls. Options that depend on each other are declared in a `…Flags` struct and checked together: commands see only
-//! the finished value, such as [`Selection`].
-
-use std::path::{Path, PathBuf};
+//! the finished value, such as [`TypeNames`].
 
 use clap::builder::TypedValueParser;
 use clap::{ArgMatches, Args, ValueEnum};
 use raftscope::entry::message_type::MessageTypes;
-use raftscope::error::Error;
-use raftscope::replay::{Purpose, Replay, ReplaySource};
-use raftscope::types::Index;
 
-use crate::cli::args::range::RangeFlags;
-use crate::cli::args::selection::Selection;
-use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::live::LiveAnswer;
 use crate::cli::output::progress::ProgressWhen;
-use crate::cli::output::terminal::Reporter;
 
 /// Lets commands flatten `$group`: clap parses `$flags`, of which `$group::from_flags` makes one value or says what is wrong.
 macro_rules! group {
@@ -68,42 +58,6 @@ impl TypeNames {
             types.parse_override(argument).map_err(|error| format!("--message-type: {error}"))?;
         }
         Ok(TypeNames(types))
-    }
-}
-
-/// What is asked of a log: how to replay it, which entries of it, and which rows.
-#[derive(Args, Debug)]
-pub struct Query {
-    #[command(flatten)]
-    pub replay: ReplayFlags,
-    #[command(flatten)]
-    pub range: RangeFlags,
-    #[command(flatten)]
-    pub rows: Selection,
-    #[arg(skip)]
-    pub live: LiveAnswer,
-}
-
-impl Query {
-    /// Opens the evidence, checks that it has what the filter names, and brings a replay to its base. `None` for an empty
-    /// range, which a note explains.
-    pub fn open(&self, path: &Path, purpose: Purpose, reporter: &Reporter) -> Result<Option<Replay>, Error> {
-        self.open_one(&[path.to_path_buf()], purpose, reporter)
-    }
-
-    /// Opens the logs of several servers, and brings a replay of the most up-to-date one to its base. Checks that the
-    /// objects in the filter exist, and returns `None` for an empty range.
-    pub fn open_one(&self, paths: &[PathBuf], purpose: Purpose, reporter: &Reporter) -> Result<Option<Replay>, Error> {
-        let source = match self.live.take_evidence() {
-            Some(evidence) => ReplaySource { evidence, proven: Index(0), altered: Vec::new() },
-            None => self.replay.source(paths, &self.rows.types, reporter)?,
-        };
-        self.rows.filter.check(&source.evidence)?;
-        let mut replay = source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)?;
-        if let Some(replay) = &mut replay {
-            self.rows.look_up_name(replay)?;
-        }
-        Ok(replay)
     }
 }
 

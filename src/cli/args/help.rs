@@ -23,11 +23,12 @@ const MAIN_OPTIONS: &[(&str, &str)] = &[
     ("spec", "version until live json hcl namespace all output"),
     ("report", "output format by since until live namespace backup tz"),
     ("ui", "until port backup tz unsafe-show-secrets"),
-    ("state", "until last-index live tables claims filter backup tz format jq"),
-    ("logs", "since until filter limit follow resolve tz format json jq"),
+    ("state", "until last-index live tables claims namespace filter backup tz format jq"),
+    ("logs", "since until namespace filter limit follow resolve tz format json jq"),
     (
         "audit",
-        "all prove fail-on exit-zero allow-incomplete until rules follow live baseline write-baseline db format quiet",
+        "all prove fail-on exit-zero allow-incomplete until rules follow live namespace baseline write-baseline \
+         db format quiet",
     ),
     ("why", "live namespace backup tz format"),
     ("record", "keep-specs retention metrics-listen backup"),

@@ -9,8 +9,8 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::ask::{self, AskedName};
+use super::operands::Operands;
 use crate::cli::args::paths::{all_different, one_path};
-use crate::cli::args::selection::Selection;
 
 #[derive(Args, Debug)]
 pub struct JobOperands {
@@ -20,47 +20,36 @@ pub struct JobOperands {
     pub operands: Vec<PathBuf>,
 }
 
-impl Selection {
-    /// Takes `[JOB] [PATH]`, and returns the path. The job is looked up when the log is opened.
-    pub fn take_job(&mut self, command: &str, operands: &[PathBuf]) -> Result<PathBuf, Error> {
-        if let [only] = operands
-            && only.exists()
-        {
-            return Ok(only.clone());
-        }
-        let (name, path) = ask::name_and_path(command, operands, None)?;
-        if let Some(name) = name {
-            let mistake = if let [only] = operands { Some(neither_path_nor_job(only)) } else { None };
-            self.require_job(name, mistake);
-        }
-        Ok(path)
-    }
+/// Splits `[JOB] [PATH]`.
+pub(super) fn job_and_path(command: &str, operands: &[PathBuf]) -> Result<Operands, Error> {
+    let mistake = match operands {
+        [only] if only.exists() => return Ok(Operands::new(None, only.clone())),
+        [only] => Some(neither_path_nor_job(only)),
+        _ => None,
+    };
+    let Operands { name, paths } = ask::name_and_path(command, operands)?;
+    Ok(Operands { name: name.map(|name| name.of_job(mistake)), paths })
+}
 
-    /// Takes `[JOB] [PATH]...`, and returns the paths. An operand that exists is always a path.
-    pub fn take_job_of_servers(&mut self, command: &str, operands: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
-        let can_be_job = |operand: &Path| !operand.exists() && !ask::is_spelled_as_path(operand);
-        let paths = match operands {
-            [] | [_] => return Ok(vec![self.take_job(command, operands)?]),
-            [job, paths @ ..] | [paths @ .., job] if can_be_job(job) => {
-                let mut mistake = neither_path_nor_job(job);
-                if let Some(path) = paths.first().filter(|_| ask::is_misplaced_option(job))
-                    && let Err(advice) = one_path(command, &[job.clone(), path.clone()])
-                {
-                    mistake = advice.to_string();
-                }
-                self.require_job(AskedName::new(command, job, None)?, Some(mistake));
-                paths
+/// Splits `[JOB] [PATH]...`. An operand that exists is always a path.
+pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Operands, Error> {
+    let can_be_job = |operand: &Path| !operand.exists() && !ask::is_spelled_as_path(operand);
+    let (name, paths) = match operands {
+        [] | [_] => return job_and_path(command, operands),
+        [job, paths @ ..] | [paths @ .., job] if can_be_job(job) => {
+            let mut mistake = neither_path_nor_job(job);
+            if ask::is_misplaced_option(job)
+                && let Some(path) = paths.first()
+                && let Err(advice) = one_path(command, &[job.clone(), path.clone()])
+            {
+                mistake = advice.to_string();
             }
-            paths => paths,
-        };
-        all_different(command, paths)?;
-        Ok(paths.to_vec())
-    }
-
-    /// `mistake` is the error for a name that is not the whole name of a job.
-    pub fn require_job(&mut self, name: AskedName, mistake: Option<String>) {
-        self.name = Some(name.of_job(self.filter.one_namespace(), mistake));
-    }
+            (Some(AskedName::new(command, job)?.of_job(Some(mistake))), paths)
+        }
+        paths => (None, paths),
+    };
+    all_different(command, paths)?;
+    Ok(Operands { name, paths: paths.to_vec() })
 }
 
 fn neither_path_nor_job(operand: &Path) -> String {

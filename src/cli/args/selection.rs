@@ -4,18 +4,22 @@ use std::cell::OnceCell;
 
 use clap::builder::TypedValueParser;
 use clap::{ArgMatches, Args};
+use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner};
-use raftscope::history::subject::Haystack;
+use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner, TOKENLESS_SENDERS};
+use raftscope::history::subject::Subject;
+use raftscope::ledger::LedgerFile;
 use raftscope::replay::Replay;
 use raftscope::replay::clock::EntryRef;
+use raftscope::replay::range::Range;
 use raftscope::replay::range::parse_number;
 use raftscope::types::Index;
 
-use crate::cli::args::ask::{AskedId, AskedName};
+use crate::cli::args::ask::{AskFlags, AskedId, AskedName, NamespaceFlag};
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::flags::group;
+use crate::cli::args::range::RangeFlags;
 
 #[derive(Args)]
 #[command(next_help_heading = "Rows")]
@@ -40,41 +44,161 @@ fn limit(text: &str) -> Result<usize, String> {
     parse_number(text).and_then(|n| n.try_into().ok()).ok_or_else(|| format!("invalid number {text:?}; try 20"))
 }
 
-#[derive(Debug)]
+#[derive(Args)]
+struct SelectionFlags {
+    #[command(flatten)]
+    range: RangeFlags,
+    #[command(flatten)]
+    rows: RowFlags,
+}
+
+/// The part of the evidence that a command answers for. It never limits the replay, and the limit applies only after
+/// the verdict is known.
+#[derive(Debug, Default)]
 pub struct Selection {
     pub filter: Filter,
+    pub range: Range,
     pub limit: Option<usize>,
     pub types: MessageTypes,
-    /// The name before PATH. It becomes part of the filter when the log is opened.
+    /// The name before PATH. Except in a history, it becomes part of the filter when the source is opened.
     pub name: Option<AskedName>,
     /// Whether that name may also be the ID of a page, an incident or a problem.
     pub takes_ids: bool,
     /// Set if no object has the name, and it may be such an ID.
     pub id: OnceCell<AskedId>,
+    /// The value of `--namespace`, which can be `*`.
+    namespace: Option<String>,
+    /// The value of `--by`.
+    pub sender: Option<String>,
+    /// True if the answer is the past of one subject. A name then chooses that subject, and does not narrow rows.
+    is_history: bool,
 }
 
-group!(RowFlags => Selection);
+group!(SelectionFlags => Selection);
 
 impl Selection {
-    fn from_flags(flags: RowFlags, _: &ArgMatches) -> Result<Self, String> {
-        let RowFlags { filter, limit, types: TypeNames(types) } = flags;
+    fn from_flags(flags: SelectionFlags, _: &ArgMatches) -> Result<Self, String> {
+        let RowFlags { filter, limit, types: TypeNames(types) } = flags.rows;
         let filter = Filter::parse(filter.iter().map(String::as_str), &types)?;
-        Ok(Selection { filter, limit, ..Selection::everything(types) })
+        Ok(Selection { filter, limit, ..Selection::within(flags.range.get(), &types) })
     }
 
-    pub fn everything(types: MessageTypes) -> Self {
-        Selection { filter: Filter::default(), limit: None, types, name: None, takes_ids: false, id: OnceCell::new() }
+    /// Selects every row of a range.
+    pub fn within(range: Range, types: &MessageTypes) -> Self {
+        Selection { range, types: types.clone(), ..Selection::default() }
+    }
+
+    /// Selects a part of the past of one subject, as `history`, `why` and `spec` do.
+    pub fn for_history(filter: Filter, range: Range, types: &MessageTypes) -> Self {
+        Selection { filter, is_history: true, ..Selection::within(range, types) }
+    }
+
+    /// Adds `--namespace`. In a history, it only says where the subject is, because acts on nodes and tokens have none.
+    pub fn add_namespace(&mut self, flag: &NamespaceFlag) {
+        self.namespace.clone_from(&flag.namespace);
+        if let Some(namespace) = &flag.namespace {
+            self.narrow_to_namespace(namespace);
+        }
+    }
+
+    pub(super) fn narrow_to_namespace(&mut self, namespace: &str) {
+        if !self.is_history && namespace != "*" {
+            self.filter.require_namespace(namespace);
+        }
+    }
+
+    /// Adds `--namespace` and `--by`.
+    pub fn add_options(&mut self, flags: &AskFlags) {
+        self.add_namespace(&flags.namespace);
+        self.sender.clone_from(&flags.by);
+        if !self.is_history {
+            self.narrow_to_sender();
+        }
+    }
+
+    /// Makes `--by` a part of the filter.
+    pub fn narrow_to_sender(&mut self) {
+        if let Some(sender) = &self.sender {
+            self.filter.require_sender(sender, self.token().is_some());
+        }
+    }
+
+    /// The value of `--by`, unless it names a sender that needs no lookup.
+    pub fn token(&self) -> Option<&str> {
+        self.sender.as_deref().filter(|sender| !TOKENLESS_SENDERS.contains(sender))
+    }
+
+    /// The namespace in which a name is looked up. It can be `*`.
+    pub fn namespace(&self) -> Option<&str> {
+        let is_job = self.name.as_ref().is_some_and(|name| name.is_job);
+        if is_job { self.namespace_to_read() } else { self.namespace.as_deref() }
+    }
+
+    /// The namespace that a running cluster is asked for. It can be `*`.
+    pub(super) fn namespace_to_read(&self) -> Option<&str> {
+        self.namespace.as_deref().or(self.filter.one_namespace())
+    }
+
+    /// The value of `--namespace`, unless it stands for all namespaces.
+    pub fn one_namespace(&self) -> Option<&str> {
+        self.namespace.as_deref().filter(|namespace| *namespace != "*")
+    }
+
+    /// The name before PATH, as it is to be looked up.
+    pub fn name_text(&self) -> Option<&str> {
+        self.name.as_ref().map(|name| name.text.as_str())
+    }
+
+    /// The number of rows that may be printed.
+    pub fn max_rows(&self) -> usize {
+        self.limit.unwrap_or(usize::MAX)
+    }
+
+    /// The first index of the range in a replay. The range has the rows of a snapshot at this index or a later one.
+    pub fn first_index(&self, replay: &Replay) -> Index {
+        if self.range.since.is_some() { replay.range.0 } else { Index(0) }
     }
 
     /// Narrows the rows to the name before PATH, if there is one.
     pub fn look_up_name(&self, replay: &mut Replay) -> Result<(), Error> {
         let Some(name) = &self.name else { return Ok(()) };
+        if self.is_history {
+            return Ok(());
+        }
         // A job that is registered after the range is not a typo.
         let (last, end) = (replay.last(), replay.range.1);
         replay.range.1 = last;
-        let found = name.find(Haystack::Log(replay));
+        let found = name.find_in_log(self.namespace(), replay);
         replay.range.1 = end;
         self.require(name, found)
+    }
+
+    /// Looks up the name before PATH, the sender, and the names of nodes in the filter.
+    pub(super) fn look_up_in_ledger(&self, ledger: &LedgerFile) -> Result<(), Error> {
+        if !self.filter.node_names().is_empty() {
+            ledger.nodes()?.iter().for_each(|node| self.filter.learn_subject(node));
+        }
+        if self.is_history {
+            return Ok(());
+        }
+        if let Some(token) = self.token() {
+            ledger.find_token(token)?;
+        }
+        match &self.name {
+            Some(name) => self.require(name, name.find_in_ledger(self.namespace(), ledger)),
+            None => Ok(()),
+        }
+    }
+
+    /// Narrows the rows to what was `found` under a name.
+    fn require(&self, name: &AskedName, found: Result<Subject, Error>) -> Result<(), Error> {
+        match (found, IdPrefix::parse(&name.text)) {
+            (Err(Error::Usage(complaint)), Some(prefix)) if self.takes_ids => {
+                self.id.get_or_init(|| AskedId { prefix, complaint });
+                Ok(())
+            }
+            (found, _) => self.filter.require_subject(found?),
+        }
     }
 
     /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.

@@ -12,7 +12,8 @@ use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
 
 use crate::cli::args::paths::all_different;
-use crate::cli::args::source::commitment;
+use crate::cli::args::source::Source;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -54,10 +55,8 @@ impl CompareCommand {
             return Err(Error::Usage("compare takes two or more PATHs, one for each server".into()));
         }
         all_different("compare", &self.paths)?;
-        let given = commitment::open(&self.paths, reporter)?;
-        given
-            .iter()
-            .try_for_each(|server| crate::cli::args::source::partial::require_specifications(&server.evidence))?;
+        let source = Source::at_paths("compare", &ReplayFlags::default(), self.paths.clone(), reporter)?;
+        let given = source.open_servers(reporter)?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);
         compare::compare_states(&given, &mut comparison, rules, &mut self.output.redactor(), reporter)?;

@@ -6,7 +6,7 @@ use clap::Args;
 use raftscope::audit::Audit;
 use raftscope::error::Error;
 use raftscope::ledger::owner::{self, LogOwner, OwnerName};
-use raftscope::ledger::{Ledger, LedgerError, LedgerFile, parquet};
+use raftscope::ledger::{Ledger, LedgerError, parquet};
 use raftscope::record::{self, LedgerOptions, Recorder};
 use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
@@ -15,6 +15,8 @@ use raftscope::types::Index;
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::range::RangeFlags;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::judge;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
@@ -77,8 +79,9 @@ impl ExportCommand {
             let cluster = self.cluster.clone().or(id).or(cluster).ok_or_else(|| unnamed("--cluster"))?;
             Ok(LogOwner { cluster, server: server.ok_or_else(|| unnamed("--server"))? })
         };
-        if let Some(file) = LedgerFile::open(&path)? {
-            if format == ExportFormat::Sqlite || self.range.get().until.is_some() {
+        let mut source = Source::at("export", &self.replay, &path, reporter)?;
+        if let Some(file) = source.take_ledger() {
+            if format == ExportFormat::Sqlite {
                 return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));
             }
             let info = file.info()?;
@@ -87,7 +90,7 @@ impl ExportCommand {
             file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
             return Ok(judge(&info.gaps, &self.replay, reporter));
         }
-        let replay = self.replay.open(&path, self.range.get(), Purpose::History, &self.types.0, reporter)?;
+        let replay = source.replay(&Selection::within(self.range.get(), &self.types.0), Purpose::History, reporter)?;
         let Some(mut replay) = replay else {
             return Err(Error::OutOfEvidence(format!("{}: there is nothing to export", path.display())));
         };

@@ -22,9 +22,11 @@ use raftscope::rows::LogBodies;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
 
-use crate::cli::args::flags::Query;
 use crate::cli::args::operands;
+use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
+use crate::cli::args::source::SourceRequest;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::partial;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -79,7 +81,9 @@ pub struct FindCommand {
     #[arg(long)]
     changes: bool,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
@@ -87,17 +91,18 @@ pub struct FindCommand {
 impl FindCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
-        let path = self.query.rows.take_job("find", rest)?;
+        let request = SourceRequest::new("find", &self.replay, rest, OperandForm::Job);
+        let source = request.resolve(&mut self.selection, reporter)?;
         let program =
             Program::compile(&code, terminal::plain).map_err(|error| Error::Usage(format!("find: {error}")))?;
         let out = self.output.rows(FIELDS);
-        let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
+        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
             out.write_all([])?;
             return Ok(Exit::Findings);
         };
         let named = Vec::from_iter(TableName::ALL.iter().copied().filter(|table| program.mentions(table.name())));
         partial::require_tables(replay.state(), &named, "find")?;
-        let scope = self.query.rows.filter.scope();
+        let scope = self.selection.filter.scope();
         let has_tables = partial::check_tables(replay.state(), &named, &named, scope, reporter);
         let evidence = Arc::clone(&replay.evidence);
         let bodies = LogBodies::of(&evidence);
@@ -110,13 +115,13 @@ impl FindCommand {
             finder,
             bodies: &bodies,
             senders: Senders::out_of(&bodies),
-            rows: &self.query.rows,
-            attribution: self.query.rows.filter.needs_jobs().then(|| Attribution::new(evidence.clone())),
+            rows: &self.selection,
+            attribution: self.selection.filter.needs_jobs().then(|| Attribution::new(evidence.clone())),
             from: replay.range.0,
             with_base: replay.since().is_none(),
             last: replay.last(),
             changes: self.changes,
-            limit: self.query.rows.limit.unwrap_or(if self.changes { usize::MAX } else { 1 }),
+            limit: self.selection.limit.unwrap_or(if self.changes { usize::MAX } else { 1 }),
             hits: Vec::new(),
             failed: None,
         };
@@ -132,7 +137,7 @@ impl FindCommand {
         if !search.hits.is_empty() {
             return Ok(Exit::Success);
         }
-        Ok(match self.query.replay.judge_tables(replay, has_tables, reporter) {
+        Ok(match self.replay.judge_tables(replay, has_tables, reporter) {
             Exit::Success => Exit::Findings,
             unsure => unsure,
         })

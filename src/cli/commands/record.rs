@@ -7,14 +7,15 @@ use clap::builder::{PathBufValueParser, Resettable, TypedValueParser};
 use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, Retention};
 use raftscope::record::LedgerOptions;
+use raftscope::replay::range::Range;
 use raftscope::replay::rules::RulesName;
 use raftscope::restarts::threshold::Amount;
 
 use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;
-use crate::cli::args::flags::{Query, TypeNames};
-use crate::cli::args::range::RangeFlags;
+use crate::cli::args::flags::TypeNames;
 use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::pipe;
@@ -104,11 +105,11 @@ impl RecordCommand {
             allow_incomplete: self.allow_incomplete,
             ..ReplayFlags::default()
         };
-        let rows = Selection::everything(self.types.0);
-        let query = Query { replay, range: RangeFlags::default(), rows, live: Default::default() };
+        let source = Source::at("record", &replay, &path, reporter)?;
+        let selection = Selection::within(Range::default(), &self.types.0);
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
-        let audit = AuditCommand::following(path, Default::default(), query, self.output.0);
-        audit.recording(self.ledger, options, self.min_running, self.metrics).run_on_paths(reporter)
+        let audit = AuditCommand::following(Default::default(), replay, selection, self.output.0);
+        audit.recording(self.ledger, options, self.min_running, self.metrics).run_on(&source, reporter)
     }
 }
 
@@ -118,9 +119,6 @@ fn server(paths: &[PathBuf]) -> Result<&Path, String> {
     };
     if pipe::is_pipe(path) {
         return Err("a recorder cannot follow a pipe; give the server's data directory".into());
-    }
-    if matches!(LedgerFile::open(path), Ok(Some(_))) {
-        return Err(format!("{} is a ledger, but PATH is the server's data directory; {USAGE}", path.display()));
     }
     Ok(path)
 }

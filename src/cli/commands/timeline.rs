@@ -15,9 +15,11 @@ use raftscope::replay::clock::{EntryRef, EntryTime};
 use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
-use crate::cli::args::flags::Query;
 use crate::cli::args::job_operand::JobOperands;
+use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
+use crate::cli::args::source::SourceRequest;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -69,29 +71,31 @@ pub struct TimelineCommand {
     #[command(flatten)]
     db: LedgerFlag,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
 
 impl TimelineCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.query.rows.take_job("timeline", &self.operands.operands)?;
+        let request = SourceRequest::new("timeline", &self.replay, &self.operands.operands, OperandForm::Job);
+        let source = request.resolve(&mut self.selection, reporter)?;
         let out = self.output.rows(FIELDS);
-        let Some(mut replay) = self.db.open(&self.query, &path, Purpose::History, reporter)? else {
+        let Some(mut replay) = self.db.open(&source, &self.selection, Purpose::History, reporter)? else {
             out.write_all([])?;
             return Ok(Exit::Success);
         };
         let mut found = FoundRows {
             rows: Vec::new(),
-            wanted: &self.query.rows,
-            from: replay.range.0,
-            with_base: replay.since().is_none(),
+            wanted: &self.selection,
+            from: self.selection.first_index(&replay),
             last: replay.last(),
         };
         reporter.run(&mut replay, &mut [&mut found])?;
         out.write_all(&found.rows)?;
-        Ok(self.query.replay.judge(replay, reporter))
+        Ok(self.replay.judge(replay, reporter))
     }
 }
 
@@ -99,7 +103,6 @@ struct FoundRows<'p> {
     rows: Vec<TimelineRow>,
     wanted: &'p Selection,
     from: Index,
-    with_base: bool,
     last: Index,
 }
 
@@ -136,7 +139,7 @@ impl FoundRows<'_> {
 
 impl Subscriber for FoundRows<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        if self.with_base && index > Index(0) {
+        if index >= self.from && index > Index(0) {
             self.snapshot(all_jobs(state), &[state], index, term);
         }
     }

@@ -7,8 +7,10 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::baseline::{self, Baseline};
-use crate::cli::args::flags::Query;
 use crate::cli::args::paths::PathArg;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::commands::audit::AuditCommand;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -54,7 +56,9 @@ pub struct WatchCommand {
     #[arg(long, value_name = "FILE", value_parser = Baseline::read)]
     baseline: Option<Baseline>,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
@@ -67,10 +71,11 @@ fn interval(text: &str) -> Result<Duration, String> {
 
 impl WatchCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        if self.query.rows.limit.is_some() {
+        if self.selection.limit.is_some() {
             return Err(Error::Usage("watch runs until Ctrl-C; leave --limit out".into()));
         }
         let old = OldAuditFlags { baseline: self.baseline, interval: Some(self.interval), ..OldAuditFlags::default() };
-        AuditCommand::following(self.path.one("watch")?, old, self.query, self.output).run_on_paths(reporter)
+        let source = Source::at("watch", &self.replay, &self.path.one("watch")?, reporter)?;
+        AuditCommand::following(old, self.replay, self.selection, self.output).run_on(&source, reporter)
     }
 }

@@ -1,6 +1,6 @@
 //! `--db` of `state`, `timeline` and `report`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, FailOn};
@@ -8,7 +8,8 @@ use raftscope::error::Error;
 use raftscope::record::AuditOptions;
 use raftscope::replay::{Purpose, Replay};
 
-use crate::cli::args::flags::Query;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
 use crate::cli::commands::audit;
 use crate::cli::output::terminal::Reporter;
 
@@ -20,21 +21,21 @@ pub struct LedgerFlag {
 }
 
 impl LedgerFlag {
-    /// Like [`Query::open`], but first extends the ledger to the end of the range.
+    /// Like [`Source::replay`], but first extends the ledger to the end of the range.
     pub fn open(
         &self,
-        query: &Query,
-        path: &Path,
+        source: &Source,
+        selection: &Selection,
         purpose: Purpose,
         reporter: &Reporter,
     ) -> Result<Option<Replay>, Error> {
-        let Some(db) = self.db.as_deref() else { return query.open(path, purpose, reporter) };
+        let Some(db) = self.db.as_deref() else { return source.replay(selection, purpose, reporter) };
         // A ledger needs the whole history, even if a later snapshot would do for the answer.
-        let Some(mut replay) = query.open(path, Purpose::History, reporter)? else { return Ok(None) };
+        let Some(mut replay) = source.replay(selection, Purpose::History, reporter)? else { return Ok(None) };
         if !replay.altered.is_empty() {
             return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
         }
-        let plan = AuditPlan { fail_on: FailOn::default(), filter: &query.rows.filter, types: &query.rows.types };
+        let plan = AuditPlan { fail_on: FailOn::default(), filter: &selection.filter, types: &selection.types };
         audit::audit_replay(
             &plan,
             &mut replay,

@@ -1,7 +1,5 @@
 //! `restarts --plan`.
 
-use std::path::Path;
-
 use clap::Args;
 use jiff::SignedDuration;
 use raftscope::error::Error;
@@ -18,7 +16,9 @@ use raftscope::types::JobKey;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cli::args::flags::Query;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -64,8 +64,15 @@ fn nanoseconds(text: &str) -> Result<i64, String> {
 }
 
 impl PlanFlags {
-    pub fn run(&self, path: &Path, query: &Query, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
-        let replay = query.open(path, Purpose::State, reporter)?;
+    pub fn run(
+        &self,
+        source: &Source,
+        selection: &Selection,
+        flags: &ReplayFlags,
+        output: &Output,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        let replay = source.replay(selection, Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no state to plan on".into()))?;
         let mut collector = Collector::default();
         reporter.run(&mut replay, &mut [&mut collector])?;
@@ -90,7 +97,7 @@ impl PlanFlags {
         } else {
             print(&plan, output, reporter)?;
         }
-        Ok(query.replay.judge(replay, reporter))
+        Ok(flags.judge(replay, reporter))
     }
 
     fn end(&self) -> PlannedEnd {

@@ -31,7 +31,7 @@ pub fn in_usual_order(mut args: Vec<OsString>, program: &Command) -> Vec<OsStrin
             let command = args.remove(position);
             args.insert(1, command);
         }
-        (None, [word]) if word == "version" && !crate::cli::is_log_or_ledger(Path::new(word)) => {
+        (None, [word]) if word == "version" && !crate::cli::args::source::is_log_or_ledger(Path::new(word)) => {
             args.truncate(1);
             args.push("--version".into());
         }
@@ -64,7 +64,7 @@ pub fn refuse_credentials(args: &[OsString], program: &Command) -> Result<(), Er
 /// correction is known.
 pub fn correct_usage(args: &[OsString], program: &Command) -> Option<Error> {
     let line = TypedLine::split(args, program);
-    let has_only_cluster = || has_address() && !crate::cli::is_log_or_ledger(Path::new("."));
+    let has_only_cluster = || has_address() && !crate::cli::args::source::is_log_or_ledger(Path::new("."));
     let is_about_cluster = line.has("live") || (!line.has_path() && (line.names_cluster() || has_only_cluster()));
     if !is_about_cluster || (line.has_invalid_time() && !line.has("live")) {
         return None;

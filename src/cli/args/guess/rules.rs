@@ -10,7 +10,7 @@ use super::line::{TypedLine, TypedOption, declared, misspelt};
 use super::words::{self, counterpart};
 use crate::cli::Cli;
 use crate::cli::args::ask;
-use crate::cli::args::source::live;
+use crate::cli::args::source::{SourceKind, live, options};
 
 /// The commands that need a log, each with the one that comes closest on a running cluster.
 const SUBSTITUTES: [(&str, &str); 6] = [
@@ -47,7 +47,7 @@ impl CorrectedLine {
         }
         correction.complete(command);
         let is_accepted = |words: &Vec<String>| {
-            let matches = program.clone().try_get_matches_from(words).and_then(live::check);
+            let matches = program.clone().try_get_matches_from(words).and_then(options::check_line);
             matches.and_then(|matches| Cli::from_arg_matches(&matches)).is_ok()
         };
         correction.commands().iter().all(is_accepted).then_some(correction)
@@ -168,7 +168,9 @@ impl CorrectedLine {
             _ if name == "follow" => {
                 self.note("--follow needs a log, but the program `watch` can repeat a question to a cluster");
             }
-            _ if live::NEEDING_LOG.contains(&option.get_id().as_str()) => self.note(live::lack_of_log(name)),
+            _ if option.get_long().is_some_and(options::needs_log) => {
+                self.note(options::lack_of_log(name, SourceKind::Cluster))
+            }
             Some(address) if name == "address" && address.contains('@') => {
                 self.reason = Some("an address with a login belongs in NOMAD_ADDR".to_owned());
             }

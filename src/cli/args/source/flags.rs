@@ -1,24 +1,21 @@
 //! The options that say how to replay the evidence, and the exit code for evidence that is incomplete.
 
-use std::path::{Path, PathBuf};
-
 use clap::Args;
 use clap::builder::TypedValueParser;
 use raftscope::audit::report::AuditVerdict;
 use raftscope::coverage::{self, QuestionScope};
-use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::jq::Expression;
-use raftscope::replay::range::{LogMoment, Range};
+use raftscope::replay::range::LogMoment;
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
-use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
+use raftscope::replay::{Purpose, Replay, ReplayPlan};
 
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
-use crate::cli::args::source::commitment;
+use crate::cli::args::source::options::GivenOptions;
 use crate::cli::args::source::partial;
-use crate::cli::args::source::salvage;
 use crate::cli::legacy::append::AppendFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
@@ -50,9 +47,8 @@ pub struct ReplayFlags {
     pub salvage: bool,
     #[command(flatten)]
     pub appended: AppendFlag,
-    /// The command can work with the lists of a debug bundle.
-    #[arg(skip)]
-    pub takes_stubs: bool,
+    #[command(flatten)]
+    pub given: GivenOptions,
 }
 
 /// The index and the expression of `--patch`. A time has colons of its own, so the longest index before one counts.
@@ -66,64 +62,21 @@ fn patch(text: &str) -> Result<(LogMoment, String), String> {
 }
 
 impl ReplayFlags {
-    /// Opens the evidence and brings a replay to its base. `None` for an empty range, which a note explains.
-    pub fn open(
-        &self,
-        path: &Path,
-        range: Range,
-        purpose: Purpose,
-        types: &MessageTypes,
-        reporter: &Reporter,
-    ) -> Result<Option<Replay>, Error> {
-        self.source(&[path.to_path_buf()], types, reporter)?.replay(&self.plan(range, purpose, types)?, reporter)
-    }
-
-    /// Opens the evidence for a command that also reads the entries before the replay's base.
-    pub fn open_whole_log(
-        &self,
-        path: &Path,
-        range: Range,
-        types: &MessageTypes,
-        reporter: &Reporter,
-    ) -> Result<Option<Replay>, Error> {
-        let plan = self.plan(range, Purpose::History, types)?;
-        self.source(&[path.to_path_buf()], types, reporter)?.replay_whole_log(&plan, reporter)
-    }
-
-    /// Opens the log, or of several servers of a cluster the most up-to-date one.
-    pub fn source(&self, paths: &[PathBuf], types: &MessageTypes, reporter: &Reporter) -> Result<ReplaySource, Error> {
-        let alterations = self.alterations()?;
-        let mut source = match paths {
-            [path] if self.salvage => salvage::open(path, reporter)?,
-            [path] => ReplaySource::open(path, reporter)?,
-            _ if self.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
-            _ => commitment::most_up_to_date(paths, reporter)?,
-        };
-        if !self.takes_stubs {
-            partial::require_specifications(&source.evidence)?;
-        }
-        if self.salvage && !self.allow_incomplete {
-            reporter.make_unsure();
-        }
-        source.add_backups(&self.backups.paths, reporter)?;
-        if self.committed_only {
-            source.leave_out_uncommitted(reporter)?;
-        }
-        source.altered.extend(self.appended.apply(&mut source.evidence, types, reporter)?);
-        source.altered.extend(alterations.apply(&mut source.evidence, reporter)?);
-        Ok(source)
-    }
-
-    pub fn plan(&self, range: Range, purpose: Purpose, types: &MessageTypes) -> Result<ReplayPlan, Error> {
+    pub fn plan(&self, selection: &Selection, purpose: Purpose) -> Result<ReplayPlan, Error> {
         let rules = match self.rules.as_slice() {
             [] => RulesName::Auto,
             [rules] => *rules,
             _ => return Err(Error::Usage("--rules is given twice; only `diff` compares two".into())),
         };
-        Ok(ReplayPlan { purpose, range, rules, from_nothing: self.allow_incomplete, types: types.clone() })
+        Ok(self.plan_with_rules(selection, purpose, rules))
     }
 
-    fn alterations(&self) -> Result<Alterations<Expression>, Error> {
+    pub fn plan_with_rules(&self, selection: &Selection, purpose: Purpose, rules: RulesName) -> ReplayPlan {
+        let types = selection.types.clone();
+        ReplayPlan { purpose, range: selection.range, rules, from_nothing: self.allow_incomplete, types }
+    }
+
+    pub(super) fn alterations(&self) -> Result<Alterations<Expression>, Error> {
         let compile = |(at, code): &(LogMoment, String)| match Expression::compile(code, terminal::plain) {
             Ok(expression) => Ok((*at, expression)),
             Err(error) => Err(Error::Usage(format!("--patch {at}: {error}"))),

@@ -2,16 +2,12 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
-use clap::error::ErrorKind;
-use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use raftscope::audit::report::FailOn;
 use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks};
 use raftscope::error::Error;
 use raftscope::evidence::Evidence;
@@ -20,30 +16,12 @@ use raftscope::history::SecretValues;
 use raftscope::replay::Replay;
 use raftscope::shell::quote;
 
-use crate::cli::args::ask::{self, AskedName};
-use crate::cli::args::flags::Query;
+use crate::cli::args::ask::{self};
+use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 
 /// It stands where a path would in suggested commands.
 pub const OPTION: &str = "--live";
-
-/// The options that need the entries of a log, by their IDs.
-pub const NEEDING_LOG: [&str; 14] = [
-    "since",
-    "until",
-    "last_index",
-    "from_index",
-    "backup",
-    "skip",
-    "patch",
-    "append",
-    "committed_only",
-    "salvage",
-    "follow",
-    "db",
-    "prove",
-    "min_running",
-];
 
 /// The options that need `--live`.
 pub const NEEDING_CLUSTER: [&str; 4] = ["address", "region", "task-logs", "wait"];
@@ -56,7 +34,7 @@ pub struct LiveFlag {
     /// Read a running cluster in place of PATH. This sends only GET requests, and takes the address, the token and the
     /// rest from NOMAD_ADDR, NOMAD_TOKEN and the other variables of the `nomad` command.
     #[arg(id = "live", long = "live")]
-    pub is_set: bool,
+    pub(super) is_set: bool,
     /// With --live, read the cluster at this address in place of NOMAD_ADDR.
     #[arg(id = "address", long = "address", value_name = "URL", requires = "live")]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -110,29 +88,17 @@ pub enum LiveNeed {
     Tables(#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))] Vec<TableName>),
 }
 
-/// What a query keeps of a cluster that has been read for it.
-#[derive(Default)]
+/// The answer of a running cluster.
 pub struct LiveAnswer {
     evidence: RefCell<Option<Evidence>>,
     #[cfg(feature = "live")]
-    cluster: Option<raftscope::live::LiveCluster>,
-}
-
-impl fmt::Debug for LiveAnswer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("LiveAnswer")
-    }
+    cluster: raftscope::live::LiveCluster,
 }
 
 impl LiveAnswer {
-    pub fn take_evidence(&self) -> Option<Evidence> {
-        self.evidence.take()
+    pub(super) fn take_evidence(&self) -> Result<Evidence, Error> {
+        self.evidence.take().ok_or_else(|| Error::Internal("the cluster's answer was replayed twice".into()))
     }
-}
-
-fn name_among(operands: &[PathBuf], command: &str) -> Result<Option<String>, Error> {
-    // `check` has refused any other operands.
-    operands.first().map(|name| Ok(AskedName::new(command, name, None)?.text)).transpose()
 }
 
 /// The options of the gate.
@@ -147,105 +113,6 @@ fn lack_of_feature() -> Error {
     Error::Usage(format!("this raftscope was built without the feature `live`, so it has no {OPTION}"))
 }
 
-impl Query {
-    /// Reads the cluster, and returns what takes the place of the path. `operands` may have a name, and no path.
-    /// `namespace` is the value of `--namespace`.
-    pub fn read_cluster(
-        &mut self,
-        command: &str,
-        operands: &[PathBuf],
-        namespace: Option<&str>,
-        need: LiveNeed,
-        reporter: &Reporter,
-    ) -> Result<PathBuf, Error> {
-        let name = name_among(operands, command)?;
-        let takes_any_object = matches!(need, LiveNeed::Diagnosis);
-        let name = self.connect(name, namespace, need, reporter)?;
-        if let Some(name) = name {
-            let namespace = self.rows.filter.one_namespace();
-            let name = AskedName::new(command, Path::new(&name), namespace)?;
-            self.rows.name = Some(if takes_any_object { name } else { name.of_job(namespace, None) });
-        }
-        Ok(PathBuf::from(OPTION))
-    }
-}
-
-#[cfg(feature = "live")]
-impl Query {
-    /// Waits until the deploy of the job in `operands` works or has failed, and keeps the reading that showed it.
-    pub fn wait_for_deploy(
-        &mut self,
-        operands: &[PathBuf],
-        namespace: Option<&str>,
-        GateOptions { limit, submitted }: GateOptions<'_>,
-        reporter: &Reporter,
-    ) -> Result<GateVerdict, Error> {
-        use raftscope::live::{self, DeployRequest, JudgedDeploy};
-
-        let Some(name) = &name_among(operands, "doctor")? else {
-            return Err(Error::Usage(
-                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
-            ));
-        };
-        let filtered = self.rows.filter.one_namespace();
-        let request = DeployRequest { name, namespace: namespace.or(filtered), limit, submitted };
-        let JudgedDeploy { verdict, evidence, cluster } = live::wait_for_deploy(&request, reporter)?;
-        if let Some(job) = &cluster.job {
-            self.rows.name = Some(AskedName::new("doctor", Path::new(&format!("job:{job}")), filtered)?);
-        }
-        self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
-        Ok(verdict)
-    }
-
-    /// Returns the name that is to be looked up in the evidence.
-    fn connect(
-        &mut self,
-        name: Option<String>,
-        namespace: Option<&str>,
-        need: LiveNeed,
-        reporter: &Reporter,
-    ) -> Result<Option<String>, Error> {
-        use raftscope::live::{self, LivePurpose, LiveRequest};
-
-        let takes_id = matches!(need, LiveNeed::Diagnosis | LiveNeed::History(_));
-        let purpose = match need {
-            LiveNeed::Counts => LivePurpose::Counts,
-            LiveNeed::Diagnosis => LivePurpose::Diagnosis,
-            LiveNeed::Tables(tables) | LiveNeed::History(tables) => LivePurpose::Tables(tables),
-        };
-        let namespace = namespace.or(self.rows.filter.one_namespace());
-        let owner = name.as_ref().filter(|_| takes_id).map_or(Ok(None), |id| live::job_behind_id(id, namespace));
-        // If the lookup fails, the usual reading gives an answer or a better error.
-        if let Ok(Some(job)) = &owner {
-            let job_name = format!("job:{job}");
-            let request = LiveRequest { purpose: purpose.clone(), name: Some(&job_name), namespace };
-            match live::read(&request, reporter.live_progress(), reporter) {
-                Ok((evidence, cluster)) if cluster.job.as_ref() == Some(job) => {
-                    self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
-                    // A problem does not list every allocation that it has affected.
-                    return Ok(if purpose == LivePurpose::Diagnosis { Some(job_name) } else { name });
-                }
-                Err(error) if !is_unknown_name(&error) => return Err(error),
-                // If the job has been purged, only the lists of the whole cluster have its rows.
-                _ => {}
-            }
-        }
-        let request = LiveRequest { purpose, name: name.as_deref(), namespace };
-        let (evidence, cluster) = live::read(&request, reporter.live_progress(), reporter)?;
-        if let (Err(error), None, LivePurpose::Diagnosis) = (owner, &cluster.job, &request.purpose) {
-            reporter.warn(format!(
-                "the ID could not be looked up, so the answer may lack the problems of its job: {error}"
-            ));
-        }
-        if let (None, None, Some(namespace)) = (&name, namespace, &cluster.namespace) {
-            self.rows.filter.require_namespace(namespace);
-        }
-        let name = cluster.job.as_ref().map(|job| format!("job:{job}")).or(name);
-        self.live = LiveAnswer { evidence: Some(evidence).into(), cluster: Some(cluster) };
-        Ok(name)
-    }
-}
-
 #[cfg(feature = "live")]
 fn is_unknown_name(error: &Error) -> bool {
     match error {
@@ -256,8 +123,85 @@ fn is_unknown_name(error: &Error) -> bool {
 
 #[cfg(feature = "live")]
 impl LiveAnswer {
+    /// Reads the cluster, and narrows the selection to the job or the namespace that was read.
+    pub(super) fn read(need: &LiveNeed, selection: &mut Selection, reporter: &Reporter) -> Result<Self, Error> {
+        use raftscope::live::{self, LivePurpose, LiveRequest};
+
+        let purpose = match need {
+            LiveNeed::Counts => LivePurpose::Counts,
+            LiveNeed::Diagnosis => LivePurpose::Diagnosis,
+            LiveNeed::Tables(tables) | LiveNeed::History(tables) => LivePurpose::Tables(tables.clone()),
+        };
+        let name = selection.name_text();
+        let namespace = selection.namespace_to_read();
+        let owner = match (name, need) {
+            (Some(id), LiveNeed::Diagnosis | LiveNeed::History(_)) => live::job_behind_id(id, namespace),
+            _ => Ok(None),
+        };
+        // If the lookup fails, the usual reading gives an answer or a better error.
+        if let Ok(Some(job)) = &owner {
+            let job_name = format!("job:{job}");
+            let request = LiveRequest { purpose: purpose.clone(), name: Some(&job_name), namespace };
+            match live::read(&request, reporter.live_progress(), reporter) {
+                Ok((evidence, cluster)) if cluster.job.as_ref() == Some(job) => {
+                    let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+                    // A problem does not list every allocation that it has affected.
+                    if purpose == LivePurpose::Diagnosis {
+                        answer.select_job(selection);
+                    }
+                    return Ok(answer);
+                }
+                Err(error) if !is_unknown_name(&error) => return Err(error),
+                // If the job has been purged, only the lists of the whole cluster have its rows.
+                _ => {}
+            }
+        }
+        let request = LiveRequest { purpose, name, namespace };
+        let (evidence, cluster) = live::read(&request, reporter.live_progress(), reporter)?;
+        if let (Err(error), None, LivePurpose::Diagnosis) = (owner, &cluster.job, &request.purpose) {
+            reporter.warn(format!(
+                "the ID could not be looked up, so the answer may lack the problems of its job: {error}"
+            ));
+        }
+        if let (None, None, Some(namespace)) = (name, namespace, &cluster.namespace) {
+            selection.narrow_to_namespace(namespace);
+        }
+        let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+        answer.select_job(selection);
+        Ok(answer)
+    }
+
+    pub(super) fn wait_for_deploy(
+        GateOptions { limit, submitted }: GateOptions<'_>,
+        selection: &mut Selection,
+        reporter: &Reporter,
+    ) -> Result<(Self, GateVerdict), Error> {
+        use raftscope::live::{self, DeployRequest, JudgedDeploy};
+
+        let Some(name) = selection.name_text() else {
+            return Err(Error::Usage(
+                "--wait needs the name of a job, as in `raftscope doctor --live --wait 10m prod/pay`".into(),
+            ));
+        };
+        let request = DeployRequest { name, namespace: selection.namespace_to_read(), limit, submitted };
+        let JudgedDeploy { verdict, evidence, cluster } = live::wait_for_deploy(&request, reporter)?;
+        if cluster.job.is_none() {
+            selection.name = None;
+        }
+        let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
+        answer.select_job(selection);
+        Ok((answer, verdict))
+    }
+
+    /// Replaces the name that was typed with the whole name of the job that was read.
+    fn select_job(&self, selection: &mut Selection) {
+        if let (Some(name), Some(job)) = (&mut selection.name, &self.cluster.job) {
+            name.text = format!("job:{job}");
+        }
+    }
+
     pub fn checks(&self) -> Option<&Arc<LiveChecks>> {
-        self.cluster.as_ref().map(|cluster| &cluster.checks)
+        Some(&self.cluster.checks)
     }
 
     pub fn quote_output(
@@ -267,35 +211,24 @@ impl LiveAnswer {
         secret_values: SecretValues,
         reporter: &Reporter,
     ) -> Result<(), Error> {
-        self.cluster.iter().try_for_each(|cluster| cluster.quote_output(report, replay, secret_values, reporter))
-    }
-}
-
-#[cfg(not(feature = "live"))]
-impl Query {
-    pub fn wait_for_deploy(
-        &mut self,
-        _: &[PathBuf],
-        _: Option<&str>,
-        _: GateOptions<'_>,
-        _: &Reporter,
-    ) -> Result<GateVerdict, Error> {
-        Err(lack_of_feature())
-    }
-
-    fn connect(
-        &mut self,
-        _: Option<String>,
-        _: Option<&str>,
-        _: LiveNeed,
-        _: &Reporter,
-    ) -> Result<Option<String>, Error> {
-        Err(lack_of_feature())
+        self.cluster.quote_output(report, replay, secret_values, reporter)
     }
 }
 
 #[cfg(not(feature = "live"))]
 impl LiveAnswer {
+    pub(super) fn read(_: &LiveNeed, _: &mut Selection, _: &Reporter) -> Result<Self, Error> {
+        Err(lack_of_feature())
+    }
+
+    pub(super) fn wait_for_deploy(
+        _: GateOptions<'_>,
+        _: &mut Selection,
+        _: &Reporter,
+    ) -> Result<(Self, GateVerdict), Error> {
+        Err(lack_of_feature())
+    }
+
     pub fn checks(&self) -> Option<&Arc<LiveChecks>> {
         None
     }
@@ -305,31 +238,14 @@ impl LiveAnswer {
     }
 }
 
-/// Refuses a PATH and the options that need a log, for any command.
-pub fn check(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
-    let Some((_, options)) = matches.subcommand() else { return Ok(matches) };
-    let is_given = |id: &&str| {
-        options.ids().any(|known| known == id) && options.value_source(id) == Some(ValueSource::CommandLine)
-    };
-    if !is_given(&"live") {
-        return Ok(matches);
-    }
-    let is_about_past =
-        options.try_get_one::<FailOn>("fail_on").ok().flatten().is_some_and(|when| *when != FailOn::default());
-    let refusal = |text| Err(clap::Error::raw(ErrorKind::ValueValidation, text));
-    if let Some(id) = NEEDING_LOG.into_iter().find(is_given).or(is_about_past.then_some("fail_on")) {
-        return refusal(format!("{}; give a server's data directory", lack_of_log(&id.replace('_', "-"))));
-    }
-    let operands = ["operands", "paths"].into_iter().filter_map(|id| options.try_get_many::<PathBuf>(id).ok()?);
+/// Returns the error for operands that are more than a name.
+pub(super) fn misplaced_path(matches: &ArgMatches) -> Option<String> {
+    let operands = ["operands", "paths"].into_iter().filter_map(|id| matches.try_get_many::<PathBuf>(id).ok()?);
     match Vec::from_iter(operands.flatten()).as_slice() {
-        [] => Ok(matches),
-        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => Ok(matches),
-        _ => refusal(format!("{OPTION} takes the place of PATH; give at most a name")),
+        [] => None,
+        [name] if !ask::is_spelled_as_path(name) && !is_url(&name.to_string_lossy()) => None,
+        _ => Some(format!("{OPTION} takes the place of PATH; give at most a name")),
     }
-}
-
-pub fn lack_of_log(option: &str) -> String {
-    format!("--{option} needs a log, and {OPTION} has only the present state")
 }
 
 /// An address without a scheme is recognised by its IP address or by Nomad's usual port.

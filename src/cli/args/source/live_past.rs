@@ -1,18 +1,11 @@
 //! `--live` for `history`, `why` and `spec`, which read what a running cluster still keeps of the past.
 
-use std::path::PathBuf;
-
 use raftscope::coverage::{self, QuestionScope};
-use raftscope::entry::message_type::MessageTypes;
-use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::history::subject::Subject;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::Replay;
 
-use super::live::{LiveAnswer, LiveNeed};
-use crate::cli::args::flags::Query;
-use crate::cli::args::range::RangeFlags;
-use crate::cli::args::selection::Selection;
+use super::live::LiveNeed;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -27,7 +20,7 @@ pub enum PastQuestion {
 }
 
 impl PastQuestion {
-    fn need(self) -> LiveNeed {
+    pub fn need(self) -> LiveNeed {
         use TableName::*;
         match self {
             PastQuestion::ClusterHistory => LiveNeed::Tables(vec![Jobs, JobVersions, AclTokens]),
@@ -42,29 +35,7 @@ impl PastQuestion {
     }
 }
 
-pub struct ClusterPast {
-    pub replay: Replay,
-    /// The name to look up in the replay, if one was given.
-    pub name: Option<String>,
-}
-
 impl ReplayFlags {
-    /// `operands` may have a name, and no path.
-    pub fn read_past(
-        &self,
-        question: PastQuestion,
-        operands: &[PathBuf],
-        namespace: Option<&str>,
-        reporter: &Reporter,
-    ) -> Result<ClusterPast, Error> {
-        let rows = Selection::everything(MessageTypes::new());
-        let mut query = Query { replay: self.clone(), range: RangeFlags::default(), rows, live: LiveAnswer::default() };
-        let path = query.read_cluster("--live", operands, namespace, question.need(), reporter)?;
-        let name = query.rows.name.take().map(|name| name.text);
-        let replay = query.open(&path, Purpose::History, reporter)?;
-        Ok(ClusterPast { replay: replay.ok_or_else(|| Error::OutOfEvidence("the cluster shows no job".into()))?, name })
-    }
-
     /// Decides the exit code of a history from a cluster, and warns of the rows that it needed and could not read.
     pub fn judge_past(&self, replay: Replay, subject: Option<&Subject>, reporter: &Reporter) -> Exit {
         use TableName::{Allocs, Evals, JobVersions};

@@ -1,12 +1,336 @@
-//! Opens the evidence.
+//! Decides whether the evidence is a log, a state, a ledger or a running cluster, and opens it.
+//!
+//! A command turns its operands into a [`Source`] with a [`SourceRequest`], which also gives the [`Selection`] its name.
+//! `options.rs` has the table of the options that each kind of source cannot honour.
 
 pub mod backup;
-pub mod commitment;
+mod commitment;
 pub mod flags;
 pub mod ledger;
 pub mod live;
 pub mod live_past;
+pub mod options;
 pub mod partial;
 pub mod pipe;
 pub mod retry;
 pub mod salvage;
+
+use std::cell::Cell;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use raftscope::compare::ServerLog;
+use raftscope::doctor::{GateVerdict, LiveChecks};
+use raftscope::entry::message_type::{MessageTypes, number_of};
+use raftscope::error::Error;
+use raftscope::evidence::salvage::Carver;
+use raftscope::evidence::{self, Evidence};
+use raftscope::ledger::LedgerFile;
+use raftscope::replay::{self, Purpose, Replay, ReplaySource};
+use raftscope::types::Index;
+
+use super::operands::OperandForm;
+use super::selection::Selection;
+use crate::cli::output::terminal::Reporter;
+use flags::ReplayFlags;
+use live::{GateOptions, LiveAnswer, LiveFlag, LiveNeed};
+
+/// The name that stands for a command in `raftscope PATH`.
+pub const FRONT_PAGE: &str = "raftscope";
+
+/// These commands can answer from a ledger, and so can the front page.
+const LEDGER_COMMANDS: [&str; 9] =
+    ["audit", "timeline", "doctor", "history", "why", "spec", "report", "info", "export"];
+
+/// These commands can answer from the lists of a debug bundle, which has no job specifications.
+const BUNDLE_COMMANDS: [&str; 3] = ["audit", "state", "info"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SourceKind {
+    Log,
+    /// A backup, a printed state or a debug bundle.
+    State,
+    Ledger,
+    Cluster,
+}
+
+impl fmt::Display for SourceKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            SourceKind::Log => "a log",
+            SourceKind::State => "a state without log entries",
+            SourceKind::Ledger => "a ledger",
+            SourceKind::Cluster => "a running cluster",
+        })
+    }
+}
+
+/// The part of a command line that says where the evidence is.
+pub struct SourceRequest<'r> {
+    command: &'static str,
+    flags: &'r ReplayFlags,
+    operands: &'r [PathBuf],
+    form: OperandForm,
+    /// This is `None` without `--live`.
+    cluster: Option<LiveNeed>,
+}
+
+impl<'r> SourceRequest<'r> {
+    pub fn new(command: &'static str, flags: &'r ReplayFlags, operands: &'r [PathBuf], form: OperandForm) -> Self {
+        SourceRequest { command, flags, operands, form, cluster: None }
+    }
+
+    /// Reads a running cluster in place of PATH if `--live` is given.
+    pub fn or_cluster(self, live: &LiveFlag, need: LiveNeed) -> Self {
+        SourceRequest { cluster: live.is_set.then_some(need), ..self }
+    }
+
+    /// Finds the source, and gives the selection the name among the operands.
+    pub fn resolve(self, selection: &mut Selection, reporter: &Reporter) -> Result<Source, Error> {
+        if let Some(need) = &self.cluster {
+            selection.name = self.form.name_in_cluster(self.command, self.operands)?;
+            return self.with_answer(LiveAnswer::read(need, selection, reporter)?, reporter);
+        }
+        let operands = self.form.split(self.command, self.operands)?;
+        selection.name = operands.name;
+        let source = Source::at_paths(self.command, self.flags, operands.paths, reporter)?;
+        if let Some(ledger) = source.ledger() {
+            selection.look_up_in_ledger(ledger)?;
+        }
+        Ok(source)
+    }
+
+    /// Waits until the deploy of the named job works or has failed. The source is the reading that showed it.
+    pub fn wait_for_deploy(
+        self,
+        options: GateOptions<'_>,
+        selection: &mut Selection,
+        reporter: &Reporter,
+    ) -> Result<(Source, GateVerdict), Error> {
+        selection.name = self.form.name_in_cluster(self.command, self.operands)?;
+        let (answer, verdict) = LiveAnswer::wait_for_deploy(options, selection, reporter)?;
+        Ok((self.with_answer(answer, reporter)?, verdict))
+    }
+
+    fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<Source, Error> {
+        let source = Source::new(self.command, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
+        source.check_options(SourceKind::Cluster, reporter)?;
+        Ok(source)
+    }
+}
+
+enum Content {
+    /// The files of a log or a state are read when the command asks for them, because `--follow` can wait for them.
+    Files,
+    Ledger(LedgerFile),
+    Cluster(Box<LiveAnswer>),
+}
+
+/// The evidence that a command answers from.
+pub struct Source {
+    command: &'static str,
+    flags: ReplayFlags,
+    paths: Vec<PathBuf>,
+    content: Content,
+    are_options_checked: Cell<bool>,
+}
+
+impl Source {
+    fn new(command: &'static str, flags: &ReplayFlags, paths: Vec<PathBuf>, content: Content) -> Self {
+        Source { command, flags: flags.clone(), paths, content, are_options_checked: Cell::new(false) }
+    }
+
+    /// Finds the source for a command that takes no name.
+    pub fn at(command: &'static str, flags: &ReplayFlags, path: &Path, reporter: &Reporter) -> Result<Self, Error> {
+        Self::at_paths(command, flags, vec![path.to_owned()], reporter)
+    }
+
+    /// Several paths are the logs of several servers.
+    pub fn at_paths(
+        command: &'static str,
+        flags: &ReplayFlags,
+        paths: Vec<PathBuf>,
+        reporter: &Reporter,
+    ) -> Result<Self, Error> {
+        let takes_ledger = command == FRONT_PAGE || LEDGER_COMMANDS.contains(&command);
+        let mut content = Content::Files;
+        for path in &paths {
+            match LedgerFile::open(path) {
+                Ok(Some(_)) if !takes_ledger => return Err(refusal_of_ledger(path)),
+                Ok(Some(_)) if paths.len() > 1 => {
+                    return Err(Error::Usage(format!(
+                        "{}: this is a ledger; give it as the only PATH",
+                        path.display()
+                    )));
+                }
+                Ok(Some(ledger)) => content = Content::Ledger(ledger),
+                Err(error) if takes_ledger => return Err(error.into()),
+                Ok(None) | Err(_) => {}
+            }
+        }
+        let source = Source::new(command, flags, paths, content);
+        if source.ledger().is_some() {
+            source.check_options(SourceKind::Ledger, reporter)?;
+        }
+        Ok(source)
+    }
+
+    /// The first path, as suggested commands repeat it. For a cluster, it is `--live`.
+    pub fn path(&self) -> &Path {
+        self.paths.first().map_or(Path::new("."), PathBuf::as_path)
+    }
+
+    pub fn paths(&self) -> &[PathBuf] {
+        &self.paths
+    }
+
+    pub fn ledger(&self) -> Option<&LedgerFile> {
+        if let Content::Ledger(ledger) = &self.content { Some(ledger) } else { None }
+    }
+
+    /// Moves the ledger out of the source, for an export, which consumes it.
+    pub fn take_ledger(&mut self) -> Option<LedgerFile> {
+        match std::mem::replace(&mut self.content, Content::Files) {
+            Content::Ledger(ledger) => Some(ledger),
+            other => {
+                self.content = other;
+                None
+            }
+        }
+    }
+
+    pub fn cluster(&self) -> Option<&LiveAnswer> {
+        if let Content::Cluster(answer) = &self.content { Some(answer) } else { None }
+    }
+
+    pub fn is_cluster(&self) -> bool {
+        self.cluster().is_some()
+    }
+
+    /// The results of health checks, which only a running cluster has.
+    pub fn checks(&self) -> Option<&Arc<LiveChecks>> {
+        self.cluster()?.checks()
+    }
+
+    /// Brings a replay to its base, and looks up the names in the selection. Returns `None` for an empty range, which a
+    /// note explains.
+    pub fn replay(
+        &self,
+        selection: &Selection,
+        purpose: Purpose,
+        reporter: &Reporter,
+    ) -> Result<Option<Replay>, Error> {
+        let opened = self.open(&selection.types, reporter)?;
+        selection.filter.check(&opened.evidence)?;
+        let mut replay = opened.replay(&self.flags.plan(selection, purpose)?, reporter)?;
+        if let Some(replay) = &mut replay {
+            selection.look_up_name(replay)?;
+        }
+        Ok(replay)
+    }
+
+    /// Does what [`Source::replay`] does, for a command that also reads the entries before the replay's base.
+    pub fn replay_whole_log(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+        let plan = self.flags.plan(selection, Purpose::History)?;
+        let opened = self.open(&selection.types, reporter)?;
+        let mut replay =
+            if self.is_cluster() { opened.replay(&plan, reporter) } else { opened.replay_whole_log(&plan, reporter) }?;
+        match &mut replay {
+            Some(replay) => {
+                selection.filter.check(&replay.evidence)?;
+                selection.look_up_name(replay)?;
+            }
+            None if self.is_cluster() => return Err(Error::OutOfEvidence("the cluster shows no job".into())),
+            None => {}
+        }
+        Ok(replay)
+    }
+
+    /// Looks up the name in the selection for `--follow`, which opens the log by itself.
+    pub fn look_up_name(&self, selection: &Selection, reporter: &Reporter) -> Result<(), Error> {
+        if selection.name.is_some() {
+            self.replay(selection, Purpose::History, &reporter.muted())?;
+        }
+        Ok(())
+    }
+
+    /// Opens the evidence for a replay, as the options alter it. Of several servers, it takes the most up-to-date log.
+    pub fn open(&self, types: &MessageTypes, reporter: &Reporter) -> Result<ReplaySource, Error> {
+        if let Some(answer) = self.cluster() {
+            return Ok(ReplaySource { evidence: answer.take_evidence()?, proven: Index(0), altered: Vec::new() });
+        }
+        let flags = &self.flags;
+        let alterations = flags.alterations()?;
+        let mut opened = match &self.paths[..] {
+            [path] if flags.salvage => salvage::open(path, reporter)?,
+            [path] => ReplaySource::open(path, reporter)?,
+            _ if flags.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
+            paths => commitment::most_up_to_date(paths, reporter)?,
+        };
+        self.accept(&opened.evidence, reporter)?;
+        if flags.salvage && !flags.allow_incomplete {
+            reporter.make_unsure();
+        }
+        opened.add_backups(&flags.backups.paths, reporter)?;
+        if flags.committed_only {
+            opened.leave_out_uncommitted(reporter)?;
+        }
+        opened.altered.extend(flags.appended.apply(&mut opened.evidence, types, reporter)?);
+        opened.altered.extend(alterations.apply(&mut opened.evidence, reporter)?);
+        Ok(opened)
+    }
+
+    /// Opens the files as they are. Unlike [`Source::open`], it does not read every snapshot in full.
+    pub fn open_unaltered(&self, reporter: &Reporter) -> Result<Evidence, Error> {
+        let evidence = replay::open(self.path())?;
+        self.accept(&evidence, reporter)?;
+        evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        Ok(evidence)
+    }
+
+    /// Opens the files as they are, with a carver for the entries that the log has dropped.
+    pub fn open_to_carve(&self, reporter: &Reporter) -> Result<(Evidence, Option<Carver>), Error> {
+        let (evidence, carver) = evidence::salvage::open(self.path(), number_of)?;
+        evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        Ok((evidence, carver))
+    }
+
+    /// Opens the log of each server.
+    pub fn open_servers(&self, reporter: &Reporter) -> Result<Vec<ServerLog>, Error> {
+        let servers = commitment::open(&self.paths, reporter)?;
+        servers.iter().try_for_each(|server| self.accept(&server.evidence, reporter))?;
+        Ok(servers)
+    }
+
+    /// Checks that the command and its options suit the files that were opened.
+    fn accept(&self, evidence: &Evidence, reporter: &Reporter) -> Result<(), Error> {
+        if !BUNDLE_COMMANDS.contains(&self.command) {
+            partial::require_specifications(evidence)?;
+        }
+        let has_entries = evidence.log.bounds().is_some() || !self.flags.appended.append.is_empty();
+        let is_state = !has_entries && !evidence.snapshots.is_empty();
+        self.check_options(if is_state { SourceKind::State } else { SourceKind::Log }, reporter)
+    }
+
+    fn check_options(&self, kind: SourceKind, reporter: &Reporter) -> Result<(), Error> {
+        if self.are_options_checked.replace(true) {
+            return Ok(());
+        }
+        self.flags.given.check(self.command, kind, reporter)
+    }
+}
+
+fn refusal_of_ledger(path: &Path) -> Error {
+    let [others @ .., last] = LEDGER_COMMANDS;
+    Error::Usage(format!(
+        "{}: this is a ledger, but this command needs a raft log or a backup; to read a ledger, use `{}` or `{last}`",
+        path.display(),
+        others.join("`, `")
+    ))
+}
+
+/// A ledger that cannot be opened counts as one, so that it gets its own error.
+pub fn is_log_or_ledger(path: &Path) -> bool {
+    replay::open(path).is_ok() || !matches!(LedgerFile::open(path), Ok(None))
+}

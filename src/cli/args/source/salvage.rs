@@ -5,8 +5,6 @@ use std::mem;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::Path;
 
-use clap::ArgMatches;
-use clap::parser::ValueSource;
 use jiff::Timestamp;
 use raftscope::entry::message_type::number_of;
 use raftscope::error::Error;
@@ -20,23 +18,6 @@ use crate::cli::commands::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
 use crate::cli::output::terminal::Reporter;
 
 const EVERYTHING: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
-
-/// Refuses `--salvage` where a command records or follows. clap cannot declare a conflict with an option that only some
-/// of the commands have.
-pub fn check(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
-    let Some((command, options)) = matches.subcommand() else { return Ok(matches) };
-    let is_given =
-        |id: &str| options.ids().any(|known| known == id) && options.value_source(id) == Some(ValueSource::CommandLine);
-    let other = ["db", "follow"].into_iter().find(|id| is_given(id)).or((command == "watch").then_some("follow"));
-    match other.filter(|_| is_given("salvage")) {
-        Some(other) => {
-            let text =
-                format!("--salvage and --{other} exclude each other: a carved entry may never have been committed");
-            Err(clap::Error::raw(clap::error::ErrorKind::ValueValidation, text))
-        }
-        None => Ok(matches),
-    }
-}
 
 /// Like [`ReplaySource::open`], with carved entries in the log.
 pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, Error> {

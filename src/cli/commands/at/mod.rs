@@ -20,6 +20,8 @@ use raftscope::words::times;
 
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::operands;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -68,7 +70,8 @@ impl AtCommand {
         let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
         let moment = operands::moment("at", "MOMENT", &moment)?;
         let range = Range { since: None, until: Some(moment) };
-        let replay = self.replay.open(&path, range, Purpose::State, &self.types.0, reporter)?;
+        let source = Source::at("at", &self.replay, &path, reporter)?;
+        let replay = source.replay(&Selection::within(range, &self.types.0), Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         if !self.replay.allow_incomplete && moment.is_past_end(&*replay.evidence.log, replay.last())? {

@@ -23,9 +23,9 @@ use crate::cli::output::terminal::Reporter;
 impl AuditCommand {
     pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         check_format(&self.output, "findings")?;
-        let (types, options, reporter) = (&self.query.rows.types, self.options(), &reporter.immediate());
-        let plan = self.query.replay.follow_plan(self.query.range.get(), types)?;
-        let mut following = self.query.replay.follow(path, plan, reporter)?;
+        let (types, options, reporter) = (&self.selection.types, self.options(), &reporter.immediate());
+        let plan = self.replay.follow_plan(&self.selection)?;
+        let mut following = self.replay.follow(path, plan, reporter)?;
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let bodies = following.bodies();
         let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));
@@ -33,7 +33,7 @@ impl AuditCommand {
         let (mut findings, mut summary) = (FindingLines::new(&self.output), None);
         while let Some(mut replay) = following.start()? {
             if summary.is_none() {
-                self.query.rows.filter.check(&replay.evidence)?;
+                self.selection.filter.check(&replay.evidence)?;
             }
             findings.feed.start_over(following.cause());
             watch.start_over(following.cause(), &replay);
@@ -83,11 +83,11 @@ impl AuditCommand {
 
     fn report_so_far(&self, audit: &Audit<'_>, audited: Audited, replay: &mut Replay) -> Result<AuditReport, Error> {
         // This learns of new tokens. A name that the log has since lost is no mistake.
-        let _ = self.query.rows.filter.check(&replay.evidence);
+        let _ = self.selection.filter.check(&replay.evidence);
         let mut report = self.plan().report(audited, replay, ())?;
         self.apply_baseline(&mut report);
         report.complete &= !audit.forgotten().has_damage;
-        if self.query.rows.filter.is_empty() && replay.since().is_none() {
+        if self.selection.filter.is_empty() && replay.since().is_none() {
             report.healed += audit.forgotten().healed;
         }
         Ok(report)

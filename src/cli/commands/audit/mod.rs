@@ -21,8 +21,12 @@ use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
 
 use super::follow::metrics::MetricsFlags;
-use crate::cli::args::flags::Query;
+use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{self, AuditDocument};
@@ -101,11 +105,15 @@ pub struct AuditCommand {
     #[arg(long, value_name = "PERIOD", requires = "db")]
     retention: Option<Retention>,
     #[command(flatten)]
+    namespace: NamespaceFlag,
+    #[command(flatten)]
     old: OldAuditFlags,
     #[command(flatten)]
     live: LiveFlag,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -114,9 +122,9 @@ pub struct AuditCommand {
 
 impl AuditCommand {
     /// `audit --follow PATH`.
-    pub fn following(path: PathBuf, old: OldAuditFlags, query: Query, output: Output) -> Self {
+    pub fn following(old: OldAuditFlags, replay: ReplayFlags, selection: Selection, output: Output) -> Self {
         AuditCommand {
-            paths: vec![path],
+            paths: Vec::new(),
             all: false,
             prove: false,
             min_running: None,
@@ -128,7 +136,9 @@ impl AuditCommand {
             retention: None,
             old,
             live: LiveFlag::default(),
-            query,
+            namespace: NamespaceFlag::default(),
+            replay,
+            selection,
             output,
             metrics: MetricsFlags::default(),
         }
@@ -147,21 +157,18 @@ impl AuditCommand {
     }
 
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.paths = match self.live.is_set {
-            true => vec![self.query.read_cluster("audit", &self.paths, None, LiveNeed::Counts, reporter)?],
-            false => self.query.rows.take_job_of_servers("audit", &self.paths)?,
-        };
-        self.query.replay.takes_stubs = true;
-        self.run_on_paths(reporter)
+        self.selection.add_namespace(&self.namespace);
+        let request = SourceRequest::new("audit", &self.replay, &self.paths, OperandForm::JobAndServers);
+        let source = request.or_cluster(&self.live, LiveNeed::Counts).resolve(&mut self.selection, reporter)?;
+        self.run_on(&source, reporter)
     }
 
-    /// Runs a command whose operands are all paths.
-    pub fn run_on_paths(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let paths = self.paths.clone();
-        match &paths[..] {
+    pub fn run_on(self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+        let paths = source.paths();
+        match paths {
             _ if !self.follow => {}
-            [path] if self.query.replay.can_continue(self.query.range.get()) => {
-                self.query.look_up_name(path, reporter)?;
+            [path] if self.replay.can_continue(self.selection.range) => {
+                source.look_up_name(&self.selection, reporter)?;
                 return self.follow_log(path, reporter);
             }
             _ if self.db.is_some() => {
@@ -179,12 +186,12 @@ impl AuditCommand {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         if self.follow {
-            let audit = |reporter: &Reporter| self.audit(&paths, reporter, reporter);
-            return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), &paths, &self.output, reporter, &audit);
+            let audit = |reporter: &Reporter| self.audit(source, reporter, reporter);
+            return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), paths, &self.output, reporter, &audit);
         }
         let is_text = self.output.style.format == Format::Table;
         let reporter = &if is_text { reporter.without_version() } else { reporter.clone() };
-        let mut document = self.audit(&paths, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;
+        let mut document = self.audit(source, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;
         let report = &mut document.report;
         if let Some(path) = &self.old.write_baseline {
             baseline::write(report, path, reporter)?;
@@ -193,10 +200,10 @@ impl AuditCommand {
             if !matches!(self.output.style.format, Format::Table | Format::Json) {
                 reporter.warn(limits.text.as_str());
             }
-        } else if self.query.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
+        } else if self.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
-        if let Some(limit) = self.query.rows.limit {
+        if let Some(limit) = self.selection.limit {
             let left_out = report.faults.len().saturating_sub(limit);
             if left_out > 0 {
                 reporter.note(format!("{left_out} faults are not listed because of --limit"));
@@ -204,7 +211,7 @@ impl AuditCommand {
             report.faults.truncate(limit);
             report.findings.truncate(limit);
         }
-        let exit = self.query.replay.exit(report.verdict);
+        let exit = self.replay.exit(report.verdict);
         let is_wanted = self.output.style.format != Format::Table || self.old.preview_reconcile;
         if is_wanted || exit != Exit::Success || !reporter.is_quiet() {
             self.print(&document)?;
@@ -238,7 +245,7 @@ impl AuditCommand {
     }
 
     fn plan(&self) -> AuditPlan<'_> {
-        AuditPlan { fail_on: self.fail_on, filter: &self.query.rows.filter, types: &self.query.rows.types }
+        AuditPlan { fail_on: self.fail_on, filter: &self.selection.filter, types: &self.selection.types }
     }
 
     fn apply_baseline(&self, report: &mut AuditReport) {
@@ -252,16 +259,11 @@ impl AuditCommand {
         AuditOptions { prove: self.prove, min_running: self.min_running, db: self.db.as_deref(), ledger }
     }
 
-    fn audit(
-        &self,
-        paths: &[PathBuf],
-        reporter: &Reporter,
-        ledger_reporter: &Reporter,
-    ) -> Result<AuditDocument, Error> {
-        let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
-            return Ok(of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?.into());
+    fn audit(&self, source: &Source, reporter: &Reporter, ledger_reporter: &Reporter) -> Result<AuditDocument, Error> {
+        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
+            return Ok(of_nothing(source.path())?.into());
         };
-        let mut tracker = match self.query.rows.filter.subject() {
+        let mut tracker = match self.selection.filter.subject() {
             Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
             _ => None,
         };
@@ -273,7 +275,7 @@ impl AuditCommand {
         let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
         self.apply_baseline(&mut report);
-        let coverage = CoverageLimits::of_audit(replay.state(), self.query.rows.filter.scope());
+        let coverage = CoverageLimits::of_audit(replay.state(), self.selection.filter.scope());
         if let Some(limits) = &coverage
             && self.old.preview_reconcile
             && !report.complete

@@ -14,6 +14,8 @@ use raftscope::rows::LogBodies;
 
 use super::{DiffCommand, overview};
 use crate::cli::args::ask::is_spelled_as_path;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::{RowChoice, tables};
 use crate::cli::output::exit::Exit;
@@ -51,7 +53,7 @@ impl DiffCommand {
     pub(super) fn compare_evidence(&self, [a, b]: [&Path; 2], reporter: &Reporter) -> Result<Exit, Error> {
         self.refuse_range()?;
         let (mut old, mut new) = (self.last_state(a, reporter)?, self.last_state(b, reporter)?);
-        let rows = &self.query.rows;
+        let rows = &self.selection;
         // A job that came or went is in only one of them.
         rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
         rows.look_up_name(&mut new).or_else(|_| rows.look_up_name(&mut old))?;
@@ -82,7 +84,7 @@ impl DiffCommand {
             None => self.print_changes(changes, reporter)?,
         }
         let has_tables = has_tables == [true; 2];
-        let judged = [old, new].map(|replay| self.query.replay.judge_tables(replay, has_tables, reporter));
+        let judged = [old, new].map(|replay| self.replay.judge_tables(replay, has_tables, reporter));
         // Rows that are missing from damaged evidence look like changes.
         Ok(match (judged, are_equal) {
             ([Exit::Success, Exit::Success], true) => Exit::Success,
@@ -104,8 +106,8 @@ impl DiffCommand {
     }
 
     fn last_state(&self, path: &Path, reporter: &Reporter) -> Result<Replay, Error> {
-        let replay =
-            self.query.replay.open(path, Range::default(), Purpose::State, &self.query.rows.types, reporter)?;
+        let everything = Selection::within(Range::default(), &self.selection.types);
+        let replay = Source::at("diff", &self.replay, path, reporter)?.replay(&everything, Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(format!("{}: the log is empty", path.display())))?;
         reporter.run(&mut replay, &mut [])?;
         Ok(replay)

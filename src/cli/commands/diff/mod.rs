@@ -27,8 +27,10 @@ use serde::Serialize;
 use super::at::entry_words;
 use super::state::{RowChoice, tables};
 use crate::cli::args::ask::AskedName;
-use crate::cli::args::flags::Query;
 use crate::cli::args::operands;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
 use crate::cli::output::changes;
@@ -82,20 +84,22 @@ pub struct DiffCommand {
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
 
 impl DiffCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        match self.query.replay.rules.len() {
+        match self.replay.rules.len() {
             0 | 1 => {
                 evidence::put_moments_first(&mut self.operands);
                 let (job, paths) = evidence::job_and_rest(&self.operands);
                 let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(reporter) };
                 if let Some(job) = job {
-                    self.query.rows.require_job(AskedName::new("diff", job, None)?, None);
+                    self.selection.name = Some(AskedName::new("diff", job)?.of_job(None));
                 }
                 self.compare_evidence(paths, reporter)
             }
@@ -105,7 +109,7 @@ impl DiffCommand {
     }
 
     fn refuse_range(&self) -> Result<(), Error> {
-        let range = self.query.range.get();
+        let range = self.selection.range;
         if range.since.or(range.until).is_some() {
             return Err(Error::Usage("diff: A and B are the range; leave the range options out".into()));
         }
@@ -113,21 +117,22 @@ impl DiffCommand {
     }
 
     fn compare_indexes(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        if self.query.replay.rules.is_empty() && self.operands.len() < 2 {
+        if self.replay.rules.is_empty() && self.operands.len() < 2 {
             let text = "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or two backups, or give --rules twice";
             return Err(Error::Usage(text.into()));
         }
         let ([a, b], rest) = operands::split_off("diff", &self.operands, ["A", "B"])?;
         self.refuse_range()?;
         let ends = [operands::moment("diff", "A", &a)?, operands::moment("diff", "B", &b)?];
-        let path = self.query.rows.take_job("diff", rest)?;
+        let request = SourceRequest::new("diff", &self.replay, rest, OperandForm::Job);
+        let source = request.resolve(&mut self.selection, reporter)?;
         let tables = tables(&self.tables);
-        let replay = self.query.open(&path, Purpose::History, reporter)?;
+        let replay = source.replay(&self.selection, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
         let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
         let (a, b) = (a?, b?);
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
-        let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);
+        let wanted = |replay: &Replay| RowChoice { rows: &self.selection, replay, since: None }.choose(&tables);
         reporter.run_to(&mut replay, a.min(b), &mut [])?;
         let first = wanted(&replay)?;
         if replay.reached.stopped_by.is_none() && a != b {
@@ -143,12 +148,12 @@ impl DiffCommand {
         let changes = diff::changes(&before, &after, &bodies, &mut self.output.redactor_for(&[&replay]))?;
         let are_equal = changes.is_empty();
         self.print_changes(changes, reporter)?;
-        let judged = self.query.replay.judge(replay, reporter);
+        let judged = self.replay.judge(replay, reporter);
         Ok(if are_equal { judged } else { Exit::Findings })
     }
 
     fn print_changes(&self, mut changes: Vec<StateChange>, reporter: &Reporter) -> Result<(), Error> {
-        let limit = self.query.rows.limit.unwrap_or(usize::MAX);
+        let limit = self.selection.max_rows();
         if self.output.style.format != Format::Table {
             changes.truncate(limit);
             let operations: Vec<PatchOperation> = changes.into_iter().map(PatchOperation::from).collect();
@@ -166,27 +171,27 @@ impl DiffCommand {
     }
 
     fn compare_rules(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.query.rows.take_job("diff --rules A --rules B", &self.operands)?;
-        let range = self.query.range.get();
+        let request = SourceRequest::new("diff --rules A --rules B", &self.replay, &self.operands, OperandForm::Job);
+        let source = request.resolve(&mut self.selection, reporter)?;
         let open = |rules, reporter| {
-            let flags = ReplayFlags { rules: vec![rules], ..self.query.replay.clone() };
-            let replay = flags.open(&path, range, Purpose::History, &self.query.rows.types, reporter)?;
+            let plan = self.replay.plan_with_rules(&self.selection, Purpose::History, rules);
+            let replay = source.open(&self.selection.types, reporter)?.replay(&plan, reporter)?;
             replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))
         };
-        let [a, b] = self.query.replay.rules[..] else { return Err(Error::Internal("two rule books".into())) };
+        let [a, b] = self.replay.rules[..] else { return Err(Error::Internal("two rule books".into())) };
         let mut replays = [open(a, reporter)?, open(b, &reporter.muted())?];
-        self.query.rows.filter.check(&replays[0].evidence)?;
-        self.query.rows.look_up_name(&mut replays[0])?;
+        self.selection.filter.check(&replays[0].evidence)?;
+        self.selection.look_up_name(&mut replays[0])?;
         let (base, last) = (replays[0].reached.index, replays[0].range.1);
         let mut progress = reporter.progress("replaying", base.next(), last);
         let tables = tables(&self.tables);
-        let parting = Parting::of(&mut replays, &tables, &self.query.rows.types, |index| progress.tick(index))?;
+        let parting = Parting::of(&mut replays, &tables, &self.selection.types, |index| progress.tick(index))?;
         drop(progress);
         let is_json = self.output.style.format == Format::Json;
-        let jobs = if is_json { jobs_apart(&mut replays, &self.query.rows)? } else { Vec::new() };
+        let jobs = if is_json { jobs_apart(&mut replays, &self.selection)? } else { Vec::new() };
         self.print_parting(&parting, &jobs, &replays, reporter)?;
         let [replay, _] = replays;
-        let judged = self.query.replay.judge(replay, reporter);
+        let judged = self.replay.judge(replay, reporter);
         Ok(if parting.first.is_some() { Exit::Findings } else { judged })
     }
 
@@ -201,8 +206,8 @@ impl DiffCommand {
         let is_table = self.output.style.format == Format::Table;
         let (mut redactor, bodies) =
             (self.output.redactor_for(&replays.each_ref()), LogBodies::of(&replays[0].evidence));
-        let filter = &self.query.rows.filter;
-        let choice = RowChoice { rows: &self.query.rows, replay: &replays[0], since: None };
+        let filter = &self.selection.filter;
+        let choice = RowChoice { rows: &self.selection, replay: &replays[0], since: None };
         let (mut fields, mut rows, mut left_out) = (Vec::new(), 0, 0);
         for row in parting.rows() {
             let Some((id, either)) = row.either() else { continue };
@@ -218,7 +223,7 @@ impl DiffCommand {
             }
             fields.append(&mut found);
         }
-        fields.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
+        fields.truncate(self.selection.max_rows());
         if self.output.style.format == Format::Json {
             let (first, last_index) = (&parting.first, replays[0].last());
             let document =

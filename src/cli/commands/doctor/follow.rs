@@ -22,9 +22,9 @@ impl DoctorCommand {
             return Err(Error::Usage("--format prometheus prints once; with --follow, use --metrics-listen".into()));
         }
         check_format(&self.output, "problems")?;
-        let (rows, reporter) = (&self.query.rows, &reporter.immediate());
-        let plan = self.query.replay.follow_plan(self.query.range.get(), &rows.types)?;
-        let mut following = self.query.replay.follow(path, plan, reporter)?;
+        let (rows, reporter) = (&self.selection, &reporter.immediate());
+        let plan = self.replay.follow_plan(&self.selection)?;
+        let mut following = self.replay.follow(path, plan, reporter)?;
         let (bodies, mut feed) = (following.bodies(), None);
         let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));
         while let Some(mut replay) = following.start()? {

@@ -16,7 +16,6 @@ use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource,
 use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
-use raftscope::ledger::LedgerFile;
 use raftscope::metrics::{self, Observation};
 use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay, Subscriber};
@@ -24,8 +23,12 @@ use raftscope::types::Index;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::flags::Query;
-use crate::cli::args::source::live::{self, GateOptions, LiveFlag};
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::live::LiveNeed;
+use crate::cli::args::source::live::{GateOptions, LiveFlag};
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
@@ -83,7 +86,9 @@ pub struct DoctorCommand {
     #[command(flatten)]
     live: LiveFlag,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -97,43 +102,46 @@ fn time_limit(text: &str) -> Result<Duration, &'static str> {
 
 impl DoctorCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.query.rows.filter.take_objects();
-        self.query.rows.takes_ids = !self.follow;
-        let path = if let Some(limit) = self.wait {
+        self.selection.filter.take_objects();
+        self.selection.takes_ids = !self.follow;
+        self.selection.add_options(&self.ask);
+        let request = SourceRequest::new("doctor", &self.replay, &self.ask.operands, OperandForm::Name);
+        let source = if let Some(limit) = self.wait {
             if self.output.wants_metrics {
                 return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
             }
             let options = GateOptions { limit, submitted: self.submitted.as_deref() };
-            self.gate = Some(self.ask.wait_for_deploy(options, &mut self.query, reporter)?);
-            PathBuf::from(live::OPTION)
+            let (source, verdict) = request.wait_for_deploy(options, &mut self.selection, reporter)?;
+            self.gate = Some(verdict);
+            source
         } else {
-            self.ask.narrow_or_read(&self.live, &mut self.query, "doctor", reporter)?
+            request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?
         };
-        let ledger = LedgerFile::open(&path)?;
+        let path = source.path();
         if self.follow {
-            if ledger.is_some() {
-                return Err(Error::Usage("--follow needs a server's directory, not a ledger".into()));
-            }
-            self.query.look_up_name(&path, reporter)?;
-            return self.follow_log(&path, reporter);
+            source.look_up_name(&self.selection, reporter)?;
+            return self.follow_log(path, reporter);
         }
-        if let Some(ledger) = &ledger {
-            let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.query, reporter)?;
-            let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
-            return self.print(diagnose(source, &self.question(&path), reporter)?, reporter);
+        if let Some(ledger) = source.ledger() {
+            let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
+            let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
+            return self.print(diagnose(stored, &self.question(&source), reporter)?, reporter);
         }
-        let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
-            return self.print(self.without_evidence(&path), reporter);
+        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
+            return self.print(self.without_evidence(path), reporter);
         };
-        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
+        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.selection.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
         let mut diagnosis = diagnose(
             DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run },
-            &self.question(&path),
+            &self.question(&source),
             reporter,
         )?;
-        if self.task_logs && !self.output.wants_metrics {
-            self.query.live.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
+        if self.task_logs
+            && !self.output.wants_metrics
+            && let Some(cluster) = source.cluster()
+        {
+            cluster.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
         }
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
@@ -143,7 +151,7 @@ impl DoctorCommand {
         }
         let exit = self.print(diagnosis, reporter);
         if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
-            crate::cli::args::source::pipe::explain_suggestions(&path, reporter);
+            crate::cli::args::source::pipe::explain_suggestions(path, reporter);
         }
         // To free a large state takes a while, and the program ends now.
         std::mem::forget(replay);
@@ -165,31 +173,31 @@ impl DoctorCommand {
     }
 
     /// The name must have been looked up already.
-    fn question<'q>(&'q self, path: &'q Path) -> DiagnosisQuestion<'q> {
-        let (rows, wants_metrics) = (&self.query.rows, self.output.wants_metrics);
+    fn question<'q>(&'q self, source: &'q Source) -> DiagnosisQuestion<'q> {
+        let (rows, wants_metrics) = (&self.selection, self.output.wants_metrics);
         DiagnosisQuestion {
             filter: &rows.filter,
-            path,
+            path: source.path(),
             wants_stops: false,
             secret_values: self.output.secret_values(),
             wants_verdict: !wants_metrics,
             wants_metrics,
             id: rows.id.get().map(|id| &id.prefix),
             wants_earlier_pages: self.all,
-            checks: self.query.live.checks(),
+            checks: source.checks(),
         }
     }
 
     /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
     fn print_metrics(&self, observation: &Observation) -> Result<Exit, Error> {
-        let limit = self.metrics.limit().min(self.query.rows.limit.unwrap_or(usize::MAX));
+        let limit = self.metrics.limit().min(self.selection.max_rows());
         self.output.ready_text(&metrics::text(observation, limit)?)?;
         Ok(Exit::Success)
     }
 
     fn print(&self, mut diagnosis: ClusterDiagnosis, reporter: &Reporter) -> Result<Exit, Error> {
         diagnosis.report.gate = self.gate.clone();
-        let id = self.query.rows.id.get();
+        let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
             return Err(Error::Usage(id.complaint.clone()));
         }
@@ -202,13 +210,13 @@ impl DoctorCommand {
         if let Some(observation) = &diagnosis.metrics {
             return self.print_metrics(observation);
         }
-        let listing = ProblemListing { all: self.all || id.is_some(), limit: self.query.rows.limit };
+        let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit };
         let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // A reader that closes the pipe must not turn a failed deploy into a success.
             (Err(error), Some(gate)) if Exit::from(&error) == Exit::Success => verdict_of(gate),
             (printed, _) => printed?,
         };
-        Ok(self.query.replay.exit(verdict))
+        Ok(self.replay.exit(verdict))
     }
 }
 

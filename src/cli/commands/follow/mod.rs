@@ -13,7 +13,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::feed::overwritten;
 use raftscope::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
@@ -24,6 +23,7 @@ use raftscope::types::Index;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -60,12 +60,12 @@ impl ReplayFlags {
         self.skip.is_empty() && self.patch.is_empty() && self.appended.append.is_empty() && range.until.is_none()
     }
 
-    pub fn follow_plan(&self, range: Range, types: &MessageTypes) -> Result<FollowPlan, Error> {
-        if !self.can_continue(range) {
+    pub fn follow_plan(&self, selection: &Selection) -> Result<FollowPlan, Error> {
+        if !self.can_continue(selection.range) {
             let text = "--follow reads the log as it grows; leave out --until, --skip, --patch and --append";
             return Err(Error::Usage(text.into()));
         }
-        let replay = self.plan(range, Purpose::History, types)?;
+        let replay = self.plan(selection, Purpose::History)?;
         Ok(FollowPlan { replay, whole_log: false, committed_only: self.committed_only })
     }
 

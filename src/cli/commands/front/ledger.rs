@@ -26,10 +26,10 @@ const LAST_ENTRIES: u64 = 100_000;
 
 impl FrontPage {
     pub(super) fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let span = &ledger::asked_span(ledger, &self.query, reporter)?;
+        let span = &ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: false };
         let found =
-            &mut diagnose(source, &DiagnosisQuestion::about_problems(&self.query.rows.filter, path), reporter)?.report;
+            &mut diagnose(source, &DiagnosisQuestion::about_problems(&self.selection.filter, path), reporter)?.report;
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {
             self.output.document(&found)?;
@@ -50,12 +50,12 @@ impl FrontPage {
         if found.problems.iter().any(|problem| problem.check == Problem::WRONG_COUNT && problem.is_open_error()) {
             return Ok(Exit::Findings);
         }
-        Ok(if found.complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+        Ok(if found.complete || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
     fn print_last_acts(&self, ledger: &LedgerFile, last: u64) -> Result<(), Error> {
         let since = last.checked_sub(LAST_ENTRIES).map(LogMoment::At);
-        let span = ledger.event_span(&Range { since, ..self.query.range.get() }, ())?;
+        let span = ledger.event_span(&Range { since, ..self.selection.range }, ())?;
         let (wanted, mut acts) = (Wanted::default(), VecDeque::new());
         ledger.acts(&wanted, &span, &mut |page| {
             acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));

@@ -14,7 +14,6 @@ use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;
 use raftscope::error::Error;
 use raftscope::history::{ActHistory, Wanted};
-use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay, Subscriber};
@@ -26,9 +25,12 @@ use serde::Serialize;
 use super::audit::{self, text};
 use super::doctor::text::ProblemText;
 use super::history::print_last;
-use crate::cli::args::flags::{MessageFlags, Query};
+use crate::cli::args::flags::MessageFlags;
+use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
-use crate::cli::args::source::pipe;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::{FRONT_PAGE, SourceRequest, pipe};
 use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -43,7 +45,9 @@ pub struct FrontPage {
     #[command(flatten)]
     path: PathArg,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
@@ -63,14 +67,15 @@ impl FrontPage {
         self.path.one("raftscope")
     }
 
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path()?;
-        self.query.replay.backups.check(&path).map_err(Error::Usage)?;
-        if let Some(ledger) = LedgerFile::open(&path)? {
-            return self.of_ledger(&ledger, &path, reporter);
+        let request = SourceRequest::new(FRONT_PAGE, &self.replay, std::slice::from_ref(&path), OperandForm::Path);
+        let source = request.resolve(&mut self.selection, reporter)?;
+        if let Some(ledger) = source.ledger() {
+            return self.of_ledger(ledger, &path, reporter);
         }
         let shown = pipe::heading(&path);
-        let Some(mut replay) = self.query.open(&path, Purpose::History, &reporter.quieter())? else {
+        let Some(mut replay) = source.replay(&self.selection, Purpose::History, &reporter.quieter())? else {
             let document = AuditDocument::from(audit::of_nothing(&path)?);
             match self.output.style.format {
                 Format::Table => {
@@ -78,9 +83,9 @@ impl FrontPage {
                 }
                 _ => self.output.document(&document)?,
             }
-            return Ok(self.query.replay.exit(document.report.verdict));
+            return Ok(self.replay.exit(document.report.verdict));
         };
-        let (fail_on, rows) = (FailOn::default(), &self.query.rows);
+        let (fail_on, rows) = (FailOn::default(), &self.selection);
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
@@ -88,8 +93,8 @@ impl FrontPage {
         let quieter = &reporter.quieter();
         let run =
             &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| quieter.run_with(replay, own, &mut history);
-        let source = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
-        let diagnosis = diagnose(source, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
+        let log = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
+        let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
         let (mut found, report) = (diagnosis.report, diagnosis.audit.map_or_else(|| audit::of_nothing(&path), Ok)?);
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {
@@ -128,6 +133,6 @@ impl FrontPage {
             ))?;
             pipe::explain_suggestions(&path, reporter);
         }
-        Ok(self.query.replay.exit(report.verdict))
+        Ok(self.replay.exit(report.verdict))
     }
 }

@@ -1,6 +1,6 @@
 //! `history --follow`: one line for each act as it happens, and one more if a new leader takes it back.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use raftscope::error::Error;
@@ -8,14 +8,14 @@ use raftscope::evidence;
 use raftscope::feed::{ActFeed, FeedLine, LineId};
 use raftscope::follow::FollowPlan;
 use raftscope::history::ActHistory;
-use raftscope::history::subject::{Haystack, Subject};
-use raftscope::ledger::LedgerFile;
+use raftscope::history::subject::Subject;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
-use raftscope::replay::range::{LogMoment, Range};
+use raftscope::replay::range::LogMoment;
 use raftscope::words::times::TimeStyle;
 
 use super::HistoryCommand;
+use crate::cli::args::operands::OperandForm;
 use crate::cli::commands::follow;
 use crate::cli::legacy;
 use crate::cli::output::exit::Exit;
@@ -68,40 +68,41 @@ impl clap::FromArgMatches for FollowFlag {
     }
 }
 
+impl FollowFlag {
+    /// A directory that has no log yet would pass for the name of a job, but `--follow` waits for its log.
+    pub(super) fn operand_form(&self, operands: &[PathBuf]) -> OperandForm {
+        let [only] = operands else { return OperandForm::Name };
+        if self.is_set && only.is_dir() && evidence::last_entry(Path::new(".")).is_err() {
+            OperandForm::Path
+        } else {
+            OperandForm::Name
+        }
+    }
+}
+
 impl HistoryCommand {
-    pub(super) fn follow(&self, what: Option<&str>, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&mut self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         follow::check_format(&self.output, "acts")?;
-        // A directory that has no log yet looks like the name of a job.
-        let (what, path) = match &self.ask.operands[..] {
-            [only] if only.is_dir() && (only.is_absolute() || evidence::last_entry(path).is_err()) => {
-                (None, only.as_path())
-            }
-            _ => (what, path),
-        };
-        let mut range = self.range.get();
         if self.follow.lacks_id {
             reporter.immediate().warn("--since is empty; printing the whole log, which can repeat earlier lines");
-            range = Range { since: None, ..range };
+            self.selection.range.since = None;
         }
-        let plan = FollowPlan { whole_log: true, ..self.replay.follow_plan(range, &self.types.0)? };
+        let plan = FollowPlan { whole_log: true, ..self.replay.follow_plan(&self.selection)? };
         let mut following = self.replay.follow(path, plan, reporter)?;
-        if LedgerFile::open(path)?.is_some() {
-            return Err(Error::Usage("--follow cannot watch a ledger; give the server's directory".into()));
-        }
         let bodies = following.bodies();
         let Some(mut replay) = following.start()? else { return Ok(following.exit()) };
-        if self.filter.needs_type() {
+        if self.selection.filter.needs_type() {
             return Err(Error::Usage(
                 "--filter type= does not work with --follow; try `raftscope logs --follow`".into(),
             ));
         }
-        self.filter.check(&replay.evidence)?;
-        let wanted = self.wanted(what, Haystack::Log(&replay))?;
+        self.selection.filter.check(&replay.evidence)?;
+        let wanted = self.wanted_in_log(&replay)?;
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
-        let namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(str::to_owned);
+        let namespace = self.selection.one_namespace().filter(|_| spans_namespaces).map(str::to_owned);
         let (scope, reporter) = (wanted.scope(), reporter.immediate());
         let mut feed = ActFeed::new(wanted, namespace, replay.since().unwrap_or_default(), self.follow.after);
-        feed.filter = self.filter.clone();
+        feed.filter = self.selection.filter.clone();
         if let Some(gap) = feed.missed(&replay) {
             reporter.warn(format!("{}; the server has compacted them", gap.event.text));
             self.write_line(&gap, "")?;

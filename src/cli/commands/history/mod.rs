@@ -8,7 +8,6 @@ mod lines;
 
 use clap::Args;
 use raftscope::error::Error;
-use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::ledger::LedgerFile;
@@ -18,13 +17,15 @@ use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
-use crate::cli::args::ask::{self, ActFilterFlag, AskFlags};
+use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::range::RangeFlags;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{committed, judge, unless_in_gap};
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
+use crate::cli::args::source::live_past::PastQuestion;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -53,7 +54,7 @@ pub struct HistoryCommand {
     #[command(flatten)]
     filter_flag: ActFilterFlag,
     #[arg(skip)]
-    filter: Filter,
+    selection: Selection,
     /// The last entry of a ledger, from which `--filter index=~N` counts.
     #[arg(skip)]
     last: Option<Index>,
@@ -76,47 +77,35 @@ pub struct HistoryCommand {
 
 impl HistoryCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.filter = self.filter_flag.parse(&self.types.0)?;
-        if self.live.is_set {
-            let AskFlags { operands, namespace, .. } = &self.ask;
-            let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
-            let ClusterPast { replay, name } =
-                self.replay.read_past(question, operands, namespace.as_deref(), reporter)?;
-            return self.of_replay(name.as_deref(), replay, reporter);
-        }
-        let (name, path) = self.ask.name_and_path("history")?;
-        let what = name.map(|name| name.text);
+        self.selection =
+            Selection::for_history(self.filter_flag.parse(&self.types.0)?, self.range.get(), &self.types.0);
+        self.selection.add_options(&self.ask);
+        let operands = &self.ask.operands;
+        let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
+        let request = SourceRequest::new("history", &self.replay, operands, self.follow.operand_form(operands));
+        let source = request.or_cluster(&self.live, question.need()).resolve(&mut self.selection, reporter)?;
         if self.follow.is_set {
-            return self.follow(what.as_deref(), &path, reporter);
+            return self.follow(source.path(), reporter);
         }
-        if let Some(ledger) = LedgerFile::open(&path)? {
-            if self.filter.needs_type() {
-                return Err(Error::Usage("--filter type= needs a log; a ledger has the view v_entry_types".into()));
-            }
-            ask::learn_nodes(&self.filter, &ledger)?;
+        if let Some(ledger) = source.ledger() {
             self.last = ledger.span(&Range::default(), ())?.entries.map(|(_, last)| last);
-            return self.of_ledger(what.as_deref(), ledger, reporter);
+            return self.of_ledger(ledger, reporter);
         }
-        let Some(replay) = self.replay.open_whole_log(&path, self.range.get(), &self.types.0, reporter)? else {
+        let Some(mut replay) = source.replay_whole_log(&self.selection, reporter)? else {
             self.lines(Wanted::default()).finish()?;
             return Ok(Exit::Success);
         };
-        self.of_replay(what.as_deref(), replay, reporter)
-    }
-
-    fn of_replay(&self, what: Option<&str>, mut replay: Replay, reporter: &Reporter) -> Result<Exit, Error> {
-        self.filter.check(&replay.evidence)?;
-        let wanted = self.wanted(what, Haystack::Log(&replay))?;
+        let wanted = self.wanted_in_log(&replay)?;
         let subject = wanted.subject.clone();
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering_with(&wanted, &replay, &bodies, self.output.secret_values());
         history.operations = Some(OperationList::default());
         if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
-            let hint = if self.ask.by.is_some() { "; some entries do not say who sent them" } else { "" };
+            let hint = if self.selection.sender.is_some() { "; some entries do not say who sent them" } else { "" };
             reporter.note(format!("there is no such event{hint}"));
         }
-        if self.live.is_set {
+        if source.is_cluster() {
             return Ok(self.replay.judge_past(replay, subject.as_ref(), reporter));
         }
         Ok(self.replay.judge(replay, reporter))
@@ -125,22 +114,35 @@ impl HistoryCommand {
     fn lines(&self, wanted: Wanted) -> EventLines<'_> {
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
         let mut lines = EventLines::new(wanted, &self.output);
-        lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
-        if let Some(LogMoment::At(index)) = self.range.get().since {
+        lines.namespace = self.selection.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        if let Some(LogMoment::At(index)) = self.selection.range.since {
             lines.asked_entry = Some(Index(index));
         }
-        (lines.filter, lines.last) = (self.filter.clone(), self.last.unwrap_or_default());
+        (lines.filter, lines.last) = (self.selection.filter.clone(), self.last.unwrap_or_default());
         lines
     }
 
-    fn wanted(&self, what: Option<&str>, haystack: Haystack<'_>) -> Result<Wanted, Error> {
-        let subject = what.map(|what| subject::find(what, self.ask.namespace.as_deref(), haystack)).transpose()?;
-        Ok(Wanted { all: self.all, ..self.ask.wanted(subject, haystack)? })
+    fn wanted_in_log(&self, replay: &Replay) -> Result<Wanted, Error> {
+        let selection = &self.selection;
+        let subject =
+            selection.name_text().map(|name| subject::find(name, selection.namespace(), Haystack::Log(replay)));
+        let token = selection.token().map(|token| subject::find_token(token, Haystack::Log(replay)));
+        Ok(self.wanted(subject.transpose()?, token.transpose()?))
+    }
+
+    fn wanted_in_ledger(&self, ledger: &LedgerFile) -> Result<Wanted, Error> {
+        let subject = self.selection.name_text().map(|name| ledger.find(name, self.selection.namespace()));
+        let token = self.selection.token().map(|token| ledger.find_token(token));
+        Ok(self.wanted(subject.transpose()?, token.transpose()?))
+    }
+
+    fn wanted(&self, subject: Option<Subject>, token: Option<String>) -> Wanted {
+        Wanted { subject, by: token.or(self.selection.sender.clone()), all: self.all, only: None }
     }
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
-    fn of_ledger(&self, what: Option<&str>, ledger: LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
-        let span = ledger.event_span(&committed(&ledger, self.range.get(), &self.replay, reporter)?, reporter)?;
+    fn of_ledger(&self, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+        let span = ledger.event_span(&committed(ledger, self.selection.range, &self.replay, reporter)?, reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
             if ledger.first_event()?.is_none() {
@@ -148,12 +150,8 @@ impl HistoryCommand {
                 return Ok(judge(&span.gaps, &self.replay, reporter));
             }
         }
-        let wanted = (|| {
-            let subject = what.map(|what| ledger.find(what, self.ask.namespace.as_deref())).transpose()?;
-            let by = self.ask.by_token().map(|by| ledger.find_token(by)).transpose()?.or(self.ask.by.clone());
-            Ok(Wanted { subject, by, all: self.all, only: None })
-        })();
-        let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
+        let wanted =
+            self.wanted_in_ledger(ledger).map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
         ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.note(what));
         let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
         let namesakes = ledger.namesakes(&span)?;

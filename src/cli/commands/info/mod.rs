@@ -7,19 +7,16 @@ use std::fmt::Write as _;
 use std::ops::ControlFlow;
 
 use clap::Args;
-use raftscope::entry::message_type::number_of;
 use raftscope::error::Error;
 use raftscope::evidence::configuration::Server;
-use raftscope::evidence::salvage::{self, Carver};
+use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log, Scanned};
-use raftscope::ledger::LedgerFile;
 use raftscope::questions::busiest::{BusyName, BusyTally};
 use raftscope::questions::contents::SnapshotContents;
 use raftscope::questions::info::{
     DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
 };
 use raftscope::render::{Field, Format};
-use raftscope::replay;
 use raftscope::types::Index;
 use raftscope::words::times::{self, TimeStyle};
 
@@ -28,10 +25,14 @@ use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 mod contents;
+mod ledger;
 mod partial;
 
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
+use crate::cli::args::source::Source;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::GivenOptions;
 use crate::cli::output::format::Output;
 use partial::PartialInfo;
 
@@ -92,23 +93,20 @@ pub struct InfoCommand {
     names: TypeNames,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    given: GivenOptions,
 }
 
 impl InfoCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("info")?;
-        if let Some(ledger) = LedgerFile::open(&path)? {
-            if self.types || self.salvage {
-                return Err(Error::Usage(
-                    "--types and --salvage need a log; a ledger has the view v_entry_types".into(),
-                ));
-            }
-            return crate::cli::args::source::ledger::info(&ledger, &self.output, reporter);
+        let flags = ReplayFlags { given: self.given.clone(), ..ReplayFlags::default() };
+        let source = Source::at("info", &flags, &self.path.one("info")?, reporter)?;
+        if let Some(ledger) = source.ledger() {
+            return ledger::print(ledger, &self.output, reporter);
         }
         let (evidence, carver) =
-            if self.salvage { salvage::open(&path, number_of)? } else { (replay::open(&path)?, None) };
+            if self.salvage { source.open_to_carve(reporter)? } else { (source.open_unaltered(reporter)?, None) };
         let Evidence { log, window, snapshots } = &evidence;
-        window.notes.iter().for_each(|n| reporter.note(n.as_str()));
         let (mut tally, mut busy) = (LogTally::default(), BusyTally::default());
         if let Some((first, last)) = log.bounds() {
             let mut progress = reporter.progress("reading", first, last);

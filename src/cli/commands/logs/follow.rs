@@ -21,7 +21,7 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
         // Columns that are fitted to the first few rows would wrap all later ones.
         command.output.style.width = None;
     }
-    let plan = command.replay_flags().follow_plan(command.range.get(), &command.rows.types)?;
+    let plan = command.replay_flags().follow_plan(&command.selection)?;
     let mut following =
         command.replay_flags().follow(path, FollowPlan { whole_log: command.needs_replay(), ..plan }, reporter)?;
     let reporter = &reporter.immediate();
@@ -81,7 +81,7 @@ fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), E
 }
 
 fn check_start(pass: &Pass<'_>, evidence: &Evidence, from: Index) -> Result<(), Error> {
-    pass.command.rows.filter.check(evidence)?;
+    pass.command.selection.filter.check(evidence)?;
     if let Some(first) = evidence.window.first_index.filter(|first| Index(0) < from && from < *first) {
         pass.reporter.warn(format!("the log begins at entry {first}, after {from}"));
     }

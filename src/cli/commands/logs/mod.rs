@@ -12,8 +12,8 @@ use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
 use raftscope::filter::attribution::{AttributedEntry, Attribution};
 use raftscope::filter::{Facts, carried};
 use raftscope::render::{Format, RowWriter};
+use raftscope::replay::Replayed;
 use raftscope::replay::rules::RulesName;
-use raftscope::replay::{self, Replayed};
 use raftscope::types::Index;
 
 use crate::cli::args::job_operand::JobOperands;
@@ -28,9 +28,12 @@ pub mod salvage;
 mod status;
 mod unattributed;
 
-use crate::cli::args::range::RangeFlags;
+use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::GivenOptions;
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::format::Output;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
@@ -74,38 +77,44 @@ pub struct LogsCommand {
     #[arg(long, conflicts_with = "salvage")]
     committed_only: bool,
     #[command(flatten)]
+    namespace: NamespaceFlag,
+    #[command(flatten)]
     backups: BackupFlag,
     #[command(flatten)]
-    range: RangeFlags,
-    #[command(flatten)]
-    rows: Selection,
+    selection: Selection,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    given: GivenOptions,
 }
 
 impl LogsCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.rows.take_job("logs", &self.operands.operands)?;
-        self.look_up_job(&path, reporter)?;
+        self.selection.add_namespace(&self.namespace);
+        // `open` leaves out the uncommitted entries, after it has checked the filter.
+        let flags = ReplayFlags { committed_only: false, ..self.replay_flags() };
+        let request = SourceRequest::new("logs", &flags, &self.operands.operands, OperandForm::Job);
+        let source = request.resolve(&mut self.selection, reporter)?;
+        self.look_up_job(source.path(), reporter)?;
         if self.follow {
-            return follow::print(self, &path, reporter);
+            return follow::print(self, source.path(), reporter);
         }
         if self.salvage {
-            return salvage::print(&self, &path, reporter);
+            return salvage::print(&self, &source, reporter);
         }
         let mut out = self.output.rows(row::FIELDS);
-        let evidence = self.open(&path, reporter)?;
+        let evidence = self.open(&source, reporter)?;
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
             evidence::check_empty(log, &evidence.window.path)?;
             reporter.note(format!("{}: the log is empty", evidence.window.path));
             return out.finish().map(|()| Exit::Success);
         };
-        let Some((from, to)) = self.range.get().resolve(log, first, last, reporter)? else {
+        let Some((from, to)) = self.selection.range.resolve(log, first, last, reporter)? else {
             return out.finish().map(|()| Exit::Success);
         };
-        let missing = self.range.get().until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
-        let (from, to) = self.rows.filter.index_bounds(from, to);
+        let missing = self.selection.range.until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
+        let (from, to) = self.selection.filter.index_bounds(from, to);
         let mut pass = Pass::new(&self, last, out, reporter);
         let mut listed = ListedLog::new(&self, evidence, reporter)?;
         listed.list(&mut pass, from, to)?;
@@ -117,32 +126,28 @@ impl LogsCommand {
     }
 
     fn look_up_job(&self, path: &Path, reporter: &Reporter) -> Result<(), Error> {
-        if self.rows.name.is_none() {
+        if self.selection.name.is_none() {
             return Ok(());
         }
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
         let replay =
-            flags.open_whole_log(path, replay::range::Range::default(), &self.rows.types, &reporter.muted())?;
-        replay.map_or(Ok(()), |mut replay| self.rows.look_up_name(&mut replay))
+            Source::at("logs", &flags, path, reporter)?.replay_whole_log(&Selection::default(), &reporter.muted())?;
+        replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
     }
 
-    fn open(&self, path: &Path, reporter: &Reporter) -> Result<Evidence, Error> {
-        // Opening a source reads every snapshot in full, which a plain listing does not need.
+    fn open(&self, source: &Source, reporter: &Reporter) -> Result<Evidence, Error> {
         if !self.committed_only && self.backups.paths.is_empty() {
-            let evidence = replay::open(path)?;
-            crate::cli::args::source::partial::require_specifications(&evidence)?;
-            self.rows.filter.check(&evidence)?;
-            evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+            let evidence = source.open_unaltered(reporter)?;
+            self.selection.filter.check(&evidence)?;
             return Ok(evidence);
         }
-        let mut source = replay::ReplaySource::open(path, reporter)?;
-        crate::cli::args::source::partial::require_specifications(&source.evidence)?;
-        source.add_backups(&self.backups.paths, reporter)?;
-        self.rows.filter.check(&source.evidence)?;
+        let mut opened = source.open(&self.selection.types, reporter)?;
+        // A name that only an unproven entry has is not a typo.
+        self.selection.filter.check(&opened.evidence)?;
         if self.committed_only {
-            source.leave_out_uncommitted(reporter)?;
+            opened.leave_out_uncommitted(reporter)?;
         }
-        Ok(source.evidence)
+        Ok(opened.evidence)
     }
 
     fn replay_flags(&self) -> ReplayFlags {
@@ -150,12 +155,13 @@ impl LogsCommand {
             backups: self.backups.clone(),
             rules: self.rules.clone(),
             committed_only: self.committed_only,
+            given: self.given.clone(),
             ..ReplayFlags::default()
         }
     }
 
     fn needs_replay(&self) -> bool {
-        self.resolve || self.rows.filter.needs_jobs()
+        self.resolve || self.selection.filter.needs_jobs()
     }
 
     /// Messages about the replay are printed only if the user asked for a replay.
@@ -209,7 +215,7 @@ impl<'p> Pass<'p> {
     }
 
     fn is_done(&self) -> bool {
-        self.failed.is_some() || self.command.rows.limit.is_some_and(|limit| self.printed >= limit)
+        self.failed.is_some() || self.command.selection.limit.is_some_and(|limit| self.printed >= limit)
     }
 
     fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), Error> {
@@ -239,7 +245,7 @@ impl<'p> Pass<'p> {
     /// Prints an entry if the filter lets it through. `replayed` is `None` for an entry without a state, and `salvaged`
     /// is the origin of a carved entry.
     fn entry(&mut self, record: &Record<'_>, replayed: Option<&Replayed<'_>>, salvaged: Option<SalvageMark>) {
-        let Selection { filter, types, .. } = &self.command.rows;
+        let Selection { filter, types, .. } = &self.command.selection;
         self.decoder.learn_variables(record);
         if self.is_done() || !filter.may_match(record.index, record.term, carried::entry_type(record), self.last) {
             return;
@@ -263,7 +269,7 @@ impl<'p> Pass<'p> {
 
     /// Returns the facts to show for an entry, or `None` if the filter rejects it.
     fn matching_facts<'a>(&mut self, record: &Record<'a>, replayed: Option<&Replayed<'_>>) -> Option<Facts<'a>> {
-        let filter = &self.command.rows.filter;
+        let filter = &self.command.selection.filter;
         let AttributedEntry { mut facts, named_jobs, is_complete, error } = match &mut self.attribution {
             Some(attribution) => attribution.attribute(record, replayed),
             None => AttributedEntry::of_carried(record),
@@ -291,7 +297,7 @@ impl<'p> Pass<'p> {
 
     /// Warns of entries that are lost after the last one, where the listing was to come to it.
     fn look_behind(&mut self, log: &dyn Log, to: Index) -> Result<(), Error> {
-        let last = log.bounds().filter(|(_, last)| *last == to && self.command.range.get().is_open(*last));
+        let last = log.bounds().filter(|(_, last)| *last == to && self.command.selection.range.is_open(*last));
         if let Some((first, _)) = last.filter(|_| !self.is_done()) {
             evidence::damage_outside(log, first)?.iter().for_each(|damage| self.damage(damage));
         }

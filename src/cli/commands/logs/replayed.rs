@@ -10,6 +10,7 @@ use raftscope::replay::{Purpose, Replay, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
 
 use super::{LogsCommand, Pass};
+use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 
 /// The log to list, with a replay at its base if the command needs one.
@@ -24,7 +25,9 @@ impl ListedLog {
             return Ok(ListedLog { evidence: Arc::new(evidence), replay: None });
         }
         let path = evidence.window.path.clone();
-        let plan = command.replay_flags().plan(Range::default(), Purpose::History, &command.rows.types)?;
+        let plan = command
+            .replay_flags()
+            .plan(&Selection::within(Range::default(), &command.selection.types), Purpose::History)?;
         let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
         match source.replay_whole_log(&plan, &command.replay_reporter(reporter))? {
             Some(replay) => Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay) }),

@@ -1,30 +1,28 @@
 //! `logs --salvage`: the entries of the log, and behind them those that are carved from its files, marked as such.
 
 use std::ops::ControlFlow;
-use std::path::Path;
 
-use raftscope::entry::message_type::number_of;
 use raftscope::error::Error;
-use raftscope::evidence::salvage::{self, Carver};
+use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence, Log};
 use raftscope::types::{Index, IndexSpan};
 
 use super::replayed::ListedLog;
 use super::row::{self, SalvageMark};
 use super::{LogsCommand, Pass};
+use crate::cli::args::source::Source;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-pub(super) fn print(command: &LogsCommand, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-    let (evidence, carver) = salvage::open(path, number_of)?;
-    evidence.window.notes.iter().for_each(|n| reporter.note(n.as_str()));
+pub(super) fn print(command: &LogsCommand, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    let (evidence, carver) = source.open_to_carve(reporter)?;
     let (live, carved) = ranges(command, &evidence, reporter)?;
     let mut listed = ListedLog::new(command, evidence, reporter)?;
     let evidence = listed.evidence.clone();
     let log = &*evidence.log;
     let last = log.bounds().map_or(Index(u64::MAX), |(_, last)| last);
     let mut pass = Pass::new(command, last, command.output.rows(row::SALVAGE_FIELDS), reporter);
-    let filter = &command.rows.filter;
+    let filter = &command.selection.filter;
     if let Some((from, to)) = live {
         let (from, to) = filter.index_bounds(from, to);
         listed.list(&mut pass, from, to)?;
@@ -52,7 +50,7 @@ pub const OVERTAKEN: &str =
 
 /// Which indexes are asked for, of the log and of what is carved.
 fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Result<(IndexSpan, IndexSpan), Error> {
-    let plain = command.range.get().plain();
+    let plain = command.selection.range.plain();
     let Some((first, last)) = evidence.log.bounds() else {
         match evidence::check_empty(&*evidence.log, &evidence.window.path) {
             Ok(()) => reporter.note(format!("{}: the log is empty", evidence.window.path)),
@@ -65,7 +63,7 @@ fn ranges(command: &LogsCommand, evidence: &Evidence, reporter: &Reporter) -> Re
         let (from, to) = (from.max(first), to.min(last));
         return Ok(((from <= to).then_some((from, to)), plain));
     }
-    let range = command.range.get().resolve(&*evidence.log, first, last, reporter)?;
+    let range = command.selection.range.resolve(&*evidence.log, first, last, reporter)?;
     Ok((range, range))
 }
 

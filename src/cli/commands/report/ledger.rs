@@ -23,12 +23,12 @@ impl ReportCommand {
         if self.prove {
             return Err(Error::Usage("--prove needs a log to replay, not a ledger".into()));
         }
-        let span = ledger::asked_span(ledger, &self.query, reporter)?;
-        let review = PeriodReview::of_ledger(ledger, &span, &self.query.rows.filter)?;
+        let span = ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
+        let review = PeriodReview::of_ledger(ledger, &span, &self.selection.filter)?;
         let source = DiagnosisSource::Ledger { ledger, span: &span, has_ended_too: true };
         let ClusterDiagnosis { mut report, unlisted, doubts, .. } =
-            diagnose(source, &DiagnosisQuestion::for_report(&self.query.rows.filter, path), reporter)?;
-        let (rows, first) = (&self.query.rows, span.entries.unwrap_or_default().0);
+            diagnose(source, &DiagnosisQuestion::for_report(&self.selection.filter, path), reporter)?;
+        let (rows, first) = (&self.selection, span.entries.unwrap_or_default().0);
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let all_open = unlisted + open(&report);
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));

@@ -22,7 +22,7 @@ use raftscope::entry::redact::{CredentialVariables, Redactor};
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
-use raftscope::ledger::{LedgerFile, OutputFile};
+use raftscope::ledger::OutputFile;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::report::acts::PersonActReader;
@@ -36,9 +36,12 @@ use raftscope::types::{Index, JobKey, Term};
 use super::audit;
 use super::export::cannot_write;
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::flags::Query;
+use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
+use crate::cli::args::source::live::LiveNeed;
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
 use crate::cli::output::exit::Exit;
@@ -93,7 +96,9 @@ pub struct ReportCommand {
     #[command(flatten)]
     live: LiveFlag,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     /// Show tokens, keys, environments and other secrets.
     #[arg(long)]
     unsafe_show_secrets: bool,
@@ -133,7 +138,9 @@ fn fitted(draw: impl Fn(usize) -> String) -> String {
 
 impl ReportCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.ask.narrow_or_read(&self.live, &mut self.query, "report", reporter)?;
+        self.selection.add_options(&self.ask);
+        let request = SourceRequest::new("report", &self.replay, &self.ask.operands, OperandForm::Name);
+        let source = request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?;
         let marks = [markdown::MARK, html::MARK];
         let is_report = |report: File| {
             let mut first = Vec::new();
@@ -143,10 +150,10 @@ impl ReportCommand {
         let name = self.output.as_deref().filter(|name| *name != Path::new("-"));
         let create = |name| OutputFile::create(name, is_report).map_err(|e| cannot_write(name, e));
         let output = name.map(create).transpose()?;
-        let MadePage { text, complete, is_empty } = match LedgerFile::open(&path)? {
-            Some(ledger) => self.of_ledger(&ledger, &path, reporter)?,
-            None if self.is_markdown() => self.markdown_of_log(&path, reporter)?,
-            None => self.of_log(&path, reporter)?,
+        let MadePage { text, complete, is_empty } = match source.ledger() {
+            Some(ledger) => self.of_ledger(ledger, source.path(), reporter)?,
+            None if self.is_markdown() => self.markdown_of_log(&source, reporter)?,
+            None => self.of_log(&source, reporter)?,
         };
         if let Some((name, mut output)) = name.zip(output) {
             let written = output.file.write_all(text.as_bytes()).and_then(|()| output.finish());
@@ -165,7 +172,7 @@ impl ReportCommand {
         } else if !complete {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
-        Ok(if complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+        Ok(if complete || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
     fn format(&self) -> ReportFormat {
@@ -176,14 +183,14 @@ impl ReportCommand {
         self.format() == ReportFormat::Markdown
     }
 
-    fn of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {
-        let replay = self.db.open(&self.query, path, Purpose::History, reporter)?;
+    fn of_log(&self, source: &Source, reporter: &Reporter) -> Result<MadePage, Error> {
+        let replay = self.db.open(source, &self.selection, Purpose::History, reporter)?;
         let (full, mortem) = match replay {
             Some(mut replay) => {
-                let (report, mortem) = self.examine(&mut replay, path, reporter)?;
+                let (report, mortem) = self.examine(&mut replay, source, reporter)?;
                 (self.page(report, &mortem, &mut replay, reporter)?, Some(mortem))
             }
-            None => (ReportPage::new(audit::of_nothing(path)?, LogView::default()), None),
+            None => (ReportPage::new(audit::of_nothing(source.path())?, LogView::default()), None),
         };
         let text = fitted(|parts| {
             mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts))
@@ -196,21 +203,21 @@ impl ReportCommand {
     fn examine(
         &self,
         replay: &mut Replay,
-        path: &Path,
+        source: &Source,
         reporter: &Reporter,
     ) -> Result<(AuditReport, PostMortem), Error> {
-        let Selection { filter, types, limit, .. } = &self.query.rows;
+        let Selection { filter, types, limit, .. } = &self.selection;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = PersonActReader::new(replay, &bodies, filter);
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
         let run =
             &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run_with(replay, own, &mut history);
-        let source = DiagnosisSource::Log { replay, plan: &plan, prove: self.prove, run };
+        let log = DiagnosisSource::Log { replay, plan: &plan, prove: self.prove, run };
         let question =
-            DiagnosisQuestion { checks: self.query.live.checks(), ..DiagnosisQuestion::for_report(filter, path) };
-        let ClusterDiagnosis { report: mut diagnosis, unlisted, audit, .. } = diagnose(source, &question, reporter)?;
-        let mut report = audit.map_or_else(|| audit::of_nothing(path), Ok)?;
+            DiagnosisQuestion { checks: source.checks(), ..DiagnosisQuestion::for_report(filter, source.path()) };
+        let ClusterDiagnosis { report: mut diagnosis, unlisted, audit, .. } = diagnose(log, &question, reporter)?;
+        let mut report = audit.map_or_else(|| audit::of_nothing(source.path()), Ok)?;
         let open = |diagnosis: &DoctorReport| diagnosis.problems.iter().filter(|problem| problem.open).count();
         let all_open = unlisted + open(&diagnosis) + report.wrong_outside_filter.len();
         diagnosis.problems.retain(|problem| problem.until.is_none_or(|until| Some(until.index) >= replay.since()));
@@ -229,8 +236,8 @@ impl ReportCommand {
         Ok((
             report,
             PostMortem::of_person_acts(diagnosis, unlisted, history.finish(), start)
-                .with_checks(self.query.live.checks())
-                .about(filter, self.query.rows.limit),
+                .with_checks(source.checks())
+                .about(filter, self.selection.limit),
         ))
     }
 
@@ -242,7 +249,7 @@ impl ReportCommand {
         replay: &mut Replay,
         reporter: &Reporter,
     ) -> Result<ReportPage, Error> {
-        let Selection { filter, types, .. } = &self.query.rows;
+        let Selection { filter, types, .. } = &self.selection;
         let mut tracks = Tracks::new(types.clone()).since(replay.since().unwrap_or_default()).thinned_for(&report);
         let entries = self.explained(&report, mortem, replay, &mut tracks, reporter)?;
         let left_out = Vec::from_iter(tracks.finish_thinning());
@@ -334,7 +341,7 @@ impl ReportCommand {
             variables = probe.take_variables();
             // An entry that is lost or cannot be decoded has a finding that says so.
             let Some(entry) = &probe.entry else { continue };
-            let explanation = Explanation::new(entry, &bodies, &self.query.rows.types, &mut redactor, &replay.altered)?;
+            let explanation = Explanation::new(entry, &bodies, &self.selection.types, &mut redactor, &replay.altered)?;
             let changes: Vec<_> = explanation.changes.iter().filter(|line| !line.is_index_only()).collect();
             entries.push(ExplainedEntry {
                 index,

@@ -1,7 +1,5 @@
 //! `restarts --follow`: the steps of restarts as they happen.
 
-use std::path::Path;
-
 use raftscope::error::Error;
 use raftscope::feed::StepFeed;
 use raftscope::follow::StartCause;
@@ -13,6 +11,7 @@ use raftscope::types::Index;
 use serde::Serialize;
 
 use super::{RestartsCommand, alloc, pick};
+use crate::cli::args::source::Source;
 use crate::cli::commands::audit;
 use crate::cli::commands::follow;
 use crate::cli::output::exit::Exit;
@@ -29,18 +28,18 @@ struct StepLine<'l> {
 
 impl RestartsCommand {
     /// Ends with a signal, or with the restart that `--id` names.
-    pub(super) fn follow(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
         follow::check_format(&self.output, "steps")?;
-        let (flags, range) = (&self.query.replay, self.query.range.get());
+        let (flags, range) = (&self.replay, self.selection.range);
         if let Some(id) = self.id.clone().filter(|_| !flags.can_continue(range)) {
-            return self.follow_altered(path, id, reporter);
+            return self.follow_altered(source, id, reporter);
         }
-        let mut following = flags.follow(path, flags.follow_plan(range, &self.query.rows.types)?, reporter)?;
+        let mut following = flags.follow(source.path(), flags.follow_plan(&self.selection)?, reporter)?;
         let bodies = following.bodies();
         let (mut id, mut feed) = (self.id.clone(), StepFeed::default());
         while let Some(mut replay) = following.start()? {
             if following.cause() == StartCause::First {
-                self.query.rows.filter.check(&replay.evidence)?;
+                self.selection.filter.check(&replay.evidence)?;
             }
             feed.start_over(following.cause());
             let mut lister = RestartLister::new(&bodies);
@@ -61,12 +60,12 @@ impl RestartsCommand {
         Ok(following.exit())
     }
 
-    fn follow_altered(&self, path: &Path, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
+    fn follow_altered(&self, source: &Source, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
         let (mut feed, quiet) = (StepFeed::default(), reporter.quieter());
-        audit::follow::on_each_change(audit::follow::INTERVAL, &[path.to_path_buf()], reporter, |[before, _]| {
-            let (restart, _, replay) = self.find_one(path, &id, if before.is_none() { reporter } else { &quiet })?;
+        audit::follow::on_each_change(audit::follow::INTERVAL, source.paths(), reporter, |[before, _]| {
+            let (restart, _, replay) = self.find_one(source, &id, if before.is_none() { reporter } else { &quiet })?;
             let has_ended = self.print_one(restart, &mut id, &mut feed, replay.range.1, reporter)?;
-            Ok(has_ended.then(|| self.query.replay.judge(replay, reporter)))
+            Ok(has_ended.then(|| self.replay.judge(replay, reporter)))
         })
     }
 

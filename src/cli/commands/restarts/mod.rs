@@ -2,8 +2,6 @@
 //!
 //! `restarts/follow.rs` implements `--follow`, which prints the steps of restarts as they happen.
 
-use std::path::Path;
-
 use clap::Args;
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
@@ -22,7 +20,10 @@ use raftscope::words::times;
 use serde_json::json;
 
 use crate::cli::args::ask::AskFlags;
-use crate::cli::args::flags::Query;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -126,7 +127,9 @@ pub struct RestartsCommand {
     #[arg(long, conflicts_with = "plan")]
     follow: bool,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -135,18 +138,24 @@ pub struct RestartsCommand {
 
 impl RestartsCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.planning.namespace.clone_from(&self.ask.namespace);
-        let path = self.ask.narrow(&mut self.query, "restarts")?;
+        self.planning.namespace.clone_from(&self.ask.namespace.namespace);
+        self.selection.add_options(&self.ask);
+        let request = SourceRequest::new("restarts", &self.replay, &self.ask.operands, OperandForm::Name);
+        let source = request.resolve(&mut self.selection, reporter)?;
         match &self.id {
-            _ if self.follow => self.query.look_up_name(&path, reporter).and_then(|()| self.follow(&path, reporter)),
-            Some(id) => self.one(&path, id, reporter),
-            None if self.planning.plan => self.planning.run(&path, &self.query, &self.output, reporter),
-            None => self.list(&path, reporter),
+            _ if self.follow => {
+                source.look_up_name(&self.selection, reporter).and_then(|()| self.follow(&source, reporter))
+            }
+            Some(id) => self.one(&source, id, reporter),
+            None if self.planning.plan => {
+                self.planning.run(&source, &self.selection, &self.replay, &self.output, reporter)
+            }
+            None => self.list(&source, reporter),
         }
     }
 
-    fn list(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let Some((found, replay)) = self.find(path, reporter)? else {
+    fn list(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some((found, replay)) = self.find(source, reporter)? else {
             return self.print(&[]).map(|()| Exit::Success);
         };
         let RestartList { mut restarts, mut singles, notes, .. } = found;
@@ -162,7 +171,7 @@ impl RestartsCommand {
                 "{what} not listed: nothing tells it from `nomad alloc restart` or `nomad alloc stop`; --single lists it"
             ));
         }
-        restarts.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
+        restarts.truncate(self.selection.max_rows());
         notes.iter().for_each(|note| reporter.note(note.as_str()));
         for ListedRestart { restart, .. } in &restarts {
             restart.notes.iter().for_each(|note| reporter.note(format!("{}: {note}", restart.id)));
@@ -171,7 +180,7 @@ impl RestartsCommand {
         if !restarts.is_empty() {
             reporter.note("the counts are of running allocations, which may not be serving yet");
         }
-        Ok(self.query.replay.judge(replay, reporter))
+        Ok(self.replay.judge(replay, reporter))
     }
 
     fn print(&self, restarts: &[ListedRestart]) -> Result<(), Error> {
@@ -187,8 +196,8 @@ impl RestartsCommand {
         }
     }
 
-    fn one(&self, path: &Path, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
-        let (listed, notes, replay) = self.find_one(path, id, reporter)?;
+    fn one(&self, source: &Source, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
+        let (listed, notes, replay) = self.find_one(source, id, reporter)?;
         notes.iter().chain(&listed.restart.notes).for_each(|note| reporter.note(note.as_str()));
         let steps = &listed.story()[..];
         match self.output.style.format {
@@ -198,11 +207,11 @@ impl RestartsCommand {
             }
             _ => self.output.rows(STEPS).write_all(steps)?,
         }
-        Ok(self.query.replay.judge(replay, reporter))
+        Ok(self.replay.judge(replay, reporter))
     }
 
-    fn find(&self, path: &Path, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
-        let Some(mut replay) = self.query.open(path, Purpose::History, reporter)? else { return Ok(None) };
+    fn find(&self, source: &Source, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
+        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else { return Ok(None) };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut lister = RestartLister::new(&bodies);
@@ -222,11 +231,11 @@ impl RestartsCommand {
     /// With the notes on the whole log.
     fn find_one(
         &self,
-        path: &Path,
+        source: &Source,
         id: &str,
         reporter: &Reporter,
     ) -> Result<(ListedRestart, Vec<String>, Replay), Error> {
-        let Some((found, replay)) = self.find(path, reporter)? else { return Err(no_such(id, &[])) };
+        let Some((found, replay)) = self.find(source, reporter)? else { return Err(no_such(id, &[])) };
         Ok((pick(&found, id)?, found.notes, replay))
     }
 
@@ -236,18 +245,18 @@ impl RestartsCommand {
         if replay.since().is_some_and(|since| restart.last < since) {
             return false;
         }
-        if self.query.rows.filter.is_empty() {
+        if self.selection.filter.is_empty() {
             return true;
         }
         // One without an entry of its own has the type of the entries that show it: reports, or transitions.
         let number = match restart.kind {
             RestartKind::InPlace => Some(9),
             RestartKind::Reschedule => Some(27),
-            RestartKind::Entry => self.query.rows.types.lookup("JobRestart"),
+            RestartKind::Entry => self.selection.types.lookup("JobRestart"),
         };
         let term = restart.batches.first().and_then(|b| b.members.first()).map_or(Term(0), |m| m.asked.term);
         let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
-        facts.sender = listed.sender_for(&self.query.rows.filter).map(Into::into);
+        facts.sender = listed.sender_for(&self.selection.filter).map(Into::into);
         let stored = replay.state().job(&restart.job).map(|job| &*job.parent_id);
         let parent = stored.or_else(|| launcher(&restart.job.id)).unwrap_or_default();
         facts.add_job(JobFact {
@@ -260,7 +269,7 @@ impl RestartsCommand {
             facts.allocs.push(member.alloc.to_string().into());
             facts.allocs.extend(member.replacement.as_ref().map(|id| id.to_string().into()));
         }
-        self.query.rows.filter.matches(&facts, replay.last())
+        self.selection.filter.matches(&facts, replay.last())
     }
 }
 

@@ -3,47 +3,42 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::fsm::table::{TableName, global};
-use raftscope::ledger::LedgerFile;
 use raftscope::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
 use raftscope::replay::Purpose;
-use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::shell::quote;
 use serde_json::json;
 
 use super::{SpecCommand, SpecFormat};
+use crate::cli::args::source::Source;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
 impl SpecCommand {
-    pub(super) fn write_all(&self, folder: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let usage = |text: &str| Err(Error::Usage(format!("spec --all {text}")));
-        let path = match &self.operands[..] {
-            [] => Path::new("."),
-            _ if self.live.is_set => return usage("writes every job; leave out JOB or --all"),
-            [path] => path,
-            _ => return usage("takes one PATH and no JOB"),
-        };
-        if self.hcl || self.format == Some(SpecFormat::Hcl) {
-            return usage("writes HCL only where it gives the same job again; leave the format out");
-        }
-        if LedgerFile::open(path)?.is_some() {
-            return usage("needs a log or a backup; a ledger gives one job at a time");
-        }
-        let range = Range { since: None, until: self.until };
-        let replay = if self.live.is_set {
-            Some(self.read_cluster(reporter)?.replay)
+    pub(super) fn check_all(&self) -> Result<(), Error> {
+        let mistake = if self.operands.len() > 1 {
+            "takes one PATH and no JOB"
+        } else if self.hcl || self.format == Some(SpecFormat::Hcl) {
+            "writes HCL only where it gives the same job again; leave the format out"
         } else {
-            self.replay.open(path, range, Purpose::State, &MessageTypes::new(), reporter)?
+            return Ok(());
         };
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        Err(Error::Usage(format!("spec --all {mistake}")))
+    }
+
+    pub(super) fn write_all(&self, folder: &Path, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+        let replay = source.replay(&self.selection, Purpose::State, reporter)?;
+        let lack = if source.is_cluster() { "the cluster shows no job" } else { "the log is empty" };
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(lack.into()))?;
+        if source.is_cluster() {
+            replay.state().jobs().try_for_each(|job| super::require_specification(&job.key, &replay))?;
+        }
         reporter.run(&mut replay, &mut [])?;
         let always_json = self.json || self.format == Some(SpecFormat::Json);
         let mut jobs = runnable_jobs(replay.state(), &LogBodies::of(&replay.evidence), always_json)?;
-        if let Some(namespace) = self.namespace.as_deref().filter(|namespace| *namespace != "*") {
+        if let Some(namespace) = self.selection.one_namespace() {
             jobs.retain(|runnable| *runnable.job.key.namespace == *namespace);
             if jobs.is_empty() && replay.state().row(TableName::Namespaces, &global(namespace)).is_none() {
                 return Err(Error::Usage(format!("there is no namespace {namespace:?} here")));
@@ -61,7 +56,7 @@ impl SpecCommand {
         if jobs.iter().any(|job| job.has_secrets) {
             reporter.note("the files hold arguments, environment variables and the like, with any secrets in them");
         }
-        if self.live.is_set {
+        if source.is_cluster() {
             return Ok(self.replay.judge_past(replay, None, reporter));
         }
         Ok(self.replay.judge_needing(replay, &[TableName::Jobs], reporter))

@@ -13,6 +13,7 @@ use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::holds_marker;
 use raftscope::error::Error;
+use raftscope::filter::Filter;
 use raftscope::fsm::state::fold;
 use raftscope::fsm::table::TableName;
 use raftscope::history::subject::{self, Haystack};
@@ -24,10 +25,13 @@ use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
 use raftscope::words::times::TimeStyle;
 
-use crate::cli::args::operands;
+use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
+use crate::cli::args::source::live_past::PastQuestion;
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
@@ -68,9 +72,10 @@ pub struct SpecCommand {
     /// Write the files of --all to this folder. No file in it is overwritten.
     #[arg(short = 'o', long, value_name = "DIR", requires = "all")]
     output: Option<PathBuf>,
-    /// Look only in this namespace.
-    #[arg(long, value_name = "NAME")]
-    namespace: Option<String>,
+    #[command(flatten)]
+    namespace: NamespaceFlag,
+    #[arg(skip)]
+    selection: Selection,
     /// Print the job as it was at this moment, such as 15:30, 10m or 1609.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
@@ -102,50 +107,32 @@ enum SpecFormat {
 
 impl SpecCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        if let Some(folder) = self.output.as_ref().filter(|_| self.all) {
-            return self.write_all(folder, reporter);
+        let range = Range { since: None, until: self.until };
+        self.selection = Selection::for_history(Filter::default(), range, &MessageTypes::new());
+        self.selection.add_namespace(&self.namespace);
+        if self.all {
+            self.check_all()?;
+        }
+        let form = if self.all { OperandForm::Path } else { OperandForm::RequiredJob };
+        let need = PastQuestion::Specification.need();
+        let request = SourceRequest::new("spec", &self.replay, &self.operands, form);
+        let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        if let Some(folder) = &self.output {
+            return self.write_all(folder, &source, reporter);
         }
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
-        if self.live.is_set {
-            if self.operands.is_empty() {
-                return Err(Error::Usage("spec: JOB is missing; write `raftscope spec --live JOB`".into()));
-            }
-            let ClusterPast { replay, name } = self.read_cluster(reporter)?;
-            return self.print_from(&name.unwrap_or_default(), tag, replay, reporter);
-        }
-        let ([name], path) = operands::split("spec", &crate::cli::args::ask::name_first(&self.operands), ["JOB"])?;
-        let range = Range { since: None, until: self.until };
-        if let Some(ledger) = LedgerFile::open(&path)? {
+        let name = self.selection.name_text().unwrap_or_default().to_owned();
+        if let Some(ledger) = source.ledger() {
             if tag.is_some() {
                 let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
                 return Err(Error::Usage(text.into()));
             }
-            return self.of_ledger(&name, &ledger, &range, reporter);
+            return self.of_ledger(&name, ledger, &source, reporter);
         }
-        let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
+        let replay = source.replay_whole_log(&self.selection, reporter)?;
         let replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
-        self.print_from(&name, tag, replay, reporter)
-    }
-
-    /// Fails if a job is known only from the list of jobs, which would pass for a specification without groups.
-    fn read_cluster(&self, reporter: &Reporter) -> Result<ClusterPast, Error> {
-        let past =
-            self.replay.read_past(PastQuestion::Specification, &self.operands, self.namespace.as_deref(), reporter)?;
-        let state = past.replay.state();
-        let named = past
-            .name
-            .as_ref()
-            .map(|name| subject::find_job(name, self.namespace.as_deref(), Haystack::Log(&past.replay)))
-            .transpose()?;
-        let asked = named.map_or_else(|| Vec::from_iter(state.jobs().map(|job| job.key.clone())), |job| vec![job]);
-        if let Some(unread) = asked.iter().find(|job| state.versions(&fold(job)).is_empty()) {
-            let right =
-                state.coverage().and_then(|coverage| coverage.of(TableName::JobVersions).missing_right.as_ref());
-            let advice = right.map(|right| format!("; the token needs the right \"{right}\"")).unwrap_or_default();
-            return Err(Error::OutOfEvidence(format!("the specification of {unread} could not be read{advice}")));
-        }
-        Ok(past)
+        self.print_from(&name, tag, replay, &source, reporter)
     }
 
     fn print_from(
@@ -153,12 +140,16 @@ impl SpecCommand {
         name: &str,
         tag: Option<String>,
         mut replay: Replay,
+        source: &Source,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         // The base and the entries up to it tell more about an earlier version, such as its number.
         let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
         replay.range.1 = replay.range.1.max(replay.base.index());
-        let key = subject::find_job(name, self.namespace.as_deref(), Haystack::Log(&replay))?;
+        let key = subject::find_job(name, self.selection.namespace(), Haystack::Log(&replay))?;
+        if source.is_cluster() {
+            require_specification(&key, &replay)?;
+        }
         let mut keeper = SpecKeeper::new(key.clone());
         let unproven = UnprovenEntries::of(&key, &replay);
         let mut tags = VersionTags::new(key.clone());
@@ -174,7 +165,7 @@ impl SpecCommand {
         let is_current = replay.state().coverage().is_none_or(|coverage| coverage.stale.is_none());
         let exit = self.replay.judge_tables(replay, is_current, reporter);
         let found = found.ok_or_else(|| self.not_found(&key))?;
-        self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
+        self.print(&key, &found.spec, found.version.map(|_| found.spec.version), source, reporter)?;
         found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
         let unproven = unproven.behind(&found);
         if let Some(at) = unproven {
@@ -191,17 +182,17 @@ impl SpecCommand {
         Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
     }
 
-    fn of_ledger(&self, name: &str, ledger: &LedgerFile, range: &Range, reporter: &Reporter) -> Result<Exit, Error> {
+    fn of_ledger(&self, name: &str, ledger: &LedgerFile, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
         let span = ledger.event_span(
-            &crate::cli::args::source::ledger::committed(ledger, *range, &self.replay, reporter)?,
+            &crate::cli::args::source::ledger::committed(ledger, self.selection.range, &self.replay, reporter)?,
             reporter,
         )?;
         let missing =
             |error| crate::cli::args::source::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
-        let key = ledger.find_job(name, self.namespace.as_deref()).map_err(missing)?;
+        let key = ledger.find_job(name, self.selection.namespace()).map_err(missing)?;
         let (_, mut until) = span.entries.unwrap_or_default();
         let (spec, unproven) = loop {
             let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
@@ -211,7 +202,7 @@ impl SpecCommand {
             }
         };
         // A ledger marks an unknown number with the highest one.
-        self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
+        self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), source, reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
         let exit = crate::cli::args::source::ledger::judge(&doubts.gaps, &self.replay, reporter);
         if let Some(at) = unproven {
@@ -229,8 +220,15 @@ impl SpecCommand {
         Error::Usage(format!("there is no {what} of job {key} here{when}"))
     }
 
-    fn print(&self, key: &JobKey, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<(), Error> {
-        let text = self.text(spec, version, reporter)?;
+    fn print(
+        &self,
+        key: &JobKey,
+        spec: &JobSpec,
+        version: Option<u64>,
+        source: &Source,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        let text = self.text(spec, version, source, reporter)?;
         crate::cli::print(&text)?;
         if holds_marker(&String::from_utf8_lossy(&text)) {
             reporter.warn(
@@ -249,14 +247,20 @@ impl SpecCommand {
         Ok(())
     }
 
-    fn text(&self, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<Vec<u8>, Error> {
+    fn text(
+        &self,
+        spec: &JobSpec,
+        version: Option<u64>,
+        source: &Source,
+        reporter: &Reporter,
+    ) -> Result<Vec<u8>, Error> {
         if self.json || self.format == Some(SpecFormat::Json) {
             return Ok(json(spec, reporter));
         }
         let wants_file = self.hcl || self.format == Some(SpecFormat::Hcl);
         let version = version.map_or("this version".to_owned(), |n| format!("version {n}"));
         let doubt = spec.check_file().err().map(|flaw| match flaw {
-            FileFlaw::Missing if self.live.is_set => format!("the cluster gave no file for {version}"),
+            FileFlaw::Missing if source.is_cluster() => format!("the cluster gave no file for {version}"),
             FileFlaw::Missing => format!("the log has no file for {version}"),
             FileFlaw::Outdated => format!("{version} was changed after its file was submitted"),
             flaw => format!("the file of {version} {flaw}"),
@@ -283,6 +287,17 @@ impl SpecCommand {
             }
         }
     }
+}
+
+/// Fails if a cluster has shown the job only in its list of jobs, which would pass for a specification without groups.
+fn require_specification(job: &JobKey, replay: &Replay) -> Result<(), Error> {
+    let state = replay.state();
+    if !state.versions(&fold(job)).is_empty() {
+        return Ok(());
+    }
+    let right = state.coverage().and_then(|coverage| coverage.of(TableName::JobVersions).missing_right.as_ref());
+    let advice = right.map(|right| format!("; the token needs the right \"{right}\"")).unwrap_or_default();
+    Err(Error::OutOfEvidence(format!("the specification of {job} could not be read{advice}")))
 }
 
 fn json(spec: &JobSpec, reporter: &Reporter) -> Vec<u8> {

@@ -8,8 +8,6 @@ mod claims;
 mod columns;
 mod json;
 
-use std::path::Path;
-
 use clap::Args;
 use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
@@ -23,10 +21,14 @@ use raftscope::rows::TablePrinter;
 
 pub use choice::RowChoice;
 
-use crate::cli::args::flags::Query;
+use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::job_operand::JobOperands;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::partial;
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -60,11 +62,15 @@ pub struct StateCommand {
     #[arg(long, conflicts_with = "tables")]
     claims: bool,
     #[command(flatten)]
+    namespace: NamespaceFlag,
+    #[command(flatten)]
     db: LedgerFlag,
     #[command(flatten)]
     live: LiveFlag,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
@@ -95,24 +101,21 @@ impl StateCommand {
         if self.output.style.format == Format::Csv && tables.len() != 1 && !self.claims {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
         }
-        let path = if self.live.is_set {
-            let need = LiveNeed::Tables(self.tables_to_read(&tables));
-            self.query.read_cluster("state", &self.operands.operands, None, need, reporter)?
-        } else {
-            self.query.rows.take_job("state", &self.operands.operands)?
-        };
-        self.query.replay.takes_stubs = true;
+        self.selection.add_namespace(&self.namespace);
+        let need = LiveNeed::Tables(self.tables_to_read(&tables));
+        let request = SourceRequest::new("state", &self.replay, &self.operands.operands, OperandForm::Job);
+        let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         if self.claims {
-            return self.print_claims(&path, reporter);
+            return self.print_claims(&source, reporter);
         }
-        let Some(mut replay) = self.db.open(&self.query, &path, Purpose::State, reporter)? else {
+        let Some(mut replay) = self.db.open(&source, &self.selection, Purpose::State, reporter)? else {
             self.print_empty(&tables)?;
             return Ok(Exit::Success);
         };
         reporter.run(&mut replay, &mut [])?;
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
-        let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
-        let wanted = choice.first(self.query.rows.limit.unwrap_or(usize::MAX), &tables)?;
+        let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
+        let wanted = choice.first(self.selection.max_rows(), &tables)?;
         let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
         match self.output.style.format {
             Format::Table => {
@@ -135,12 +138,12 @@ impl StateCommand {
         }
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
-        Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
+        Ok(self.replay.judge_tables(replay, has_tables, reporter))
     }
 
     /// Returns the tables that a cluster must be asked for, if these are to be printed.
     fn tables_to_read(&self, printed: &[TableName]) -> Vec<TableName> {
-        if self.claims || !self.query.rows.filter.is_empty() {
+        if self.claims || !self.selection.filter.is_empty() {
             return TableName::ALL.to_vec();
         }
         printed.iter().copied().filter(|table| self.output.style.jq.is_none() || self.jq_can_reach(*table)).collect()
@@ -151,11 +154,11 @@ impl StateCommand {
     fn keep_known(&self, tables: &mut Vec<TableName>, state: &State, reporter: &Reporter) -> Result<bool, Error> {
         let Some(coverage) = state.coverage() else { return Ok(true) };
         let is_in_jq = |table: &TableName| self.output.style.jq.as_ref().is_some_and(|jq| jq.mentions(table.name()));
-        if !self.query.replay.allow_incomplete {
+        if !self.replay.allow_incomplete {
             partial::require_tables(state, &Vec::from_iter(tables.iter().copied().filter(is_in_jq)), "--jq")?;
         }
         let named = Vec::from_iter(tables.iter().copied().filter(|one| self.tables.contains(one) || is_in_jq(one)));
-        let scope = self.query.rows.filter.scope();
+        let scope = self.selection.filter.scope();
         // A token that may not read the jobs gets hardly any state.
         let denied = [TableName::Jobs, TableName::Allocs].into_iter().filter(|table| {
             named.is_empty() && coverage.of(*table).is_missing() && coverage.of(*table).missing_right.is_some()
@@ -168,17 +171,17 @@ impl StateCommand {
     }
 
     /// `--filter` and `--since` choose the volumes.
-    fn print_claims(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let Some(mut replay) = self.db.open(&self.query, path, Purpose::State, reporter)? else {
+    fn print_claims(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some(mut replay) = self.db.open(source, &self.selection, Purpose::State, reporter)? else {
             return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
         };
         reporter.run(&mut replay, &mut [])?;
-        let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
+        let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
         let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
-        self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.query.rows.limit.unwrap_or(usize::MAX)))?;
-        let scope = self.query.rows.filter.scope();
+        self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.selection.max_rows()))?;
+        let scope = self.selection.filter.scope();
         let has_tables = partial::check_tables(replay.state(), &claims::TABLES, &claims::TABLES, scope, reporter);
-        Ok(self.query.replay.judge_tables(replay, has_tables, reporter))
+        Ok(self.replay.judge_tables(replay, has_tables, reporter))
     }
 
     fn jq_can_reach(&self, table: TableName) -> bool {

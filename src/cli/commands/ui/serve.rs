@@ -13,6 +13,8 @@ use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
 
 use super::UiCommand;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use crate::cli::print;
@@ -37,7 +39,8 @@ impl UiCommand {
     }
 
     fn subject(&self, path: &Path, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
-        let replay = self.replay.open(path, Range::default(), Purpose::History, &self.types.0, reporter)?;
+        let source = Source::at("ui", &self.replay, path, reporter)?;
+        let replay = source.replay(&Selection::within(Range::default(), &self.types.0), Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;

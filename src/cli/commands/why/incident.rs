@@ -59,7 +59,7 @@ impl WhyCommand {
         path: &Path,
         reporter: &Reporter,
     ) -> Result<bool, Error> {
-        let problems = DiagnosisQuestion::about_problems(&self.filter, path);
+        let problems = DiagnosisQuestion::about_problems(&self.selection.filter, path);
         let diagnosis = diagnose(source, &DiagnosisQuestion { id: Some(id), ..problems }, reporter)?;
         if diagnosis.unmatched_id == Some(UnmatchedId::Unknown) {
             return Ok(false);

@@ -31,7 +31,7 @@ impl WhyCommand {
         let (namesakes, moment) = (ledger.namesakes(&all)?, what.parse::<LogMoment>().ok());
         // One short ID in forty has only digits.
         let is_name = !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID);
-        let subject = is_name.then(|| ledger.find(what, self.ask.namespace.as_deref()));
+        let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
         if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, path, reporter)? {
             return Ok(judge(&all.gaps, &self.replay, reporter));
         }

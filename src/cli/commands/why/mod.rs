@@ -7,11 +7,8 @@ mod incident;
 mod ledger;
 mod panic;
 
-use std::path::{Path, PathBuf};
-
 use clap::Args;
 use raftscope::error::Error;
-use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
 use raftscope::history::chain::ChainTracer;
 use raftscope::history::focus::JobFocus;
@@ -19,7 +16,6 @@ use raftscope::history::panic::PanicClue;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
 use raftscope::history::{ActHistory, Event, Scope, Wanted};
-use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
@@ -30,10 +26,13 @@ use raftscope::types::{Index, JobKey};
 use super::history::EventLines;
 use crate::cli::args::ask::{ActFilterFlag, AskFlags};
 use crate::cli::args::flags::TypeNames;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
-use crate::cli::args::source::live_past::{ClusterPast, PastQuestion};
+use crate::cli::args::source::live_past::PastQuestion;
 use crate::cli::args::source::partial;
+use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
@@ -67,7 +66,7 @@ pub struct WhyCommand {
     #[command(flatten)]
     filter_flag: ActFilterFlag,
     #[arg(skip)]
-    filter: Filter,
+    selection: Selection,
     #[command(flatten)]
     types: TypeNames,
     #[command(flatten)]
@@ -80,33 +79,26 @@ pub struct WhyCommand {
 
 impl WhyCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.filter = self.filter_flag.parse(&self.types.0)?;
-        self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
-        if self.live.is_set {
-            let AskFlags { operands, namespace, .. } = &self.ask;
-            if operands.is_empty() {
-                let advice = "give a job or an ID, or run `raftscope doctor --live` for the whole cluster";
-                return Err(Error::Usage(format!("why: WHAT is missing; {advice}")));
-            }
-            let ClusterPast { replay, name } =
-                self.replay.read_past(PastQuestion::ObjectHistory, operands, namespace.as_deref(), reporter)?;
-            return self.of_replay(&name.unwrap_or_default(), replay, Path::new("--live"), reporter);
-        }
-        let (what, path) = self.what_and_path()?;
-        if let Some(ledger) = LedgerFile::open(&path)? {
-            crate::cli::args::ask::learn_nodes(&self.filter, &ledger)?;
-            return match &PanicClue::read(&what) {
-                Some(clue) => self.panic_in_ledger(clue, &ledger, reporter),
-                None => self.of_ledger(&what, &ledger, &path, reporter),
+        self.selection =
+            Selection::for_history(self.filter_flag.parse(&self.types.0)?, Range::default(), &self.types.0);
+        self.selection.add_options(&self.ask);
+        self.selection.narrow_to_sender();
+        let need = PastQuestion::ObjectHistory.need();
+        let request = SourceRequest::new("why", &self.replay, &self.ask.operands, OperandForm::RequiredText);
+        let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
+        let what = self.selection.name_text().unwrap_or_default();
+        if let Some(ledger) = source.ledger() {
+            return match &PanicClue::read(what) {
+                Some(clue) => self.panic_in_ledger(clue, ledger, reporter),
+                None => self.of_ledger(what, ledger, source.path(), reporter),
             };
         }
-        let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
+        let replay = source.replay_whole_log(&self.selection, reporter)?;
         let replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
-        self.of_replay(&what, replay, &path, reporter)
+        self.of_replay(what, replay, &source, reporter)
     }
 
-    fn of_replay(&self, what: &str, mut replay: Replay, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        self.filter.check(&replay.evidence)?;
+    fn of_replay(&self, what: &str, mut replay: Replay, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
         let panic = PanicClue::read(what);
         if let Some(evidence) = partial::name_without_log(&replay.evidence)
             && (panic.is_some() || PanicClue::is_about_missing_entry(what))
@@ -120,9 +112,9 @@ impl WhyCommand {
         if let Some(clue) = &panic {
             return self.panic_in_log(clue, replay, reporter);
         }
-        let question = Question::of(what, self.ask.namespace.as_deref(), &replay, reporter);
+        let question = Question::of(what, self.selection.namespace(), &replay, reporter);
         let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
-        if is_unknown && self.incident_in_log(what, &mut replay, path, reporter)? {
+        if is_unknown && self.incident_in_log(what, &mut replay, source.path(), reporter)? {
             return Ok(self.replay.judge(replay, reporter));
         }
         match question? {
@@ -132,13 +124,13 @@ impl WhyCommand {
                 let wanted = Wanted { only: Some(Box::new(is_listed)), ..Wanted::default() };
                 self.print(wanted, None, &mut replay, reporter)?;
             }
-            Question::Entry(_) if !self.filter.is_empty() => {
+            Question::Entry(_) if !self.selection.filter.is_empty() => {
                 return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
             }
             Question::Entry(at) => self.explain(at, &mut replay, reporter)?,
             Question::Subject(subject) => {
-                self.trace(subject.clone(), &mut replay, reporter)?;
-                if self.live.is_set {
+                self.trace(subject.clone(), &mut replay, source, reporter)?;
+                if source.is_cluster() {
                     return Ok(self.replay.judge_past(replay, Some(&subject), reporter));
                 }
             }
@@ -153,29 +145,20 @@ impl WhyCommand {
         Ok(self.replay.judge(replay, reporter))
     }
 
-    fn what_and_path(&self) -> Result<(String, PathBuf), Error> {
-        // A pasted text can begin like a path, as in `...0x87, 0xa9`.
-        if let [what, path] = &self.ask.operands[..]
-            && let Some(text) = what.to_str().filter(|text| text.contains(char::is_whitespace) && !what.exists())
-        {
-            return Ok((text.to_owned(), path.clone()));
-        }
-        match (self.ask.name_and_path("why")?, &self.ask.operands[..]) {
-            ((Some(name), path), _) => Ok((name.text, path)),
-            (_, [what, path]) => Ok((what.to_string_lossy().into_owned(), path.clone())),
-            (_, [what]) if !what.exists() && !what.has_root() => Ok((what.to_string_lossy().into_owned(), ".".into())),
-            _ => Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into())),
-        }
-    }
-
-    fn trace(&self, mut subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+    fn trace(
+        &self,
+        mut subject: Subject,
+        replay: &mut Replay,
+        source: &Source,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
         let (mut wanted, mut traced) = (Wanted::default(), None);
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
             let mut tracer = ChainTracer::default();
             reporter.run(replay, &mut [&mut tracer])?;
             traced = match &subject {
                 Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
-                Subject::Job(job) => self.focus_of(job, replay, reporter),
+                Subject::Job(job) => self.focus_of(job, replay, source, reporter),
                 _ => None,
             };
             replay.rewind()?;
@@ -197,9 +180,9 @@ impl WhyCommand {
         }
     }
 
-    fn focus_of(&self, job: &JobKey, replay: &Replay, reporter: &Reporter) -> Option<Id> {
+    fn focus_of(&self, job: &JobKey, replay: &Replay, source: &Source, reporter: &Reporter) -> Option<Id> {
         let JobFocus { id, role } = JobFocus::of(job, replay.state(), &LogBodies::of(&replay.evidence))?;
-        let command = if self.live.is_set { "raftscope history --live" } else { "raftscope history" };
+        let command = if source.is_cluster() { "raftscope history --live" } else { "raftscope history" };
         reporter.note(format!("this is {role}; `{command} {}` shows the whole job", shell::quote(&job.to_string())));
         Some(id)
     }
@@ -218,8 +201,8 @@ impl WhyCommand {
     fn lines(&self, wanted: Wanted) -> EventLines<'_> {
         let spans_namespaces = wanted.subject.is_none();
         let mut lines = EventLines::new(wanted, &self.output);
-        lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
-        lines.filter = self.filter.clone();
+        lines.namespace = self.selection.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        lines.filter = self.selection.filter.clone();
         lines
     }
 

@@ -22,7 +22,9 @@ use crate::cli::output::terminal::Reporter;
 
 mod units;
 
-use crate::cli::args::flags::Query;
+use crate::cli::args::selection::Selection;
+use crate::cli::args::source::Source;
+use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::format::Output;
 use units::{CountUnit, UnitTracer};
 
@@ -71,7 +73,9 @@ pub struct BlameCommand {
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
     #[command(flatten)]
-    query: Query,
+    replay: ReplayFlags,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     output: Output,
 }
@@ -79,9 +83,10 @@ pub struct BlameCommand {
 impl BlameCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let ([id], path) = operands::split("blame", &self.operands, ["JOB"])?;
-        let replay = self.query.open(&path, Purpose::History, reporter)?;
+        let source = Source::at("blame", &self.replay, &path, reporter)?;
+        let replay = source.replay(&self.selection, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to blame".into()))?;
-        let rows = &self.query.rows;
+        let rows = &self.selection;
         let mut tracer = UnitTracer { id: &id, types: &rows.types, parents: BTreeMap::new() };
         reporter.run(&mut replay, &mut [&mut tracer])?;
         let parent = self.choose(&tracer, replay.state())?;
@@ -97,7 +102,7 @@ impl BlameCommand {
         });
         units.truncate(rows.limit.unwrap_or(usize::MAX));
         self.print(&parent, replay.state().summary(&parent).and_then(|summary| summary.children), &units)?;
-        Ok(self.query.replay.judge(replay, reporter))
+        Ok(self.replay.judge(replay, reporter))
     }
 
     /// Prefers a job that exists at the end to one that was purged.

@@ -1,0 +1,186 @@
+//! The table of the options that a kind of source cannot honour.
+//!
+//! A command line that a release has accepted keeps its exit code, so such an option gets a warning. An option is
+//! refused only where it always has been.
+
+use std::collections::BTreeSet;
+
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args};
+use raftscope::audit::report::FailOn;
+use raftscope::error::Error;
+
+use super::SourceKind::{self, Cluster, Ledger, State};
+use super::live;
+use crate::cli::args::flags::group;
+use crate::cli::output::terminal::Reporter;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reaction {
+    Refuse,
+    Warn,
+}
+
+/// Says what happens when one of some options is given for one kind of source.
+struct OptionRule {
+    source: SourceKind,
+    reaction: Reaction,
+    /// The long names of the options. `filter KEY=` stands for a filter with that key.
+    options: &'static [&'static str],
+    /// The rule applies to these commands, or to all if the list is empty.
+    commands: &'static [&'static str],
+    /// This clause follows the message, and gives the reason or the remedy.
+    advice: &'static str,
+}
+
+const fn refuse(source: SourceKind, options: &'static [&'static str], advice: &'static str) -> OptionRule {
+    OptionRule { source, reaction: Reaction::Refuse, options, commands: &[], advice }
+}
+
+const fn warn(source: SourceKind, options: &'static [&'static str], advice: &'static str) -> OptionRule {
+    OptionRule { source, reaction: Reaction::Warn, options, commands: &[], advice }
+}
+
+const GIVE_LOG: &str = "give a server's data directory";
+const NEEDS_REPLAY: &str = "it needs a log to replay";
+const TYPES_VIEW: &str = "a ledger has the view v_entry_types";
+const EXPORTED_WHOLE: &str = "a ledger is exported whole";
+
+/// A refusal takes precedence over a warning.
+const RULES: &[OptionRule] = &[
+    refuse(Cluster, &["since", "until", "last-index", "from-index"], GIVE_LOG),
+    refuse(Cluster, &["backup", "skip", "patch", "append", "committed-only", "salvage"], GIVE_LOG),
+    refuse(Cluster, &["follow", "db", "prove", "min-running", "fail-on"], GIVE_LOG),
+    warn(Cluster, &["message-type"], NEEDS_REPLAY),
+    refuse(Ledger, &["backup"], "to extend a ledger, run `raftscope audit --db LEDGER --backup FILE LOG`"),
+    refuse(Ledger, &["follow"], GIVE_LOG),
+    refuse(Ledger, &["db"], GIVE_LOG).only(&["audit", "timeline"]),
+    refuse(Ledger, &["prove"], GIVE_LOG).only(&["report"]),
+    refuse(Ledger, &["all"], "a ledger gives one job at a time").only(&["spec"]),
+    refuse(Ledger, &["types", "salvage"], TYPES_VIEW).only(&["info"]),
+    refuse(Ledger, &["filter type="], TYPES_VIEW).only(&["history"]),
+    refuse(Ledger, &["until", "last-index"], EXPORTED_WHOLE).only(&["export"]),
+    warn(Ledger, &["rules", "skip", "patch", "append", "salvage", "message-type"], NEEDS_REPLAY),
+    warn(Ledger, &["db", "prove", "min-running", "preview-reconcile"], NEEDS_REPLAY),
+    warn(Ledger, &["job", "all"], "only the report of a log has charts").only(&["report"]),
+    warn(Ledger, &["committed-only"], EXPORTED_WHOLE).only(&["export"]),
+    warn(Ledger, &["committed-only"], "`raftscope history` takes it").only(&["why"]),
+    warn(Ledger, &["unsafe-show-secrets"], "the secrets were hidden when the ledger was written"),
+    warn(State, &["prove", "message-type"], NEEDS_REPLAY),
+    warn(State, &["min-running"], "only a log shows restarts"),
+];
+
+impl OptionRule {
+    const fn only(self, commands: &'static [&'static str]) -> Self {
+        OptionRule { commands, ..self }
+    }
+
+    fn applies_to(&self, command: &str, source: SourceKind) -> bool {
+        self.source == source && (self.commands.is_empty() || self.commands.contains(&command))
+    }
+
+    fn message(&self, option: &str) -> String {
+        match self.reaction {
+            Reaction::Refuse => format!("{}; {}", lack_of_log(option, self.source), self.advice),
+            Reaction::Warn => format!("--{option} has no effect on {}; {}", self.source, self.advice),
+        }
+    }
+}
+
+pub fn lack_of_log(option: &str, source: SourceKind) -> String {
+    match source {
+        Cluster => format!("--{option} needs a log, and {} has only the present state", live::OPTION),
+        _ => format!("--{option} needs a log, but PATH is {source}"),
+    }
+}
+
+/// True if every command refuses this option for a running cluster.
+pub fn needs_log(option: &str) -> bool {
+    RULES
+        .iter()
+        .any(|rule| rule.source == Cluster && rule.reaction == Reaction::Refuse && rule.options.contains(&option))
+}
+
+#[derive(Args)]
+struct NoFlags {}
+
+/// The long names of the options on the command line.
+#[derive(Clone, Debug, Default)]
+pub struct GivenOptions(BTreeSet<String>);
+
+group!(NoFlags => GivenOptions);
+
+impl GivenOptions {
+    fn from_flags(_: NoFlags, matches: &ArgMatches) -> Result<Self, String> {
+        Ok(Self::among(matches))
+    }
+
+    fn among(matches: &ArgMatches) -> Self {
+        let typed = matches.ids().filter(|id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine));
+        let mut names = BTreeSet::from_iter(typed.map(|id| id.as_str().replace('_', "-")));
+        // Every source can honour `--fail-on now`.
+        if matches.try_get_one::<FailOn>("fail_on").ok().flatten() == Some(&FailOn::default()) {
+            names.remove("fail-on");
+        }
+        for filter in matches.try_get_many::<String>("filter").ok().flatten().into_iter().flatten() {
+            if let Some((key, _)) = filter.split_once(['!', '=']) {
+                names.insert(format!("filter {}=", key.trim().to_ascii_lowercase()));
+            }
+        }
+        GivenOptions(names)
+    }
+
+    pub fn has(&self, option: &str) -> bool {
+        self.0.contains(option)
+    }
+
+    /// Refuses the options that the source cannot honour, or warns of them.
+    pub(super) fn check(&self, command: &str, source: SourceKind, reporter: &Reporter) -> Result<(), Error> {
+        if let Some(refusal) = self.messages(command, source, Reaction::Refuse).into_iter().next() {
+            return Err(Error::Usage(refusal));
+        }
+        for warning in self.messages(command, source, Reaction::Warn) {
+            reporter.warn(warning);
+        }
+        Ok(())
+    }
+
+    fn messages(&self, command: &str, source: SourceKind, reaction: Reaction) -> Vec<String> {
+        let mut messages = Vec::new();
+        for rule in RULES.iter().filter(|rule| rule.reaction == reaction && rule.applies_to(command, source)) {
+            messages.extend(rule.options.iter().filter(|option| self.has(option)).map(|option| rule.message(option)));
+        }
+        messages
+    }
+
+    /// Warns of the options that one form of a command ignores. `circumstance` follows "has no effect".
+    pub fn warn_of_unused(&self, options: &[&str], circumstance: &str, reporter: &Reporter) {
+        for option in options.iter().filter(|option| self.has(option)) {
+            reporter.warn(format!("--{option} has no effect {circumstance}"));
+        }
+    }
+}
+
+/// Makes the refusals that need no look at the evidence. They count as errors of parsing, which get suggestions.
+pub fn check_line(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
+    match matches.subcommand().and_then(|(command, options)| refusal(command, options)) {
+        Some(text) => Err(clap::Error::raw(ErrorKind::ValueValidation, text)),
+        None => Ok(matches),
+    }
+}
+
+fn refusal(command: &str, matches: &ArgMatches) -> Option<String> {
+    let given = GivenOptions::among(matches);
+    // clap cannot declare a conflict with an option that only some of the commands have.
+    if given.has("salvage") && (given.has("db") || given.has("follow") || command == "watch") {
+        let other = if given.has("db") { "db" } else { "follow" };
+        return Some(format!(
+            "--salvage and --{other} exclude each other: a carved entry may never have been committed"
+        ));
+    }
+    if !given.has("live") {
+        return None;
+    }
+    given.messages(command, Cluster, Reaction::Refuse).into_iter().next().or_else(|| live::misplaced_path(matches))
+}

@@ -1,0 +1,55 @@
+//! `info` on a ledger.
+
+use raftscope::error::Error;
+use raftscope::ledger::{LedgerFile, LedgerInfo};
+use raftscope::render::Format;
+
+use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
+use crate::cli::output::terminal::Reporter;
+
+/// The columns of `info` in CSV.
+const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_index last_index first_time last_time entries \
+                       entries_without_state complete gaps expired_through events specs problems";
+
+pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
+    let info = ledger.info()?;
+    ledger.unrecorded()?.into_iter().for_each(|warning| reporter.warn(warning));
+    match output.style.format {
+        Format::Json => output.document(&info),
+        Format::Ndjson | Format::Csv => output.records(COLUMNS, [&info]),
+        _ => output.exact_text(&summary(&info)),
+    }?;
+    Ok(if info.complete { Exit::Success } else { Exit::Incomplete })
+}
+
+fn summary(info: &LedgerInfo) -> String {
+    let mut text = String::new();
+    let mut line = |label: &str, value: &str| text += &format!("{label:<10} {value}\n");
+    line("Path", &info.path);
+    line("Store", &format!("ledger, schema {}, {} bytes", info.ledger_schema, info.size));
+    line("Cluster", info.cluster_id.as_deref().unwrap_or("unknown"));
+    match info.first_index.zip(info.last_index) {
+        Some((first, last)) => line("Entries", &format!("{}, from index {first} to {last}", info.entries)),
+        None => line("Entries", "none"),
+    }
+    if info.entries_without_state > 0 {
+        line("", &format!("{} of them with less detail, for lack of a state", info.entries_without_state));
+    }
+    if let Some((first, last)) = info.first_time.zip(info.last_time) {
+        line("Time", &raftscope::words::times::span(first, last));
+    }
+    if let Some(last) = info.expired_through {
+        line("Expired", &format!("entries up to {last}"));
+    }
+    if info.gaps.is_empty() {
+        line("Gaps", "none");
+    }
+    for (at, gap) in info.gaps.iter().enumerate() {
+        line(if at == 0 { "Gaps" } else { "" }, &gap.to_string());
+    }
+    for (label, rows) in [("Events", info.events), ("Specs", info.specs), ("Problems", info.problems)] {
+        line(label, &rows.to_string());
+    }
+    text
+}
