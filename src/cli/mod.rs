@@ -22,8 +22,10 @@ mod output;
 
 use args::flags::MessageFlags;
 use args::selection::filter_of;
+use args::source::options::CommandLine;
 use args::source::{is_log_or_ledger, live, options, retry};
 use args::{guess, help, operands, usage, zone};
+use commands::front::FrontPage;
 pub use output::exit::Exit;
 use output::terminal::Reporter;
 use output::{json_out, pager};
@@ -72,9 +74,9 @@ macro_rules! commands {
         }
 
         impl Commands {
-            fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+            fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
                 match self {
-                    $(Commands::$name(command) => command.run(reporter),)*
+                    $(Commands::$name(command) => command.run(line, reporter),)*
                 }
             }
         }
@@ -166,6 +168,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     args.extend_from_slice(rest);
     let matches = command.clone().try_get_matches_from(&args).and_then(options::check_line);
     let target = matches.as_ref().map(live::ClusterTarget::of).unwrap_or_default();
+    let line = matches.as_ref().map(CommandLine::new).unwrap_or_default();
     let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
         Ok(cli) => {
@@ -177,7 +180,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             let suggests_commands = !matches!(cli.command, Commands::Spec(_) | Commands::State(_));
             let mut first = Some(cli);
             let result = retry::past_compactions(&reporter, || {
-                first.take().map_or_else(|| parse_again(&args), Ok)?.command.run(&reporter)
+                first.take().map_or_else(|| parse_again(&args), Ok)?.command.run(&line, &reporter)
             });
             let result = result.map_err(|error| guess::correct_name(error, &args, &command));
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
@@ -190,10 +193,12 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             finished(&reporter, result)
         }
         Err(e) if front_page_path(&e, &args).is_some_and(|path| is_log_or_ledger(&path)) => {
-            match commands::front::FrontPage::try_parse_from(&args) {
+            let matches = FrontPage::command().try_get_matches_from(&args);
+            let line = matches.as_ref().map(CommandLine::new).unwrap_or_default();
+            match matches.and_then(|matches| FrontPage::from_arg_matches(&matches)) {
                 Ok(page) => {
                     let reporter = Reporter::new(&page.messages);
-                    let run = || parse_again::<commands::front::FrontPage>(&args)?.run(&reporter);
+                    let run = || parse_again::<FrontPage>(&args)?.run(&line, &reporter);
                     finished(&reporter, retry::past_compactions(&reporter, run))
                 }
                 Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
@@ -219,7 +224,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
 /// the only operand, because the command needs two more.
 fn front_page_path(error: &clap::Error, args: &[OsString]) -> Option<PathBuf> {
     usage::lone_path(error).or_else(|| {
-        let path = commands::front::FrontPage::try_parse_from(args).ok()?.path().ok()?;
+        let path = FrontPage::try_parse_from(args).ok()?.path().ok()?;
         (path.as_os_str() == "record").then_some(path)
     })
 }

@@ -4,7 +4,6 @@
 //! calls. Options that depend on each other are declared in a `…Flags` struct and checked together: commands see only
 //! the finished value, such as [`TypeNames`].
 
-use clap::builder::TypedValueParser;
 use clap::{ArgMatches, Args, ValueEnum};
 use raftscope::entry::message_type::MessageTypes;
 

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use clap::builder::TypedValueParser;
 use clap::{Args, CommandFactory};
 use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;

@@ -1,7 +1,6 @@
 //! `--since`, `--until` and `--last-index`.
 
 use clap::Args;
-use clap::builder::TypedValueParser;
 use raftscope::replay::range::{LogMoment, Range};
 
 use crate::cli::legacy::{self, range::FromIndexFlag};

@@ -14,6 +14,7 @@ use raftscope::replay::rules::RulesName;
 use crate::cli::args::paths::all_different;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -50,12 +51,12 @@ pub struct CompareCommand {
 }
 
 impl CompareCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         if self.paths.len() < 2 {
             return Err(Error::Usage("compare takes two or more PATHs, one for each server".into()));
         }
         all_different("compare", &self.paths)?;
-        let source = Source::at_paths("compare", &ReplayFlags::default(), self.paths.clone(), reporter)?;
+        let source = Source::at_paths(line, &ReplayFlags::default(), self.paths.clone(), reporter)?;
         let given = source.open_servers(reporter)?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);

@@ -19,6 +19,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::judge;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -59,7 +60,7 @@ pub struct ExportCommand {
 }
 
 impl ExportCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("export")?;
         let output = self.output.display();
         let format = self.format.choose(&self.output, self.cluster.is_some() || self.server.is_some())?;
@@ -79,7 +80,7 @@ impl ExportCommand {
             let cluster = self.cluster.clone().or(id).or(cluster).ok_or_else(|| unnamed("--cluster"))?;
             Ok(LogOwner { cluster, server: server.ok_or_else(|| unnamed("--server"))? })
         };
-        let mut source = Source::at("export", &self.replay, &path, reporter)?;
+        let mut source = Source::at(line, &self.replay, &path, reporter)?;
         if let Some(file) = source.take_ledger() {
             if format == ExportFormat::Sqlite {
                 return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));

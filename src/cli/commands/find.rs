@@ -27,6 +27,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -89,9 +90,9 @@ pub struct FindCommand {
 }
 
 impl FindCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
-        let request = SourceRequest::new("find", &self.replay, rest, OperandForm::Job);
+        let request = SourceRequest::new(line, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let program =
             Program::compile(&code, terminal::plain).map_err(|error| Error::Usage(format!("find: {error}")))?;

@@ -5,6 +5,7 @@ use raftscope::error::Error;
 use raftscope::types::suggest;
 
 use crate::cli::args::help;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
 
@@ -24,7 +25,7 @@ pub struct ManCommand {
 }
 
 impl ManCommand {
-    pub fn run(self, _: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, _: &CommandLine, _: &Reporter) -> Result<Exit, Error> {
         let mut page = crate::cli::Cli::command();
         page.build();
         if let Some(name) = &self.command {

@@ -18,6 +18,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::pipe;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::LineOutput;
@@ -96,7 +97,7 @@ fn ledger(path: PathBuf) -> Result<PathBuf, String> {
 }
 
 impl RecordCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let path = server(&self.paths).map_err(|mistake| Error::Usage(format!("record: {mistake}")))?.to_owned();
         let replay = ReplayFlags {
             backups: self.backups,
@@ -105,7 +106,7 @@ impl RecordCommand {
             allow_incomplete: self.allow_incomplete,
             ..ReplayFlags::default()
         };
-        let source = Source::at("record", &replay, &path, reporter)?;
+        let source = Source::at(line, &replay, &path, reporter)?;
         let selection = Selection::within(Range::default(), &self.types.0);
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         let audit = AuditCommand::following(Default::default(), replay, selection, self.output.0);

@@ -7,6 +7,7 @@ use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::rules::RulesName;
 use raftscope::types::Version;
 
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -54,7 +55,7 @@ pub struct RulesCommand {
 }
 
 impl RulesCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, _: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let needs_log = || Error::Usage(format!("`auto` needs a log; name a version, such as {}", Version::NEWEST));
         let versions: Option<Vec<_>> = self.versions.iter().map(|name| name.rules(reporter)).collect();
         let versions = versions.ok_or_else(needs_log)?;

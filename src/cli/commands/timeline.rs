@@ -20,6 +20,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -79,8 +80,8 @@ pub struct TimelineCommand {
 }
 
 impl TimelineCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let request = SourceRequest::new("timeline", &self.replay, &self.operands.operands, OperandForm::Job);
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+        let request = SourceRequest::new(line, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let out = self.output.rows(FIELDS);
         let Some(mut replay) = self.db.open(&source, &self.selection, Purpose::History, reporter)? else {

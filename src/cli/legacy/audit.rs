@@ -11,6 +11,7 @@ use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::audit::AuditCommand;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -70,12 +71,12 @@ fn interval(text: &str) -> Result<Duration, String> {
 }
 
 impl WatchCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         if self.selection.limit.is_some() {
             return Err(Error::Usage("watch runs until Ctrl-C; leave --limit out".into()));
         }
         let old = OldAuditFlags { baseline: self.baseline, interval: Some(self.interval), ..OldAuditFlags::default() };
-        let source = Source::at("watch", &self.replay, &self.path.one("watch")?, reporter)?;
+        let source = Source::at(line, &self.replay, &self.path.one("watch")?, reporter)?;
         AuditCommand::following(old, self.replay, self.selection, self.output).run_on(&source, reporter)
     }
 }

@@ -1,7 +1,6 @@
 //! The options that say how to replay the evidence, and the exit code for evidence that is incomplete.
 
 use clap::Args;
-use clap::builder::TypedValueParser;
 use raftscope::audit::report::AuditVerdict;
 use raftscope::coverage::{self, QuestionScope};
 use raftscope::error::Error;
@@ -14,7 +13,6 @@ use raftscope::replay::{Purpose, Replay, ReplayPlan};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
-use crate::cli::args::source::options::GivenOptions;
 use crate::cli::args::source::partial;
 use crate::cli::legacy::append::AppendFlag;
 use crate::cli::output::exit::Exit;
@@ -47,8 +45,6 @@ pub struct ReplayFlags {
     pub salvage: bool,
     #[command(flatten)]
     pub appended: AppendFlag,
-    #[command(flatten)]
-    pub given: GivenOptions,
 }
 
 /// The index and the expression of `--patch`. A time has colons of its own, so the longest index before one counts.

@@ -35,9 +35,10 @@ use super::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 use flags::ReplayFlags;
 use live::{GateOptions, LiveAnswer, LiveFlag, LiveNeed};
+use options::CommandLine;
 
 /// The name that stands for a command in `raftscope PATH`.
-pub const FRONT_PAGE: &str = "raftscope";
+const FRONT_PAGE: &str = "raftscope";
 
 /// These commands can answer from a ledger, and so can the front page.
 const LEDGER_COMMANDS: [&str; 9] =
@@ -68,7 +69,7 @@ impl fmt::Display for SourceKind {
 
 /// The part of a command line that says where the evidence is.
 pub struct SourceRequest<'r> {
-    command: &'static str,
+    line: &'r CommandLine,
     flags: &'r ReplayFlags,
     operands: &'r [PathBuf],
     form: OperandForm,
@@ -77,8 +78,8 @@ pub struct SourceRequest<'r> {
 }
 
 impl<'r> SourceRequest<'r> {
-    pub fn new(command: &'static str, flags: &'r ReplayFlags, operands: &'r [PathBuf], form: OperandForm) -> Self {
-        SourceRequest { command, flags, operands, form, cluster: None }
+    pub fn new(line: &'r CommandLine, flags: &'r ReplayFlags, operands: &'r [PathBuf], form: OperandForm) -> Self {
+        SourceRequest { line, flags, operands, form, cluster: None }
     }
 
     /// Reads a running cluster in place of PATH if `--live` is given.
@@ -89,12 +90,12 @@ impl<'r> SourceRequest<'r> {
     /// Finds the source, and gives the selection the name among the operands.
     pub fn resolve(self, selection: &mut Selection, reporter: &Reporter) -> Result<Source, Error> {
         if let Some(need) = &self.cluster {
-            selection.name = self.form.name_in_cluster(self.command, self.operands)?;
+            selection.name = self.form.name_in_cluster(&self.line.command, self.operands)?;
             return self.with_answer(LiveAnswer::read(need, selection, reporter)?, reporter);
         }
-        let operands = self.form.split(self.command, self.operands)?;
+        let operands = self.form.split(&self.line.command, self.operands)?;
         selection.name = operands.name;
-        let source = Source::at_paths(self.command, self.flags, operands.paths, reporter)?;
+        let source = Source::at_paths(self.line, self.flags, operands.paths, reporter)?;
         if let Some(ledger) = source.ledger() {
             selection.look_up_in_ledger(ledger)?;
         }
@@ -108,13 +109,13 @@ impl<'r> SourceRequest<'r> {
         selection: &mut Selection,
         reporter: &Reporter,
     ) -> Result<(Source, GateVerdict), Error> {
-        selection.name = self.form.name_in_cluster(self.command, self.operands)?;
+        selection.name = self.form.name_in_cluster(&self.line.command, self.operands)?;
         let (answer, verdict) = LiveAnswer::wait_for_deploy(options, selection, reporter)?;
         Ok((self.with_answer(answer, reporter)?, verdict))
     }
 
     fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<Source, Error> {
-        let source = Source::new(self.command, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
+        let source = Source::new(self.line, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
         source.check_options(SourceKind::Cluster, reporter)?;
         Ok(source)
     }
@@ -129,7 +130,7 @@ enum Content {
 
 /// The evidence that a command answers from.
 pub struct Source {
-    command: &'static str,
+    line: CommandLine,
     flags: ReplayFlags,
     paths: Vec<PathBuf>,
     content: Content,
@@ -137,23 +138,23 @@ pub struct Source {
 }
 
 impl Source {
-    fn new(command: &'static str, flags: &ReplayFlags, paths: Vec<PathBuf>, content: Content) -> Self {
-        Source { command, flags: flags.clone(), paths, content, are_options_checked: Cell::new(false) }
+    fn new(line: &CommandLine, flags: &ReplayFlags, paths: Vec<PathBuf>, content: Content) -> Self {
+        Source { line: line.clone(), flags: flags.clone(), paths, content, are_options_checked: Cell::new(false) }
     }
 
     /// Finds the source for a command that takes no name.
-    pub fn at(command: &'static str, flags: &ReplayFlags, path: &Path, reporter: &Reporter) -> Result<Self, Error> {
-        Self::at_paths(command, flags, vec![path.to_owned()], reporter)
+    pub fn at(line: &CommandLine, flags: &ReplayFlags, path: &Path, reporter: &Reporter) -> Result<Self, Error> {
+        Self::at_paths(line, flags, vec![path.to_owned()], reporter)
     }
 
     /// Several paths are the logs of several servers.
     pub fn at_paths(
-        command: &'static str,
+        line: &CommandLine,
         flags: &ReplayFlags,
         paths: Vec<PathBuf>,
         reporter: &Reporter,
     ) -> Result<Self, Error> {
-        let takes_ledger = command == FRONT_PAGE || LEDGER_COMMANDS.contains(&command);
+        let takes_ledger = line.command == FRONT_PAGE || LEDGER_COMMANDS.contains(&line.command.as_str());
         let mut content = Content::Files;
         for path in &paths {
             match LedgerFile::open(path) {
@@ -169,7 +170,7 @@ impl Source {
                 Ok(None) | Err(_) => {}
             }
         }
-        let source = Source::new(command, flags, paths, content);
+        let source = Source::new(line, flags, paths, content);
         if source.ledger().is_some() {
             source.check_options(SourceKind::Ledger, reporter)?;
         }
@@ -179,6 +180,10 @@ impl Source {
     /// The first path, as suggested commands repeat it. For a cluster, it is `--live`.
     pub fn path(&self) -> &Path {
         self.paths.first().map_or(Path::new("."), PathBuf::as_path)
+    }
+
+    pub fn line(&self) -> &CommandLine {
+        &self.line
     }
 
     pub fn paths(&self) -> &[PathBuf] {
@@ -305,7 +310,7 @@ impl Source {
 
     /// Checks that the command and its options suit the files that were opened.
     fn accept(&self, evidence: &Evidence, reporter: &Reporter) -> Result<(), Error> {
-        if !BUNDLE_COMMANDS.contains(&self.command) {
+        if !BUNDLE_COMMANDS.contains(&self.line.command.as_str()) {
             partial::require_specifications(evidence)?;
         }
         let has_entries = evidence.log.bounds().is_some() || !self.flags.appended.append.is_empty();
@@ -317,7 +322,7 @@ impl Source {
         if self.are_options_checked.replace(true) {
             return Ok(());
         }
-        self.flags.given.check(self.command, kind, reporter)
+        self.line.check(kind, reporter)
     }
 }
 

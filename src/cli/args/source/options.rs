@@ -5,15 +5,14 @@
 
 use std::collections::BTreeSet;
 
+use clap::ArgMatches;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args};
 use raftscope::audit::report::FailOn;
 use raftscope::error::Error;
 
 use super::SourceKind::{self, Cluster, Ledger, State};
 use super::live;
-use crate::cli::args::flags::group;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -102,21 +101,16 @@ pub fn needs_log(option: &str) -> bool {
         .any(|rule| rule.source == Cluster && rule.reaction == Reaction::Refuse && rule.options.contains(&option))
 }
 
-#[derive(Args)]
-struct NoFlags {}
-
-/// The long names of the options on the command line.
+/// The command that was typed, and the long names of its options.
 #[derive(Clone, Debug, Default)]
-pub struct GivenOptions(BTreeSet<String>);
+pub struct CommandLine {
+    pub(super) command: String,
+    options: BTreeSet<String>,
+}
 
-group!(NoFlags => GivenOptions);
-
-impl GivenOptions {
-    fn from_flags(_: NoFlags, matches: &ArgMatches) -> Result<Self, String> {
-        Ok(Self::among(matches))
-    }
-
-    fn among(matches: &ArgMatches) -> Self {
+impl CommandLine {
+    pub fn new(matches: &ArgMatches) -> Self {
+        let (command, matches) = matches.subcommand().unwrap_or((super::FRONT_PAGE, matches));
         let typed = matches.ids().filter(|id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine));
         let mut names = BTreeSet::from_iter(typed.map(|id| id.as_str().replace('_', "-")));
         // Every source can honour `--fail-on now`.
@@ -128,27 +122,32 @@ impl GivenOptions {
                 names.insert(format!("filter {}=", key.trim().to_ascii_lowercase()));
             }
         }
-        GivenOptions(names)
+        CommandLine { command: command.to_owned(), options: names }
+    }
+
+    /// Names one form of the command, for the errors about its operands.
+    pub fn in_form(&self, form: &str) -> Self {
+        CommandLine { command: form.to_owned(), ..self.clone() }
     }
 
     pub fn has(&self, option: &str) -> bool {
-        self.0.contains(option)
+        self.options.contains(option)
     }
 
     /// Refuses the options that the source cannot honour, or warns of them.
-    pub(super) fn check(&self, command: &str, source: SourceKind, reporter: &Reporter) -> Result<(), Error> {
-        if let Some(refusal) = self.messages(command, source, Reaction::Refuse).into_iter().next() {
+    pub(super) fn check(&self, source: SourceKind, reporter: &Reporter) -> Result<(), Error> {
+        if let Some(refusal) = self.messages(source, Reaction::Refuse).into_iter().next() {
             return Err(Error::Usage(refusal));
         }
-        for warning in self.messages(command, source, Reaction::Warn) {
+        for warning in self.messages(source, Reaction::Warn) {
             reporter.warn(warning);
         }
         Ok(())
     }
 
-    fn messages(&self, command: &str, source: SourceKind, reaction: Reaction) -> Vec<String> {
+    fn messages(&self, source: SourceKind, reaction: Reaction) -> Vec<String> {
         let mut messages = Vec::new();
-        for rule in RULES.iter().filter(|rule| rule.reaction == reaction && rule.applies_to(command, source)) {
+        for rule in RULES.iter().filter(|rule| rule.reaction == reaction && rule.applies_to(&self.command, source)) {
             messages.extend(rule.options.iter().filter(|option| self.has(option)).map(|option| rule.message(option)));
         }
         messages
@@ -164,23 +163,26 @@ impl GivenOptions {
 
 /// Makes the refusals that need no look at the evidence. They count as errors of parsing, which get suggestions.
 pub fn check_line(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
-    match matches.subcommand().and_then(|(command, options)| refusal(command, options)) {
+    match refusal(&matches) {
         Some(text) => Err(clap::Error::raw(ErrorKind::ValueValidation, text)),
         None => Ok(matches),
     }
 }
 
-fn refusal(command: &str, matches: &ArgMatches) -> Option<String> {
-    let given = GivenOptions::among(matches);
+fn refusal(matches: &ArgMatches) -> Option<String> {
+    let line = CommandLine::new(matches);
     // clap cannot declare a conflict with an option that only some of the commands have.
-    if given.has("salvage") && (given.has("db") || given.has("follow") || command == "watch") {
-        let other = if given.has("db") { "db" } else { "follow" };
+    if line.has("salvage") && (line.has("db") || line.has("follow") || line.command == "watch") {
+        let other = if line.has("db") { "db" } else { "follow" };
         return Some(format!(
             "--salvage and --{other} exclude each other: a carved entry may never have been committed"
         ));
     }
-    if !given.has("live") {
+    if !line.has("live") {
         return None;
     }
-    given.messages(command, Cluster, Reaction::Refuse).into_iter().next().or_else(|| live::misplaced_path(matches))
+    line.messages(Cluster, Reaction::Refuse)
+        .into_iter()
+        .next()
+        .or_else(|| live::misplaced_path(matches.subcommand()?.1))
 }

@@ -23,6 +23,7 @@ use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 #[cfg(unix)]
@@ -62,7 +63,7 @@ pub struct AtCommand {
 }
 
 impl AtCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         if self.operands.len() > 2 {
             let text = "at takes one MOMENT and one PATH; quote a time with spaces, and put -- before the command";
             return Err(Error::Usage(text.into()));
@@ -70,7 +71,7 @@ impl AtCommand {
         let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
         let moment = operands::moment("at", "MOMENT", &moment)?;
         let range = Range { since: None, until: Some(moment) };
-        let source = Source::at("at", &self.replay, &path, reporter)?;
+        let source = Source::at(line, &self.replay, &path, reporter)?;
         let replay = source.replay(&Selection::within(range, &self.types.0), Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);

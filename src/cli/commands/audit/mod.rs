@@ -26,6 +26,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
@@ -156,9 +157,9 @@ impl AuditCommand {
         AuditCommand { db: Some(ledger), keep_specs, retention, min_running, metrics, ..self }
     }
 
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.selection.add_namespace(&self.namespace);
-        let request = SourceRequest::new("audit", &self.replay, &self.paths, OperandForm::JobAndServers);
+        let request = SourceRequest::new(line, &self.replay, &self.paths, OperandForm::JobAndServers);
         let source = request.or_cluster(&self.live, LiveNeed::Counts).resolve(&mut self.selection, reporter)?;
         self.run_on(&source, reporter)
     }

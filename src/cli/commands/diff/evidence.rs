@@ -16,6 +16,7 @@ use super::{DiffCommand, overview};
 use crate::cli::args::ask::is_spelled_as_path;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::Source;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::{RowChoice, tables};
 use crate::cli::output::exit::Exit;
@@ -50,9 +51,14 @@ pub fn two_paths(operands: &[PathBuf]) -> Option<[&Path; 2]> {
 }
 
 impl DiffCommand {
-    pub(super) fn compare_evidence(&self, [a, b]: [&Path; 2], reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn compare_evidence(
+        &self,
+        [a, b]: [&Path; 2],
+        line: &CommandLine,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
         self.refuse_range()?;
-        let (mut old, mut new) = (self.last_state(a, reporter)?, self.last_state(b, reporter)?);
+        let (mut old, mut new) = (self.last_state(a, line, reporter)?, self.last_state(b, line, reporter)?);
         let rows = &self.selection;
         // A job that came or went is in only one of them.
         rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
@@ -105,9 +111,9 @@ impl DiffCommand {
         if self.tables.is_empty() { is_whole(&TableName::Jobs) } else { self.tables.iter().all(is_whole) }
     }
 
-    fn last_state(&self, path: &Path, reporter: &Reporter) -> Result<Replay, Error> {
+    fn last_state(&self, path: &Path, line: &CommandLine, reporter: &Reporter) -> Result<Replay, Error> {
         let everything = Selection::within(Range::default(), &self.selection.types);
-        let replay = Source::at("diff", &self.replay, path, reporter)?.replay(&everything, Purpose::State, reporter)?;
+        let replay = Source::at(line, &self.replay, path, reporter)?.replay(&everything, Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(format!("{}: the log is empty", path.display())))?;
         reporter.run(&mut replay, &mut [])?;
         Ok(replay)

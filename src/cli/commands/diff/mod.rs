@@ -32,6 +32,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::legacy::diff::{JobApart, jobs_apart};
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
@@ -92,18 +93,18 @@ pub struct DiffCommand {
 }
 
 impl DiffCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         match self.replay.rules.len() {
             0 | 1 => {
                 evidence::put_moments_first(&mut self.operands);
                 let (job, paths) = evidence::job_and_rest(&self.operands);
-                let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(reporter) };
+                let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(line, reporter) };
                 if let Some(job) = job {
                     self.selection.name = Some(AskedName::new("diff", job)?.of_job(None));
                 }
-                self.compare_evidence(paths, reporter)
+                self.compare_evidence(paths, line, reporter)
             }
-            2 => self.compare_rules(reporter),
+            2 => self.compare_rules(line, reporter),
             _ => Err(Error::Usage("diff: --rules is given more than twice; give it twice".into())),
         }
     }
@@ -116,7 +117,7 @@ impl DiffCommand {
         Ok(())
     }
 
-    fn compare_indexes(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    fn compare_indexes(&mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         if self.replay.rules.is_empty() && self.operands.len() < 2 {
             let text = "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or two backups, or give --rules twice";
             return Err(Error::Usage(text.into()));
@@ -124,7 +125,7 @@ impl DiffCommand {
         let ([a, b], rest) = operands::split_off("diff", &self.operands, ["A", "B"])?;
         self.refuse_range()?;
         let ends = [operands::moment("diff", "A", &a)?, operands::moment("diff", "B", &b)?];
-        let request = SourceRequest::new("diff", &self.replay, rest, OperandForm::Job);
+        let request = SourceRequest::new(line, &self.replay, rest, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let tables = tables(&self.tables);
         let replay = source.replay(&self.selection, Purpose::History, reporter)?;
@@ -170,8 +171,9 @@ impl DiffCommand {
         Ok(())
     }
 
-    fn compare_rules(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let request = SourceRequest::new("diff --rules A --rules B", &self.replay, &self.operands, OperandForm::Job);
+    fn compare_rules(&mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+        let line = &line.in_form("diff --rules A --rules B");
+        let request = SourceRequest::new(line, &self.replay, &self.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
         let open = |rules, reporter| {
             let plan = self.replay.plan_with_rules(&self.selection, Purpose::History, rules);

@@ -28,6 +28,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveNeed;
 use crate::cli::args::source::live::{GateOptions, LiveFlag};
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
@@ -101,11 +102,11 @@ fn time_limit(text: &str) -> Result<Duration, &'static str> {
 }
 
 impl DoctorCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.selection.filter.take_objects();
         self.selection.takes_ids = !self.follow;
         self.selection.add_options(&self.ask);
-        let request = SourceRequest::new("doctor", &self.replay, &self.ask.operands, OperandForm::Name);
+        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = if let Some(limit) = self.wait {
             if self.output.wants_metrics {
                 return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));

@@ -30,7 +30,8 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::{FRONT_PAGE, SourceRequest, pipe};
+use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::source::{SourceRequest, pipe};
 use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -67,9 +68,9 @@ impl FrontPage {
         self.path.one("raftscope")
     }
 
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path()?;
-        let request = SourceRequest::new(FRONT_PAGE, &self.replay, std::slice::from_ref(&path), OperandForm::Path);
+        let request = SourceRequest::new(line, &self.replay, std::slice::from_ref(&path), OperandForm::Path);
         let source = request.resolve(&mut self.selection, reporter)?;
         if let Some(ledger) = source.ledger() {
             return self.of_ledger(ledger, &path, reporter);

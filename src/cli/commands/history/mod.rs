@@ -26,6 +26,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{committed, judge, unless_in_gap};
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -76,13 +77,13 @@ pub struct HistoryCommand {
 }
 
 impl HistoryCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.selection =
             Selection::for_history(self.filter_flag.parse(&self.types.0)?, self.range.get(), &self.types.0);
         self.selection.add_options(&self.ask);
         let operands = &self.ask.operands;
         let question = if operands.is_empty() { PastQuestion::ClusterHistory } else { PastQuestion::ObjectHistory };
-        let request = SourceRequest::new("history", &self.replay, operands, self.follow.operand_form(operands));
+        let request = SourceRequest::new(line, &self.replay, operands, self.follow.operand_form(operands));
         let source = request.or_cluster(&self.live, question.need()).resolve(&mut self.selection, reporter)?;
         if self.follow.is_set {
             return self.follow(source.path(), reporter);

@@ -32,7 +32,7 @@ use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::GivenOptions;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::format::Output;
 use partial::PartialInfo;
 
@@ -93,14 +93,11 @@ pub struct InfoCommand {
     names: TypeNames,
     #[command(flatten)]
     output: Output,
-    #[command(flatten)]
-    given: GivenOptions,
 }
 
 impl InfoCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let flags = ReplayFlags { given: self.given.clone(), ..ReplayFlags::default() };
-        let source = Source::at("info", &flags, &self.path.one("info")?, reporter)?;
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+        let source = Source::at(line, &ReplayFlags::default(), &self.path.one("info")?, reporter)?;
         if let Some(ledger) = source.ledger() {
             return ledger::print(ledger, &self.output, reporter);
         }

@@ -4,7 +4,6 @@
 //! which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
-use std::path::Path;
 
 use clap::Args;
 use raftscope::error::Error;
@@ -32,7 +31,7 @@ use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::GivenOptions;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::format::Output;
 use replayed::ListedLog;
@@ -84,18 +83,16 @@ pub struct LogsCommand {
     selection: Selection,
     #[command(flatten)]
     output: Output,
-    #[command(flatten)]
-    given: GivenOptions,
 }
 
 impl LogsCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.selection.add_namespace(&self.namespace);
         // `open` leaves out the uncommitted entries, after it has checked the filter.
         let flags = ReplayFlags { committed_only: false, ..self.replay_flags() };
-        let request = SourceRequest::new("logs", &flags, &self.operands.operands, OperandForm::Job);
+        let request = SourceRequest::new(line, &flags, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
-        self.look_up_job(source.path(), reporter)?;
+        self.look_up_job(&source, reporter)?;
         if self.follow {
             return follow::print(self, source.path(), reporter);
         }
@@ -125,13 +122,13 @@ impl LogsCommand {
         pass.end()
     }
 
-    fn look_up_job(&self, path: &Path, reporter: &Reporter) -> Result<(), Error> {
+    fn look_up_job(&self, source: &Source, reporter: &Reporter) -> Result<(), Error> {
         if self.selection.name.is_none() {
             return Ok(());
         }
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
-        let replay =
-            Source::at("logs", &flags, path, reporter)?.replay_whole_log(&Selection::default(), &reporter.muted())?;
+        let replay = Source::at(source.line(), &flags, source.path(), reporter)?
+            .replay_whole_log(&Selection::default(), &reporter.muted())?;
         replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
     }
 
@@ -155,7 +152,7 @@ impl LogsCommand {
             backups: self.backups.clone(),
             rules: self.rules.clone(),
             committed_only: self.committed_only,
-            given: self.given.clone(),
+
             ..ReplayFlags::default()
         }
     }

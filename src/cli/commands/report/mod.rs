@@ -41,6 +41,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live::LiveNeed;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
@@ -137,9 +138,9 @@ fn fitted(draw: impl Fn(usize) -> String) -> String {
 }
 
 impl ReportCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.selection.add_options(&self.ask);
-        let request = SourceRequest::new("report", &self.replay, &self.ask.operands, OperandForm::Name);
+        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?;
         let marks = [markdown::MARK, html::MARK];
         let is_report = |report: File| {

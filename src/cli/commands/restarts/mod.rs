@@ -23,6 +23,7 @@ use crate::cli::args::ask::AskFlags;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
@@ -137,10 +138,10 @@ pub struct RestartsCommand {
 }
 
 impl RestartsCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.planning.namespace.clone_from(&self.ask.namespace.namespace);
         self.selection.add_options(&self.ask);
-        let request = SourceRequest::new("restarts", &self.replay, &self.ask.operands, OperandForm::Name);
+        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name);
         let source = request.resolve(&mut self.selection, reporter)?;
         match &self.id {
             _ if self.follow => {

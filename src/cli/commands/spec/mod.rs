@@ -31,6 +31,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -106,7 +107,7 @@ enum SpecFormat {
 }
 
 impl SpecCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let range = Range { since: None, until: self.until };
         self.selection = Selection::for_history(Filter::default(), range, &MessageTypes::new());
         self.selection.add_namespace(&self.namespace);
@@ -115,7 +116,7 @@ impl SpecCommand {
         }
         let form = if self.all { OperandForm::Path } else { OperandForm::RequiredJob };
         let need = PastQuestion::Specification.need();
-        let request = SourceRequest::new("spec", &self.replay, &self.operands, form);
+        let request = SourceRequest::new(line, &self.replay, &self.operands, form);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         if let Some(folder) = &self.output {
             return self.write_all(folder, &source, reporter);

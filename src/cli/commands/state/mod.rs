@@ -27,6 +27,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::db::LedgerFlag;
@@ -87,7 +88,7 @@ fn limited_tables(tables: &[TableName], state: &State) -> Vec<CoverageRow> {
 }
 
 impl StateCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
         }
@@ -103,7 +104,7 @@ impl StateCommand {
         }
         self.selection.add_namespace(&self.namespace);
         let need = LiveNeed::Tables(self.tables_to_read(&tables));
-        let request = SourceRequest::new("state", &self.replay, &self.operands.operands, OperandForm::Job);
+        let request = SourceRequest::new(line, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         if self.claims {
             return self.print_claims(&source, reporter);

@@ -12,7 +12,9 @@ use raftscope::replay::range::LogMoment;
 
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
+use crate::cli::args::source::Source;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -49,12 +51,12 @@ pub struct UiCommand {
 }
 
 impl UiCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        self.serve(&self.path.one("ui")?, reporter)
+    pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
+        self.serve(&Source::at(line, &self.replay, &self.path.one("ui")?, reporter)?, reporter)
     }
 
     #[cfg(not(unix))]
-    fn serve(&self, _: &std::path::Path, _: &Reporter) -> Result<Exit, Error> {
+    fn serve(&self, _: &Source, _: &Reporter) -> Result<Exit, Error> {
         Err(Error::Usage("ui needs a Unix system; use `raftscope report` on this one".into()))
     }
 }

@@ -1,6 +1,5 @@
 //! Replays the log while Nomad's files are fetched, and then serves the pages.
 
-use std::path::Path;
 use std::thread;
 
 use raftscope::api::ui::{
@@ -20,13 +19,13 @@ use crate::cli::output::terminal::Reporter;
 use crate::cli::print;
 
 impl UiCommand {
-    pub(super) fn serve(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn serve(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
         let program = NomadProgram::find()?;
         let number = self.port.unwrap_or_default();
         let failed = |error| Error::Room(format!("cannot listen on 127.0.0.1:{number}: {error}").into());
         let port = ApiPort::bind(number).map_err(failed)?;
         let files = thread::spawn(|| UiFiles::start(program));
-        let subject = self.subject(path, reporter);
+        let subject = self.subject(source, reporter);
         let files = files.join().map_err(|_| Error::Internal("see the message above".into()))?;
         let (subject, marks) = subject?;
         let site = UiSite::new(subject, marks, files?, &port)?;
@@ -38,8 +37,8 @@ impl UiCommand {
         Ok(Exit::Success)
     }
 
-    fn subject(&self, path: &Path, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
-        let source = Source::at("ui", &self.replay, path, reporter)?;
+    fn subject(&self, source: &Source, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
+        let path = source.path();
         let replay = source.replay(&Selection::within(Range::default(), &self.types.0), Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);

@@ -31,6 +31,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::legacy::keys::WhyDocument;
@@ -78,13 +79,13 @@ pub struct WhyCommand {
 }
 
 impl WhyCommand {
-    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         self.selection =
             Selection::for_history(self.filter_flag.parse(&self.types.0)?, Range::default(), &self.types.0);
         self.selection.add_options(&self.ask);
         self.selection.narrow_to_sender();
         let need = PastQuestion::ObjectHistory.need();
-        let request = SourceRequest::new("why", &self.replay, &self.ask.operands, OperandForm::RequiredText);
+        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::RequiredText);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         let what = self.selection.name_text().unwrap_or_default();
         if let Some(ledger) = source.ledger() {
