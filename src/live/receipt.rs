@@ -9,6 +9,7 @@ use serde::Deserialize;
 use crate::doctor::SubmissionReceipt;
 use crate::error::Error;
 use crate::fsm::id::Id;
+use crate::render::encoding::decode_text;
 use crate::types::Index;
 
 const MOST_BYTES: u64 = 1 << 20;
@@ -24,7 +25,9 @@ pub(super) fn read(path: &Path) -> Result<SubmissionReceipt, Error> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MOST_BYTES).read_to_end(&mut bytes));
     read.map_err(|error| Error::Usage(format!("cannot read {}: {error}", path.display())))?;
-    parse(&String::from_utf8_lossy(&bytes)).ok_or_else(|| {
+    // The receipt itself is ASCII, so a warning beside it may be in any code page.
+    let text = decode_text(&bytes).unwrap_or_else(|| String::from_utf8_lossy(&bytes).into_owned());
+    parse(&text).ok_or_else(|| {
         Error::Usage(format!(
             "{} does not show one successful submission; give Nomad's answer to `POST /v1/jobs`, or an output of \
              `nomad job run -detach` that has an evaluation ID",
