@@ -25,7 +25,7 @@ use crate::rows::{self, Bodies, StateRow};
 use crate::types::{Index, JobKey};
 
 /// What `by` says for senders without a known token.
-pub(crate) const RESERVED: [&str; 3] = ["server", "client", "unknown token"];
+pub const TOKENLESS_SENDERS: [&str; 3] = ["server", "client", "unknown token"];
 
 /// An ACL token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,10 +63,12 @@ impl Sender {
         if let Sender::Token(owner) = self { &owner.accessor } else { "" }
     }
 
-    /// `name` is an accessor, the name of a token, a job's [`workload_name`], or one of [`RESERVED`].
+    /// `name` is an accessor, the name of a token, a job's [`workload_name`], or one of [`TOKENLESS_SENDERS`].
     pub fn is(&self, name: &str) -> bool {
         match self {
-            Sender::Token(owner) => owner.accessor == name || (owner.shown() == name && !RESERVED.contains(&name)),
+            Sender::Token(owner) => {
+                owner.accessor == name || (owner.shown() == name && !TOKENLESS_SENDERS.contains(&name))
+            }
             Sender::Workload { job, .. } => workload_name(job) == name || self.to_string() == name,
             other => other.to_string() == name,
         }
@@ -131,7 +133,7 @@ impl Namesakes {
     /// The name, followed by the short accessor if the name alone could mean another sender.
     pub fn distinct(&self, name: &str, accessor: &str) -> String {
         let is_shared = self.accessors.get(name).is_some_and(|accessors| accessors.len() > 1);
-        match !accessor.is_empty() && (is_shared || RESERVED.contains(&name) || name.starts_with("job ")) {
+        match !accessor.is_empty() && (is_shared || TOKENLESS_SENDERS.contains(&name) || name.starts_with("job ")) {
             true => format!("{name} ({})", short(&accessor)),
             false => sender_words(name),
         }

@@ -50,6 +50,12 @@ impl Filter {
         self.subject.get()
     }
 
+    /// Returns the conditions alone, without the name before PATH.
+    #[doc(hidden)]
+    pub fn without_subject(&self) -> Filter {
+        Filter { subject: Default::default(), ..self.clone() }
+    }
+
     /// Whether it lets through every row of the job, node or object that it names.
     #[doc(hidden)]
     pub fn has_only_names(&self) -> bool {

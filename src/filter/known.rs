@@ -82,6 +82,7 @@ impl Filter {
         let mut sought: Vec<Sought<'_>> = named
             .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
             .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
+            .filter(|(condition, value)| condition.key != Key::By || !value.is_tokenless_sender())
             .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
             .collect();
         let mut tokens = Vec::new();
@@ -126,6 +127,7 @@ impl Filter {
         sought.retain_mut(|sought| {
             sought.condition.key != Key::Node || sought.is_still_missing(names.iter().map(String::as_str))
         });
+        self.token_secrets.replace(tokens.iter().map(|[.., secret]| secret.clone()).collect());
         let is_meant = |value: &Value, [accessor, name, _]: &SenderToken| value.fits(name) || value.begins(accessor);
         for condition in self.conditions.iter().filter(|condition| condition.key == Key::By) {
             let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
@@ -165,6 +167,18 @@ impl Filter {
         for condition in self.conditions.iter().filter(|c| c.key == Key::By && c.values.iter().any(is_meant)) {
             condition.learned.borrow_mut().insert(accessor.unwrap_or(name).to_owned());
         }
+    }
+
+    /// True if the filter selects a snapshot as a moment. It counts as an entry that carries all its objects, but
+    /// `KEY!=VALUE` does not reject it for having one of them.
+    #[doc(hidden)]
+    pub fn matches_snapshot(&self, state: &State, index: Index, term: Term, last: Index) -> bool {
+        if self.matches(&Facts::of(index, term, EntryType::Snapshot), last) {
+            return true;
+        }
+        let mut positive = self.clone();
+        positive.conditions.retain(|condition| !(condition.negated && condition.key.needs_body()));
+        positive.matches(&Facts { index, term, ..facts_of(state) }, last)
     }
 
     /// Refuses a single index or term after the end of the evidence. A range may reach beyond it.

@@ -2,7 +2,7 @@
 //!
 //! `parse.rs` reads the conditions, and `asked.rs` adds those that come from a name, `--namespace` or `--by`.
 //! `known.rs` checks that the named objects exist, so that a typo does not look like a clean result.
-//! `attribution/` finds the jobs of an entry that does not name them.
+//! `attribution/` finds the jobs of an entry that does not name them, and `rows.rs` the job of a row of the state.
 //!
 //! A filter sees only the [`Facts`] of a row, and an entry can carry several facts of one kind. This module does not
 //! know how rows are made or printed. The rules are:
@@ -32,15 +32,16 @@ mod asked;
 pub mod attribution;
 mod known;
 mod parse;
+#[doc(hidden)]
+pub mod rows;
+mod senders;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use crate::acts::senders::TOKENLESS_SENDERS;
 pub use crate::acts::{EntryType, Facts, JobFact, carried};
 pub use parse::StatusOwner;
-
-/// The senders that commands show in place of a token's name.
-#[doc(hidden)]
-pub const TOKENLESS_SENDERS: [&str; 3] = ["server", "client", "unknown token"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Key {
@@ -235,6 +236,8 @@ pub struct Filter {
     subject: OnceCell<Subject>,
     /// The subject can be a token, a volume or the like.
     takes_objects: bool,
+    /// The secrets of all ACL tokens in the evidence, once a condition on `by` was checked.
+    token_secrets: RefCell<BTreeSet<String>>,
 }
 
 impl Filter {

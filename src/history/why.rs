@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use serde::{Serialize, Serializer};
 
 use super::{Event, Scope};
+use crate::acts::ActReader;
 use crate::acts::senders::{Sender, Senders};
-use crate::acts::{ActReader, decode};
 use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
@@ -52,14 +52,36 @@ pub struct AppliedEntry {
 }
 
 #[derive(Clone, Debug, Serialize)]
-struct EntrySender {
+#[doc(hidden)]
+pub struct EntrySender {
     /// As in `history`.
-    by: String,
+    pub by: String,
     #[serde(skip_serializing_if = "String::is_empty")]
-    accessor: String,
+    pub accessor: String,
     /// With the accessor if another token has the same name.
     #[serde(skip)]
     distinct: String,
+}
+
+impl EntrySender {
+    fn new(sender: &Sender, senders: &Senders<'_>) -> Self {
+        let by = sender.to_string();
+        EntrySender {
+            distinct: senders.namesakes.distinct(&by, sender.accessor()),
+            by,
+            accessor: sender.accessor().to_owned(),
+        }
+    }
+
+    /// Returns the sender that `why` shows for an entry. `senders` know the tokens so far.
+    pub fn of_entry<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Senders<'b>) -> Self {
+        let mut reader = ActReader::new(bodies, Scope::Object);
+        reader.senders = std::mem::take(senders);
+        reader.entry(entry);
+        let sender = reader.sender_of_entry(entry.record);
+        *senders = reader.senders;
+        EntrySender::new(&sender, senders)
+    }
 }
 
 impl<'b> EntryProbe<'b> {
@@ -96,19 +118,13 @@ impl<'b> EntryProbe<'b> {
     fn kept(&mut self, record: &Record<'_>) -> AppliedEntry {
         let Record { index, term, kind, data, .. } = *record;
         let events: Vec<_> = self.reader.acts.iter().filter(|act| act.at.index == index).map(Event::from).collect();
-        let sender = self.reader.senders.of_entry(decode(record).as_ref(), data);
-        // A client's report can make the server write an evaluation, which is the first event then.
-        let (by, accessor) = match events.first().filter(|_| matches!(sender, Sender::Unnamed | Sender::Server)) {
-            Some(event) => (event.by.clone(), event.accessor.clone()),
-            None => (sender.to_string(), sender.accessor().to_owned()),
-        };
         AppliedEntry {
             index,
             term,
             kind,
             data: data.to_vec(),
             time: EntryTime::of_record(record),
-            sender: EntrySender { distinct: self.reader.senders.namesakes.distinct(&by, &accessor), by, accessor },
+            sender: EntrySender::new(&self.reader.sender_of_entry(record), &self.reader.senders),
             events,
             outcome: UNKNOWN_OUTCOME,
             detail: Some("the state before this entry is not in the evidence".into()),
@@ -145,9 +161,10 @@ impl Subscriber for EntryProbe<'_> {
         self.approach(entry.record.index);
         self.reader.entry(entry);
         if entry.record.index == self.at {
+            let is_skipped = self.reader.is_skipped(self.at);
             self.entry = Some(AppliedEntry {
                 outcome: entry.step.outcome.word(),
-                detail: entry.detail(),
+                detail: if is_skipped { Some("--skip has left this entry out".into()) } else { entry.detail() },
                 touched: rows::touched(TableName::ALL, entry.step, entry.state),
                 moves: entry.step.moves.clone(),
                 ..self.kept(entry.record)
@@ -199,6 +216,31 @@ pub struct Explanation<'e> {
     body: Option<RawJson>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     altered: &'e [String],
+    #[serde(skip)]
+    preset_status: Option<PresetStatus>,
+}
+
+/// A new child that arrived with a status, which is the sign of nomad#10145.
+#[derive(Debug)]
+struct PresetStatus {
+    child: String,
+    status: String,
+}
+
+impl PresetStatus {
+    /// A plan carries its job with a status, and Nomad copies the status of a job that exists. Neither does harm.
+    fn find(entry: &AppliedEntry) -> Option<Self> {
+        let Message::JobRegister(register) = Message::read(&entry.data)?.ok()? else { return None };
+        let job = register.job.as_ref()?;
+        let is_created = entry
+            .touched
+            .iter()
+            .any(|row| row.before.is_none() && row.id().is_some_and(|id| id.table == TableName::Jobs));
+        if job.status.is_empty() || job.parent_id.is_empty() || !(is_created || entry.outcome == UNKNOWN_OUTCOME) {
+            return None;
+        }
+        Some(PresetStatus { child: job.id.to_string(), status: job.status.to_string() })
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -293,6 +335,7 @@ impl<'e> Explanation<'e> {
             counters: &entry.moves,
             body: (!body.is_empty()).then_some(RawJson(body)),
             altered,
+            preset_status: PresetStatus::find(entry),
         })
     }
 
@@ -311,12 +354,8 @@ impl<'e> Explanation<'e> {
         let by = &self.sender.distinct;
         let by = if by.is_empty() { String::new() } else { format!(", sent by {by}") };
         lines.push(format!("{time}entry {}, term {}: {}{by}", self.index, self.term, short(&self.entry)));
-        // Nomad copies the status of a job that is scaled, which does no harm. A new child should have none.
-        for JobFact { job, status, parent, .. } in &self.carries.jobs {
-            let set = |text: &Option<Cow<'_, str>>| text.as_deref().is_some_and(|text| !text.is_empty());
-            if let (Some(job), Some(status), true) = (job, status, set(status) && set(parent)) {
-                lines.push(format!("{job} was registered with the status {status:?} already set"));
-            }
+        if let Some(PresetStatus { child, status }) = &self.preset_status {
+            lines.push(format!("{child} was registered with the status {status:?} already set"));
         }
         for CountMove { parent, child, old, new, after: Children { pending, running, dead }, .. } in self.counters {
             let from = if old.as_str().is_empty() { String::new() } else { format!(" from {}", old.as_str()) };

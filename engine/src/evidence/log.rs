@@ -137,9 +137,19 @@ pub trait Log: Send + Sync {
 
     /// The payload of one entry, as in [`Record::data`]; `None` where the log does not hold it.
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError>;
+
+    /// True if `--skip` has replaced this entry with an empty one, which would otherwise look like an election.
+    #[doc(hidden)]
+    fn is_skipped(&self, _index: Index) -> bool {
+        false
+    }
 }
 
 impl<P: Deref<Target: Log> + Send + Sync> Log for P {
+    fn is_skipped(&self, index: Index) -> bool {
+        (**self).is_skipped(index)
+    }
+
     fn bounds(&self) -> IndexSpan {
         (**self).bounds()
     }

@@ -134,6 +134,10 @@ impl<L: Log> Altered<L> {
 }
 
 impl<L: Log> Log for Altered<L> {
+    fn is_skipped(&self, index: Index) -> bool {
+        self.changes.get(&index) == Some(&None)
+    }
+
     fn bounds(&self) -> IndexSpan {
         let (first, last) = self.log.bounds()?;
         (first <= self.last).then(|| (first, last.min(self.last)))

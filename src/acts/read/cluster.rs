@@ -19,6 +19,7 @@ impl ActReader<'_> {
         self.at = Stamp { index: record.index, term: record.term, time: self.time };
         self.effect = Effect::Applied;
         match record.kind {
+            LogType::Noop if self.is_skipped(record.index) => {}
             // A restore appends an empty entry too, within the term. An election on an outdated store repeats a term.
             LogType::Noop
                 if is_new_term || self.evidence.as_ref().is_some_and(|log| !log.ends_restore(record.index)) =>
@@ -29,6 +30,11 @@ impl ActReader<'_> {
             LogType::Configuration => self.configuration(record),
             _ => {}
         }
+    }
+
+    /// True if `--skip` has emptied this entry.
+    pub fn is_skipped(&self, index: Index) -> bool {
+        self.evidence.as_ref().is_some_and(|evidence| evidence.log.is_skipped(index))
     }
 
     /// Accounts for the indexes without an entry up to `index`, where the state is `state`.

@@ -41,7 +41,7 @@ use crate::acts::revealed_values::SecretValues;
 use crate::entry::message::Message;
 use crate::entry::redact::CredentialVariables;
 use crate::evidence::configuration::Server;
-use crate::evidence::{Evidence, LogType, Record};
+use crate::evidence::{Evidence, LogType, NoLog, Record};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
@@ -49,7 +49,7 @@ use crate::fsm::table::TableRow;
 use crate::replay::base::Hole;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
-use crate::rows::{self, Bodies, Row, StateRow};
+use crate::rows::{self, Bodies, LogBodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 use answers::OpenRequests;
 pub(crate) use carried_lives::{carried_evals, is_placement};
@@ -175,6 +175,25 @@ impl<'b> ActReader<'b> {
         reader.learn_links(replay.state());
         reader.first_servers(&replay.evidence);
         reader
+    }
+
+    /// Returns the sender of the entry that was just read. If its type and its token name none, its first act does.
+    pub fn sender_of_entry(&self, record: &Record<'_>) -> Sender {
+        let sender = self.senders.of_entry(decode(record).as_ref(), record.data);
+        match self.acts.iter().find(|act| act.at.index == record.index) {
+            // A client's report can make the server write an evaluation, which is the first act then.
+            Some(act) if matches!(sender, Sender::Unnamed | Sender::Server) => act.sender.clone(),
+            _ => sender,
+        }
+    }
+
+    /// Returns the sender as far as the entry alone shows it, without a state and without the ACL tokens.
+    pub fn sender_without_context(record: &Record<'_>) -> Sender {
+        let bodies = LogBodies::new(&NoLog);
+        let mut reader = ActReader::new(&bodies, Scope::Object);
+        reader.at.index = record.index.prev();
+        reader.unreplayed(record);
+        reader.sender_of_entry(record)
     }
 
     /// Whether the state at `index` is within the range that was asked for.
