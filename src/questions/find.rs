@@ -6,12 +6,14 @@ use serde::Serialize;
 
 use crate::entry::redact::Redactor;
 use crate::error::Error;
+use crate::filter::rows::belongs_to_other_job;
 use crate::fsm::state::State;
 use crate::fsm::table::{Printed, TableName};
 use crate::jq::{Program, Reach, Value};
 use crate::questions::changes::RawJson;
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, RowId, StateRow};
+use crate::types::JobKey;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct FoundValue {
@@ -32,6 +34,10 @@ pub struct Finder<'f> {
     /// Every row of the tables; only where whole tables are tried.
     rows: BTreeMap<RowId, Value>,
     begun: bool,
+    /// The rows that have changed since the expression was last tried. `None` is a row that was deleted.
+    untried: BTreeMap<RowId, Option<StateRow>>,
+    /// The expression does not see the rows of other jobs than this one and its children.
+    job: Option<JobKey>,
     /// The last value of each row, to find changes. `None` finds the first output that is neither null nor false.
     known: Option<BTreeMap<Option<RowId>, Vec<u8>>>,
 }
@@ -53,7 +59,24 @@ impl<'f> Finder<'f> {
             Reach::Everything => (TableName::ALL.to_vec(), false),
         };
         let (rows, begun, known) = (BTreeMap::new(), false, changes.then(BTreeMap::new));
-        Ok(Finder { program, bodies, redactor, tables, by_row, rows, begun, known })
+        Ok(Finder {
+            program,
+            bodies,
+            redactor,
+            tables,
+            by_row,
+            rows,
+            begun,
+            untried: BTreeMap::new(),
+            job: None,
+            known,
+        })
+    }
+
+    /// Hides the rows of other jobs than this one and its children. Tables that belong to no job stay whole.
+    #[doc(hidden)]
+    pub fn narrow_to(&mut self, job: JobKey) {
+        self.job = Some(job);
     }
 
     /// Takes the state that the replay starts from, or goes on from.
@@ -66,8 +89,10 @@ impl<'f> Finder<'f> {
         }
         for table in self.tables.clone() {
             for (id, row) in rows::all(table, state) {
-                let value = self.value(&id, &row)?;
-                self.rows.insert(id, value);
+                if self.sees(&id, &row, state)? {
+                    let value = self.value(&id, &row)?;
+                    self.rows.insert(id, value);
+                }
             }
         }
         Ok(())
@@ -75,40 +100,52 @@ impl<'f> Finder<'f> {
 
     /// Takes what an entry changed, and tries the expression if it is wanted and can have come true.
     pub fn entry(&mut self, entry: &Replayed<'_>, wanted: bool) -> Result<Vec<FoundValue>, Error> {
-        let mut changed = Vec::new();
-        let mut any = false;
         self.redactor.learn_variables(|variables| variables.learn_entry(entry.record.data));
         for touched in rows::touched(&self.tables, entry.step, entry.state) {
-            any = true;
-            if !self.by_row {
-                if let Some((id, _)) = &touched.before {
-                    self.rows.remove(id);
-                }
-                if let Some((id, row)) = &touched.after {
-                    let value = self.value(id, row)?;
+            if let Some((id, _)) = touched.before
+                && (self.by_row || self.rows.remove(&id).is_some())
+            {
+                self.untried.insert(id, None);
+            }
+            if let Some((id, row)) = touched.after
+                && self.sees(&id, &row, entry.state)?
+            {
+                if !self.by_row {
+                    let value = self.value(&id, &row)?;
                     self.rows.insert(id.clone(), value);
                 }
+                self.untried.insert(id, Some(row));
             }
-            let stays = |id: &RowId| touched.after.as_ref().is_some_and(|(new, _)| new == id);
-            changed.extend(touched.before.filter(|(id, _)| !stays(id)).map(|(id, _)| (id, None)));
-            changed.extend(touched.after.map(|(id, row)| (id, Some(row))));
         }
-        match wanted && (any || !self.begun) {
-            true if self.by_row && self.begun => self.try_rows(changed),
-            true => self.try_all(entry.state),
-            false => Ok(Vec::new()),
+        if !wanted || (self.begun && self.untried.is_empty()) {
+            return Ok(Vec::new());
         }
+        if self.by_row && self.begun {
+            let changed = std::mem::take(&mut self.untried);
+            return self.try_rows(changed);
+        }
+        self.try_all(entry.state)
+    }
+
+    fn sees(&self, id: &RowId, row: &StateRow, state: &State) -> Result<bool, Error> {
+        let Some(job) = &self.job else { return Ok(true) };
+        Ok(!belongs_to_other_job(id.table, &row.outline(self.bodies)?, job, state))
     }
 
     pub fn try_all(&mut self, state: &State) -> Result<Vec<FoundValue>, Error> {
         self.begun = true;
+        self.untried.clear();
         if self.by_row {
             let rows = self.tables.first().map(|table| rows::all(*table, state)).unwrap_or_default();
             // A restore or a gap removes rows without an entry.
             let known = self.known.iter().flat_map(BTreeMap::keys).flatten();
             let mut all: BTreeMap<RowId, Option<StateRow>> = known.map(|id| (id.clone(), None)).collect();
-            all.extend(rows.into_iter().map(|(id, row)| (id, Some(row))));
-            return self.try_rows(all.into_iter().collect());
+            for (id, row) in rows {
+                if self.sees(&id, &row, state)? {
+                    all.insert(id, Some(row));
+                }
+            }
+            return self.try_rows(all);
         }
         let mut lists: BTreeMap<TableName, Vec<Value>> = self.tables.iter().map(|table| (*table, Vec::new())).collect();
         for (id, row) in &self.rows {
@@ -124,7 +161,7 @@ impl<'f> Finder<'f> {
     }
 
     /// `None` is a row that was deleted.
-    fn try_rows(&mut self, rows: Vec<(RowId, Option<StateRow>)>) -> Result<Vec<FoundValue>, Error> {
+    fn try_rows(&mut self, rows: BTreeMap<RowId, Option<StateRow>>) -> Result<Vec<FoundValue>, Error> {
         let mut found = Vec::new();
         for (id, row) in rows {
             let value = row.map(|row| self.value(&id, &row)).transpose()?;

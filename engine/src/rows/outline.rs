@@ -5,7 +5,8 @@ use crate::fsm::row::Indexes;
 
 impl StateRow {
     /// The row with at least its indexes, its status, and the IDs of itself and what it belongs to.
-    pub(super) fn outline(&self, bodies: &dyn Bodies) -> Result<Row, RowError> {
+    #[doc(hidden)]
+    pub fn outline(&self, bodies: &dyn Bodies) -> Result<Row, RowError> {
         Ok(match self {
             StateRow::Job(job) | StateRow::JobVersion(_, job) => {
                 let texts = [

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use clap::Args;
 use raftscope::audit::restore;
-use raftscope::entry::message_type::short;
+use raftscope::entry::message_type::{MessageTypes, short};
 use raftscope::error::Error;
 use raftscope::filter::attribution::Attribution;
-use raftscope::filter::{EntryType, Facts, carried};
+use raftscope::filter::{Filter, carried};
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
 use raftscope::history::senders::Senders;
-use raftscope::history::why;
+use raftscope::history::subject::Subject;
+use raftscope::history::why::EntrySender;
 use raftscope::jq::Program;
 use raftscope::questions::find::{Finder, FoundValue};
 use raftscope::render::{Cell, Field};
@@ -38,7 +39,7 @@ use crate::cli::output::terminal::{self, Reporter};
 struct Hit {
     #[serde(flatten)]
     at: EntryRef,
-    /// As in `history`.
+    /// The sender of the entry, as `why` shows it.
     by: String,
     #[serde(flatten)]
     output: FoundValue,
@@ -61,14 +62,15 @@ static FIELDS: &[Field<Hit>] = &[
     override_usage = "raftscope find [OPTIONS] EXPR [JOB] [PATH]",
     before_help = "Examples:
   # Find the entry at which a count first became negative.
-  raftscope find '.JobSummaries[] | .Children.Running < 0' server/raft
+  raftscope find '.JobSummaries[] | (.Children.Running // 0) < 0' server/raft
   # Find when the job web or one of its children was first dead.
   raftscope find '.Jobs[] | .Status == \"dead\"' web server/raft
   # Find when the cluster first had more than 100 allocations.
   raftscope find '.Allocs | length > 100' server/raft
   # List every change of the running children that web's summary counts.
   raftscope find --changes '.JobSummaries[].Children.Running' web server/raft",
-    after_help = "The expression sees every table of `state`. It is true if any of its outputs is neither null nor false.
+    after_help = "The expression sees every table of `state`. It is true if any of its outputs is neither null nor false. \
+JOB hides the rows of other jobs, whereas --filter and the range choose the moments at which the expression is tried.
 
 Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: they run only on changed rows. All others run on \
 whole tables each time that one of these changes."
@@ -108,21 +110,26 @@ impl FindCommand {
         let evidence = Arc::clone(&replay.evidence);
         let bodies = LogBodies::of(&evidence);
         let redactor = self.output.redactor_for(&[&replay]);
-        let finder = Finder::new(&program, &bodies, redactor, self.changes).map_err(|name| {
+        let mut finder = Finder::new(&program, &bodies, redactor, self.changes).map_err(|name| {
             let hint = suggest::hint(&name, TableName::ALL.iter().map(|table| table.name()));
             Error::Usage(format!("find: the state has no table `{name}`{hint}"))
         })?;
+        if let Some(Subject::Job(job)) = self.selection.filter.subject() {
+            finder.narrow_to(job.clone());
+        }
+        let moments = self.selection.filter.without_subject();
         let mut search = Search {
             finder,
             bodies: &bodies,
             senders: Senders::out_of(&bodies),
-            rows: &self.selection,
-            attribution: self.selection.filter.needs_jobs().then(|| Attribution::new(evidence.clone())),
-            from: replay.range.0,
-            with_base: replay.since().is_none(),
+            types: &self.selection.types,
+            attribution: moments.needs_jobs().then(|| Attribution::new(evidence.clone())),
+            moments,
+            from: self.selection.first_index(&replay),
             last: replay.last(),
             changes: self.changes,
-            limit: self.selection.limit.unwrap_or(if self.changes { usize::MAX } else { 1 }),
+            // The exit code says whether there is a hit, also with `--limit 0`.
+            limit: self.selection.limit.unwrap_or(if self.changes { usize::MAX } else { 1 }).max(1),
             hits: Vec::new(),
             failed: None,
         };
@@ -133,7 +140,7 @@ impl FindCommand {
                 return Err(Error::Usage(format!("find: the expression fails after entry {at}: {text}")));
             }
             Some(error) => return Err(error),
-            None => out.write_all(&search.hits)?,
+            None => out.write_all(search.hits.iter().take(self.selection.max_rows()))?,
         }
         if !search.hits.is_empty() {
             return Ok(Exit::Success);
@@ -150,11 +157,12 @@ struct Search<'s> {
     finder: Finder<'s>,
     bodies: &'s LogBodies<'s>,
     senders: Senders<'s>,
-    rows: &'s Selection,
+    types: &'s MessageTypes,
+    /// Selects the entries and snapshots after which the expression is tried.
+    moments: Filter,
     /// `None` unless the filter selects by parent, job or namespace.
     attribution: Option<Attribution>,
     from: Index,
-    with_base: bool,
     last: Index,
     /// Each entry has to be tried to know what changed, and not only the wanted ones.
     changes: bool,
@@ -175,8 +183,23 @@ impl Search<'_> {
         }
     }
 
-    fn wants<'a>(&self, facts: impl FnOnce() -> Facts<'a>) -> bool {
-        self.rows.filter.is_empty() || self.rows.filter.matches(&facts(), self.last)
+    fn wants(&mut self, entry: Replayed<'_>) -> bool {
+        let attributed = self.attribution.as_mut().map(|attribution| {
+            attribution.remember_deleted(&entry);
+            attribution.attribute(entry.record, Some(&entry)).facts
+        });
+        if entry.record.index < self.from {
+            return false;
+        }
+        if self.moments.is_empty() {
+            return true;
+        }
+        let mut facts = attributed.unwrap_or_else(|| carried::facts(entry.record).0);
+        if self.moments.needs_sender() {
+            let sender = EntrySender::of_entry(entry, self.bodies, &mut self.senders);
+            facts.sender = Some(self.moments.shown_sender(&sender.by, &sender.accessor));
+        }
+        self.moments.matches(&facts, self.last)
     }
 
     fn start(&mut self, state: &State, at: &EntryRef) {
@@ -186,10 +209,11 @@ impl Search<'_> {
             return;
         }
         self.senders.base(state);
-        let is_wanted = index > Index(0) && self.wants(|| Facts::of(index, term, EntryType::Snapshot));
-        if self.changes || (self.with_base && is_wanted) {
+        let is_wanted =
+            index > Index(0) && index >= self.from && self.moments.matches_snapshot(state, index, term, self.last);
+        if self.changes || is_wanted {
             let outputs = self.finder.try_all(state);
-            self.take(at, "", self.with_base && is_wanted, outputs);
+            self.take(at, "", is_wanted, outputs);
         }
     }
 }
@@ -200,12 +224,10 @@ impl Subscriber for Search<'_> {
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        self.with_base = restored.index >= self.from;
         self.start(restored.state, &restore::entry(&restored));
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.with_base = rebased.index >= self.from;
         self.base(rebased.state, rebased.index, rebased.term);
     }
 
@@ -214,16 +236,11 @@ impl Subscriber for Search<'_> {
             return;
         }
         self.senders.entry(&entry);
-        let record = entry.record;
-        let attributed = self.attribution.as_mut().map(|attribution| {
-            attribution.remember_deleted(&entry);
-            attribution.attribute(record, Some(&entry)).facts
-        });
-        let wanted = record.index >= self.from && self.wants(|| attributed.unwrap_or_else(|| carried::facts(record).0));
+        let wanted = self.wants(entry);
         let outputs = self.finder.entry(&entry, wanted || self.changes);
         if !outputs.as_ref().is_ok_and(Vec::is_empty) {
-            let by = why::events(entry, self.bodies, &mut self.senders).into_iter().next().map(|event| event.by);
-            self.take(&EntryRef::of(record, &self.rows.types), &by.unwrap_or_default(), wanted, outputs);
+            let sender = EntrySender::of_entry(entry, self.bodies, &mut self.senders);
+            self.take(&EntryRef::of(entry.record, self.types), &sender.by, wanted, outputs);
         }
     }
 
