@@ -12,13 +12,14 @@ use raftscope::replay::range::{LogMoment, Range};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 
+use super::sides::{self, Side};
 use super::{DiffCommand, overview};
 use crate::cli::args::ask::is_spelled_as_path;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::Source;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::at::entry_words;
-use crate::cli::commands::state::{RowChoice, tables};
+use crate::cli::commands::state::tables;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -72,13 +73,15 @@ impl DiffCommand {
             tables.retain(|table| *table != TableName::AutopilotConfig);
         }
         let has_tables = [&old, &new].map(|replay| self.keep_whole(&mut tables, replay.state(), reporter));
-        let wanted = |replay| RowChoice { rows, replay, since: None }.choose(&tables);
+        let mut before = Side::new(&old, &tables, rows, self.output.style.format)?;
+        let mut after = Side::new(&new, &tables, rows, self.output.style.format)?;
+        let selects_other_rows = sides::align(&mut before, &mut after);
         let changes = diff::between(
-            DiffSide { tables: &wanted(&old)?, bodies: &LogBodies::of(&old.evidence) },
-            DiffSide { tables: &wanted(&new)?, bodies: &LogBodies::of(&new.evidence) },
+            DiffSide { tables: &before.selected, bodies: &LogBodies::of(&old.evidence) },
+            DiffSide { tables: &after.selected, bodies: &LogBodies::of(&new.evidence) },
             &mut self.output.redactor_for(&[&old, &new]),
         )?;
-        let are_equal = changes.is_empty();
+        let are_equal = changes.is_empty() && !selects_other_rows;
         if self.output.style.format == Format::Table {
             let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
             self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;

@@ -6,11 +6,13 @@
 
 mod evidence;
 mod overview;
+mod sides;
 
 use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::entry::message_type::short;
+use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::questions::changes::ChangeLine;
@@ -133,21 +135,23 @@ impl DiffCommand {
         let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
         let (a, b) = (a?, b?);
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
-        let wanted = |replay: &Replay| RowChoice { rows: &self.selection, replay, since: None }.choose(&tables);
+        let wanted = |replay: &Replay| sides::Side::new(replay, &tables, &self.selection, self.output.style.format);
         reporter.run_to(&mut replay, a.min(b), &mut [])?;
         let first = wanted(&replay)?;
         if replay.reached.stopped_by.is_none() && a != b {
             reporter.run_to(&mut replay, a.max(b), &mut [])?;
         }
         let second = wanted(&replay)?;
-        let (before, after) = if a <= b { (first, second) } else { (second, first) };
+        let (mut before, mut after) = if a <= b { (first, second) } else { (second, first) };
+        let selects_other_rows = sides::align(&mut before, &mut after);
         if self.output.style.format == Format::Table {
             let words = |index| entry_words(&replay, index);
             self.output.text(&format!("from {} to {}\n\n", words(a)?, words(b)?))?;
         }
         let bodies = LogBodies::of(&replay.evidence);
-        let changes = diff::changes(&before, &after, &bodies, &mut self.output.redactor_for(&[&replay]))?;
-        let are_equal = changes.is_empty();
+        let changes =
+            diff::changes(&before.selected, &after.selected, &bodies, &mut self.output.redactor_for(&[&replay]))?;
+        let are_equal = changes.is_empty() && !selects_other_rows;
         self.print_changes(changes, reporter)?;
         let judged = self.replay.judge(replay, reporter);
         Ok(if are_equal { judged } else { Exit::Findings })
@@ -175,6 +179,11 @@ impl DiffCommand {
         let line = &line.in_form("diff --rules A --rules B");
         let request = SourceRequest::new(line, &self.replay, &self.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
+        line.warn_of_unused(
+            &["since", "from-index"],
+            "with two sets of rules, which are compared from the start",
+            reporter,
+        );
         let open = |rules, reporter| {
             let plan = self.replay.plan_with_rules(&self.selection, Purpose::History, rules);
             let replay = source.open(&self.selection.types, reporter)?.replay(&plan, reporter)?;
@@ -211,9 +220,11 @@ impl DiffCommand {
         let filter = &self.selection.filter;
         let choice = RowChoice { rows: &self.selection, replay: &replays[0], since: None };
         let (mut fields, mut rows, mut left_out) = (Vec::new(), 0, 0);
+        let mut unselected = 0;
         for row in parting.rows() {
             let Some((id, either)) = row.either() else { continue };
             if !filter.is_empty() && !choice.wants(id.table, &either.build(&bodies)?) {
+                unselected += usize::from(is_table && !row.fields(&bodies, &mut Redactor::showing())?.is_empty());
                 continue;
             }
             let mut found = row.fields(&bodies, &mut redactor)?;
@@ -233,14 +244,20 @@ impl DiffCommand {
             return self.output.document(&document);
         }
         if is_table {
+            let scope = if self.tables.is_empty() { "" } else { " in these tables" };
+            let selected = if unselected > 0 {
+                format!("; the selection leaves out {}", counted(unselected, "row"))
+            } else {
+                String::new()
+            };
             let heading = match &parting.first {
-                None => format!("{a} and {b} come to the same state after every entry\n"),
+                None => format!("{a} and {b} come to the same state{scope} after every entry\n"),
                 Some(at) => format!(
-                    "A is {a}, B is {b}; they part at entry {} ({}{}), and {} at the end\n",
+                    "A is {a}, B is {b}; they part{scope} at entry {} ({}{}), and {} at the end{selected}\n",
                     at.index,
                     short(&at.entry),
                     at.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default(),
-                    match rows {
+                    match rows + unselected {
                         0 => "come together again".to_owned(),
                         1 => "1 row differs".to_owned(),
                         n => format!("{n} rows differ"),

@@ -16,9 +16,13 @@ use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::{Index, Term};
 
 use crate::cli::output::terminal::Reporter;
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::evidence::LogType;
 use raftscope::filter::{EntryType, Filter, carried};
 use raftscope::fsm::table::TableName;
+use raftscope::ledger::LedgerFile;
 use raftscope::replay::base::Base;
+use raftscope::replay::range::Range;
 use raftscope::words::times::{self, TimeStyle};
 
 use crate::cli::output::format::Output;
@@ -164,6 +168,26 @@ impl<'p> EventLines<'p> {
         if is_everything && self.is_table() {
             self.operation_lines = Some(operations.lines(entries, namesakes).into());
         }
+    }
+
+    /// Reads from a ledger what the filter needs to know about the entries of these acts.
+    pub fn learn_entries(&mut self, acts: &[Act], ledger: &LedgerFile) -> Result<(), Error> {
+        if !self.filter.is_empty() && self.last == Index(0) {
+            (_, self.last) = ledger.span(&Range::default(), ())?.entries.unwrap_or_default();
+        }
+        if !self.filter.needs_type() {
+            return Ok(());
+        }
+        let commands = MessageTypes::new();
+        for act in acts {
+            let Some(stored) = ledger.entry(act.index(), &[])? else { continue };
+            if let Some(number) = commands.lookup(&stored.entry) {
+                self.types.insert(act.index(), EntryType::Command(number));
+            } else if let Some((kind, _)) = LogType::NAMED.into_iter().find(|(_, name)| *name == stored.entry) {
+                self.types.insert(act.index(), EntryType::Raft(kind));
+            }
+        }
+        Ok(())
     }
 
     pub fn print(&mut self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<(), Error> {

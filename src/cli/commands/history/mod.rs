@@ -13,7 +13,6 @@ use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
-use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
@@ -56,9 +55,6 @@ pub struct HistoryCommand {
     filter_flag: ActFilterFlag,
     #[arg(skip)]
     selection: Selection,
-    /// The last entry of a ledger, from which `--filter index=~N` counts.
-    #[arg(skip)]
-    last: Option<Index>,
     /// Also print what servers and clients do by themselves.
     #[arg(long)]
     all: bool,
@@ -89,7 +85,6 @@ impl HistoryCommand {
             return self.follow(source.path(), reporter);
         }
         if let Some(ledger) = source.ledger() {
-            self.last = ledger.span(&Range::default(), ())?.entries.map(|(_, last)| last);
             return self.of_ledger(ledger, reporter);
         }
         let Some(mut replay) = source.replay_whole_log(&self.selection, reporter)? else {
@@ -119,7 +114,7 @@ impl HistoryCommand {
         if let Some(LogMoment::At(index)) = self.selection.range.since {
             lines.asked_entry = Some(Index(index));
         }
-        (lines.filter, lines.last) = (self.selection.filter.clone(), self.last.unwrap_or_default());
+        lines.filter = self.selection.filter.clone();
         lines
     }
 
@@ -166,6 +161,7 @@ impl HistoryCommand {
             acts.retain(|act| {
                 !self.replay.committed_only || matches!(act.standing(), ActStanding::Current | ActStanding::Undone)
             });
+            lines.learn_entries(&acts, ledger)?;
             lines.print_with(acts, &operations, &namesakes)
         })?;
         lines.print_operations(Index(u64::MAX), &namesakes)?;

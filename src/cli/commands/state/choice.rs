@@ -1,15 +1,14 @@
 //! Applies `--filter`, `--since` and `--limit` to the rows of a state.
 
-use std::borrow::Cow;
-
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, Facts, JobFact, launcher};
+use raftscope::evidence::{LogType, Record};
+use raftscope::filter::rows::{field, job_fact};
+use raftscope::filter::{EntryType, Facts};
 use raftscope::fsm::table::TableName;
-use raftscope::history::senders::token;
 use raftscope::questions::diff::TableRows;
 use raftscope::replay::Replay;
 use raftscope::rows::{self, KeyedRow, Row};
-use raftscope::types::{Index, JobKey, Term};
+use raftscope::types::{Index, Term};
 
 use crate::cli::args::selection::Selection;
 
@@ -25,19 +24,7 @@ pub struct RowChoice<'c> {
 impl RowChoice<'_> {
     /// The wanted rows of these tables, of the state that the replay has reached.
     pub fn choose(&self, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
-        self.first(usize::MAX, tables)
-    }
-
-    /// The first `limit` wanted rows, counted across all of these tables.
-    pub fn first(&self, mut limit: usize, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
-        let mut found = Vec::new();
-        for &table in tables {
-            let mut wanted = if limit > 0 { self.wanted_rows(table)? } else { Vec::new() };
-            wanted.truncate(limit);
-            limit -= wanted.len();
-            found.push((table, wanted));
-        }
-        Ok(found)
+        tables.iter().map(|table| Ok((*table, self.wanted_rows(*table)?))).collect()
     }
 
     fn wanted_rows(&self, table: TableName) -> Result<Vec<KeyedRow>, Error> {
@@ -72,32 +59,27 @@ impl RowChoice<'_> {
         // An entry that is not in the log belongs to the snapshot.
         let command = data.as_ref().and_then(|data| data.first()).map(|byte| EntryType::Command(byte & 0x7f));
         let mut facts = Facts::of(index, term, command.unwrap_or(EntryType::Snapshot));
-        facts.sender = data.and_then(|data| token(&data)).map(Cow::Owned);
-        let text = |row: &'r Row, field: &str| row[field].as_text().map(Cow::Borrowed);
-        let named = |field: &str| text(row, if field == table.id_elsewhere() { "ID" } else { field });
-        let ids = |field: &str| named(field).filter(|id| !id.is_empty()).into_iter().collect();
+        if let Some(data) = &data {
+            facts.sender =
+                filter.sender_of_entry(&Record { index, term, kind: LogType::Command, data, appended_at: None });
+        }
+        let ids = |name: &str| field(table, row, name).filter(|id| !id.is_empty()).into_iter().collect();
         facts.evals = ids("EvalID");
         facts.allocs = ids("AllocID");
         facts.deployments = ids("DeploymentID");
         facts.nodes = ids("NodeID");
-        let (namespace, job) = match (table, row.get("Target").filter(|target| target.is_object())) {
-            (TableName::Namespaces, _) => (named("Name"), None),
-            (TableName::ScalingPolicies, Some(target)) => (text(target, "Namespace"), text(target, "Job")),
-            _ => (named("Namespace"), named("JobID")),
-        };
-        let (parent, status) = match (table, &job) {
-            (TableName::Jobs | TableName::JobVersions, _) => (named("ParentID"), named("Status")),
-            (_, Some(id)) => {
-                let job = self.replay.state().job(&JobKey::new(namespace.as_deref().unwrap_or_default(), &**id));
-                // Evaluations and allocations can outlive a child, whose ID still names its parent.
-                let parent = job.map(|job| &*job.parent_id).or_else(|| launcher(id)).unwrap_or_default().to_owned();
-                (Some(parent.into()), job.map(|job| job.status.as_str().to_owned().into()))
-            }
-            (_, None) => (None, None),
-        };
-        if namespace.is_some() {
-            facts.jobs.push(JobFact { namespace, job, parent, status });
-        }
+        facts.jobs.extend(job_fact(table, row, self.replay.state()));
         facts
     }
+}
+
+/// Keeps the first `limit` rows, counted across all tables, and returns how many it has removed.
+pub fn keep_first(mut limit: usize, tables: &mut [TableRows]) -> usize {
+    let mut removed = 0;
+    for (_, rows) in tables {
+        removed += rows.len().saturating_sub(limit);
+        rows.truncate(limit);
+        limit -= rows.len();
+    }
+    removed
 }

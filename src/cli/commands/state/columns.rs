@@ -52,10 +52,17 @@ pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrint
 }
 
 /// A heading and columns for each table that has rows.
-pub fn print_tables(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
-    for (i, (table, rows)) in tables.iter().filter(|(_, rows)| !rows.is_empty()).enumerate() {
+/// `sizes` has the number of rows that each table had before `--limit`.
+pub fn print_tables(
+    output: &Output,
+    tables: &[TableRows],
+    sizes: &[usize],
+    printer: &mut TablePrinter<'_>,
+) -> Result<(), Error> {
+    for (i, ((table, rows), size)) in tables.iter().zip(sizes).filter(|((_, rows), _)| !rows.is_empty()).enumerate() {
         let break_before = if i > 0 { "\n" } else { "" };
-        output.ready_text(&format!("{break_before}{} ({})\n\n", table.name(), rows.len()))?;
+        let whole = if *size > rows.len() { format!(" of {size}") } else { String::new() };
+        output.ready_text(&format!("{break_before}{} ({}{whole})\n\n", table.name(), rows.len()))?;
         let heading = |column: &'static str| {
             let text = column.trim_start_matches('#');
             Heading { text, is_number: text != column, is_spare: SPARE.contains(&text) }

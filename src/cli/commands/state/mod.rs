@@ -18,6 +18,7 @@ use raftscope::questions::diff::TableRows;
 use raftscope::render::Format;
 use raftscope::replay::Purpose;
 use raftscope::rows::TablePrinter;
+use raftscope::words::counted;
 
 pub use choice::RowChoice;
 
@@ -50,13 +51,13 @@ const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `sh
   # Print two tables for the job web and its children.
   raftscope state --tables Jobs,JobSummaries --format table web server/raft
   # Print the summaries that have a negative count.
-  raftscope state --jq '.JobSummaries[] | select(.Children.Running < 0)' server/raft"
+  raftscope state --jq '.JobSummaries[] | select((.Children.Running // 0) < 0)' server/raft"
 )]
 pub struct StateCommand {
     #[command(flatten)]
     operands: JobOperands,
     /// Print only these tables, as in Jobs,JobSummaries. Some tables, such as Variables, are printed only if you name
-    /// them here, but --jq sees them all.
+    /// them here. Without this option, --jq sees them all.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
     /// Print the claims on CSI volumes and dynamic host volumes instead, each with its allocation, node and state.
@@ -114,9 +115,12 @@ impl StateCommand {
             return Ok(Exit::Success);
         };
         reporter.run(&mut replay, &mut [])?;
+        self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
-        let wanted = choice.first(self.selection.max_rows(), &tables)?;
+        let mut wanted = choice.choose(&tables)?;
+        let sizes = Vec::from_iter(wanted.iter().map(|(_, rows)| rows.len()));
+        self.apply_limit(&mut wanted, reporter);
         let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
         match self.output.style.format {
             Format::Table => {
@@ -124,7 +128,7 @@ impl StateCommand {
                 if self.tables.is_empty() || self.output.style.width.is_some() {
                     columns::print_moment(&self.output, &replay)?;
                 }
-                columns::print_tables(&self.output, &wanted, printer)?;
+                columns::print_tables(&self.output, &wanted, &sizes, printer)?;
             }
             Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,
             Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
@@ -140,6 +144,27 @@ impl StateCommand {
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
         Ok(self.replay.judge_tables(replay, has_tables, reporter))
+    }
+
+    /// The limit counts only the rows that are printed, or that `--jq` reads.
+    fn apply_limit(&self, tables: &mut Vec<TableRows>, reporter: &Reporter) {
+        let Some(limit) = self.selection.limit else { return };
+        let has_jq = self.output.style.jq.is_some();
+        if has_jq {
+            tables.retain(|(table, _)| self.jq_can_reach(*table));
+        }
+        let removed = choice::keep_first(limit, tables);
+        if removed > 0 && has_jq {
+            reporter.note(format!("--limit hides {} from --jq", counted(removed, "row")));
+        }
+    }
+
+    fn warn_of_hidden_tables(&self, reporter: &Reporter) {
+        let Some(jq) = &self.output.style.jq else { return };
+        let printed = tables(&self.tables);
+        for table in TableName::ALL.iter().filter(|table| !printed.contains(table) && jq.mentions(table.name())) {
+            reporter.warn(format!("--jq does not see the table {}, because --tables leaves it out", table.name()));
+        }
     }
 
     /// Returns the tables that a cluster must be asked for, if these are to be printed.

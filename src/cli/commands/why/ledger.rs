@@ -1,7 +1,5 @@
 //! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
 
-use std::path::Path;
-
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::history::senders::Namesakes;
@@ -11,7 +9,8 @@ use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::words::times::TimeStyle;
 
-use super::{SHORT_ID, WhyCommand};
+use super::{NOTHING_SELECTED, SHORT_ID, WhyCommand, warn_of_selection};
+use crate::cli::args::source::Source;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -24,7 +23,7 @@ impl WhyCommand {
         &self,
         what: &str,
         ledger: &LedgerFile,
-        path: &Path,
+        source: &Source,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         let all = ledger.event_span(&Range::default(), reporter)?;
@@ -32,7 +31,7 @@ impl WhyCommand {
         // One short ID in forty has only digits.
         let is_name = !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID);
         let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
-        if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, path, reporter)? {
+        if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, source.path(), reporter)? {
             return Ok(judge(&all.gaps, &self.replay, reporter));
         }
         match (subject, moment) {
@@ -40,18 +39,26 @@ impl WhyCommand {
                 let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
                 ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.warn(what));
                 let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
-                ledger.acts(&wanted, &all, &mut |acts| lines.print(acts, &namesakes))?;
-                lines.finish()?;
+                ledger.acts(&wanted, &all, &mut |acts| {
+                    lines.learn_entries(&acts, ledger)?;
+                    lines.print(acts, &namesakes)
+                })?;
+                if !lines.finish()? && !self.selection.filter.is_empty() {
+                    reporter.note(NOTHING_SELECTED);
+                }
             }
-            (_, Some(moment)) => return self.stored_entry(moment, ledger, &namesakes, reporter),
+            (_, Some(moment)) => {
+                warn_of_selection(source, reporter);
+                return self.stored_entry(moment, ledger, &namesakes, reporter);
+            }
             (not_a_name, None) => {
-                if !self.print_acts(ledger.refusals(what)?, &namesakes)? {
+                if !self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
                     not_a_name.transpose().map_err(|error| unless_in_gap(error, &all.gaps, &self.replay, reporter))?;
                     let doubt = match ledger.has_unknown_outcomes()? {
                         true => "; how the entries that no run could replay ended is unknown",
                         false => "",
                     };
-                    reporter.warn(format!("no request in this ledger ended with such an error{doubt}"));
+                    reporter.warn(format!("no {} in this ledger ended with such an error{doubt}", self.requests()));
                     return Ok(Exit::Findings);
                 }
             }
@@ -60,8 +67,9 @@ impl WhyCommand {
     }
 
     /// False if there are none.
-    fn print_acts(&self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<bool, Error> {
+    fn print_acts(&self, acts: Vec<Act>, ledger: &LedgerFile, namesakes: &Namesakes) -> Result<bool, Error> {
         let mut lines = self.lines(Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() });
+        lines.learn_entries(&acts, ledger)?;
         lines.print(acts, namesakes)?;
         lines.finish()
     }
@@ -80,7 +88,7 @@ impl WhyCommand {
         let mut acts = ledger.acts_at(at)?;
         let Some(entry) = ledger.entry(at, &acts)? else {
             acts.retain(|act| !act.is_gap());
-            return match self.print_acts(acts, namesakes)? {
+            return match self.print_acts(acts, ledger, namesakes)? {
                 true => Ok(Exit::Success),
                 false => Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}"))),
             };
@@ -92,7 +100,7 @@ impl WhyCommand {
                 acts.retain(|act| act.standing() > ActStanding::Unproven);
                 if !acts.is_empty() {
                     self.output.text("\nAn earlier history had this index too:\n")?;
-                    self.print_acts(acts, namesakes)?;
+                    self.print_acts(acts, ledger, namesakes)?;
                 }
             }
             _ => self.output.records(COLUMNS, [&entry])?,

@@ -43,6 +43,8 @@ use crate::cli::output::terminal::Reporter;
 /// The length to which Nomad shortens an ID.
 const SHORT_ID: usize = 8;
 
+const NOTHING_SELECTED: &str = "--filter or --by leaves out every event of this answer";
+
 const WHAT: &str = "WHAT is an entry, a job, a node, the ID of an allocation, evaluation or incident, an error as the \
                     server logs it, or a Go panic. PATH is a log or a ledger; it defaults to the current directory";
 
@@ -88,10 +90,13 @@ impl WhyCommand {
         let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::RequiredText);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         let what = self.selection.name_text().unwrap_or_default();
+        if PanicClue::read(what).is_some() {
+            warn_of_selection(&source, reporter);
+        }
         if let Some(ledger) = source.ledger() {
             return match &PanicClue::read(what) {
                 Some(clue) => self.panic_in_ledger(clue, ledger, reporter),
-                None => self.of_ledger(what, ledger, source.path(), reporter),
+                None => self.of_ledger(what, ledger, &source, reporter),
             };
         }
         let replay = source.replay_whole_log(&self.selection, reporter)?;
@@ -128,7 +133,10 @@ impl WhyCommand {
             Question::Entry(_) if !self.selection.filter.is_empty() => {
                 return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
             }
-            Question::Entry(at) => self.explain(at, &mut replay, reporter)?,
+            Question::Entry(at) => {
+                warn_of_selection(source, reporter);
+                self.explain(at, &mut replay, reporter)?;
+            }
             Question::Subject(subject) => {
                 self.trace(subject.clone(), &mut replay, source, reporter)?;
                 if source.is_cluster() {
@@ -138,12 +146,21 @@ impl WhyCommand {
             Question::Error { not_a_name } => {
                 if !self.refusals(what, &mut replay, reporter)? {
                     not_a_name.map_or(Ok(()), Err)?;
-                    reporter.warn(no_such_error(&replay));
+                    reporter.warn(no_such_error(self.requests(), &replay));
                     return Ok(Exit::Findings);
                 }
             }
         }
         Ok(self.replay.judge(replay, reporter))
+    }
+
+    /// Names what was searched for an error, so that a selection does not pass for the whole evidence.
+    fn requests(&self) -> &'static str {
+        if self.selection.filter.is_empty() && self.selection.one_namespace().is_none() {
+            "request"
+        } else {
+            "selected request"
+        }
     }
 
     fn trace(
@@ -221,6 +238,7 @@ impl WhyCommand {
         lines.traced = traced.map(Id::to_string);
         if !lines.of_replay(history, replay, reporter)? {
             reporter.note(match partial::name_without_log(&evidence) {
+                _ if !self.selection.filter.is_empty() => NOTHING_SELECTED.to_owned(),
                 Some(evidence) => format!("{evidence} shows no event of it"),
                 None => "the log mentions it, but no entry changed it".to_owned(),
             });
@@ -263,6 +281,10 @@ impl WhyCommand {
     }
 }
 
+fn warn_of_selection(source: &Source, reporter: &Reporter) {
+    source.line().warn_of_unused(&["by", "filter", "namespace"], "on the explanation of one entry", reporter);
+}
+
 /// What WHAT means in one log.
 enum Question {
     Entry(Index),
@@ -298,14 +320,14 @@ impl Question {
     }
 }
 
-fn no_such_error(replay: &Replay) -> String {
+fn no_such_error(request: &str, replay: &Replay) -> String {
     if let Some(evidence) = partial::name_without_log(&replay.evidence) {
         return format!("{evidence} does not show which requests were refused; give a server's log");
     }
     match replay.base.index() {
         base if replay.range.0 < base => {
-            format!("no request after entry {base} ended with such an error; how earlier ones ended is unknown")
+            format!("no {request} after entry {base} ended with such an error; how earlier ones ended is unknown")
         }
-        _ => "no request in this log ended with such an error".to_owned(),
+        _ => format!("no {request} in this log ended with such an error"),
     }
 }

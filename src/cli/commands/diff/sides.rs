@@ -1,0 +1,57 @@
+//! Chooses the rows of the two states that `diff` compares.
+//!
+//! A row can begin or cease to match a filter. The JSON Patch then adds or removes it, because it leads from one filtered
+//! state to the other. The table must not call that row created or deleted, so it compares the row in both states.
+
+use raftscope::error::Error;
+use raftscope::fsm::table::TableName;
+use raftscope::questions::diff::TableRows;
+use raftscope::render::Format;
+use raftscope::replay::Replay;
+use raftscope::rows::{self, KeyedRow, RowId};
+
+use crate::cli::args::selection::Selection;
+use crate::cli::commands::state::RowChoice;
+
+/// The rows of one state.
+pub struct Side {
+    pub selected: Vec<TableRows>,
+    /// Every row of the same tables. Only a filtered table needs them.
+    unfiltered: Vec<Vec<KeyedRow>>,
+}
+
+impl Side {
+    pub fn new(replay: &Replay, tables: &[TableName], selection: &Selection, format: Format) -> Result<Self, Error> {
+        let selected = RowChoice { rows: selection, replay, since: None }.choose(tables)?;
+        let mut unfiltered = Vec::new();
+        if format == Format::Table && !selection.filter.is_empty() {
+            unfiltered.extend(tables.iter().map(|table| rows::all(*table, replay.state())));
+        }
+        Ok(Side { selected, unfiltered })
+    }
+
+    /// Adds the rows that only the other state selects, and returns true if there are any.
+    fn widen(&mut self, other: &Side) -> bool {
+        let mut has_grown = false;
+        for (((_, own), (_, others)), mut all) in
+            self.selected.iter_mut().zip(&other.selected).zip(self.unfiltered.drain(..))
+        {
+            all.retain(|(id, _)| contains(own, id) || contains(others, id));
+            has_grown |= all.len() > own.len();
+            *own = all;
+        }
+        has_grown
+    }
+}
+
+/// Selects a row in both states if either one selects it. Returns true if the filter had matched some row in only one,
+/// which is a difference between the filtered states.
+pub fn align(before: &mut Side, after: &mut Side) -> bool {
+    let has_entered = before.widen(after);
+    let has_left = after.widen(before);
+    has_entered || has_left
+}
+
+fn contains(rows: &[KeyedRow], id: &RowId) -> bool {
+    rows.binary_search_by(|(other, _)| other.cmp(id)).is_ok()
+}
