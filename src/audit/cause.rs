@@ -34,7 +34,7 @@ pub(super) fn base(at: &EntryRef, was_right: bool, state: &State) -> Cause {
     let index = at.index;
     let detail = if let Some(source) = state.coverage().map(|coverage| coverage.source) {
         format!(
-            "The count was already wrong at entry {index}. A {source} does not show the entry that caused it; a \
+            "The count was already wrong at entry {index}. The {source} does not show the entry that caused it; a \
              server's log may still have that entry."
         )
     } else if restore::is_at(at) {

@@ -20,7 +20,7 @@ use crate::replay::clock::EntryRef;
 use crate::types::JobKey;
 
 /// `[pending, running, dead]`.
-type Counts = [i64; 3];
+pub(super) type Counts = [i64; 3];
 
 #[derive(Default)]
 pub(super) struct ChildrenDetector {
@@ -172,7 +172,7 @@ impl ChildrenDetector {
     ) {
         let Some(parent) = self.parents.get_mut(key) else { return };
         let offsets = parent.new_offsets();
-        let severity = if parent.lacks_only_older_dead() { Severity::Warning } else { Severity::Error };
+        let severity = severity(parent.stored.unwrap_or_default(), offsets, parent.older_dead);
         for ((i, counter), cause) in Counter::ALL.iter().enumerate().zip(causes) {
             let (stored, recount, offset) = (parent.stored.map_or(0, |s| s[i]), parent.recount[i], offsets[i]);
             if offset >= 0 {
@@ -216,14 +216,14 @@ impl Parent {
     fn new_offsets(&self) -> Counts {
         self.stored.map_or([0; 3], |stored| [0, 1, 2].map(|i| stored[i].saturating_sub(self.recount[i])))
     }
+}
 
-    /// Returns true if the only error is that Dead lacks children from before the parent's removal. That is harmless,
-    /// because Nomad subtracts nothing when it collects a dead child.
-    fn lacks_only_older_dead(&self) -> bool {
-        let [pending, running, dead] = self.new_offsets();
-        let is_negative = self.stored.is_some_and(|[.., dead]| dead < 0);
-        pending == 0 && running == 0 && dead >= -self.older_dead && !is_negative
-    }
+/// Returns a warning if the only error is that Dead lacks children from before the parent's removal. That is harmless,
+/// because Nomad subtracts nothing when it collects a dead child.
+pub(super) fn severity([.., stored_dead]: Counts, offsets: Counts, older_dead: i64) -> Severity {
+    let [pending, running, dead] = offsets;
+    let is_harmless = pending == 0 && running == 0 && dead >= -older_dead && stored_dead >= 0;
+    if is_harmless { Severity::Warning } else { Severity::Error }
 }
 
 /// For each offset that the entry moved, the part of the entry that moved it that way. `before` is our own count before

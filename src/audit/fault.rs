@@ -10,6 +10,7 @@ use super::groups::named_counts;
 use super::mechanism::Mechanism;
 use super::remedy::Remedy;
 use super::restore;
+use crate::fsm::row::{Children, GroupSummary};
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime};
 use crate::types::{Index, JobKey};
@@ -40,7 +41,7 @@ pub struct Fault {
 }
 
 /// A counter that was wrong. In a healed fault, `now` and `should_be` are the last values before it healed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrongCount {
     pub now: i64,
     /// For Dead the least that is right: Nomad goes on counting children that were purged. It is also only the
@@ -109,7 +110,7 @@ pub struct FaultCause {
 }
 
 /// The job whose counts a finding is about; `None` if it is about anything else.
-pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
+pub(crate) fn job_of(finding: &Finding) -> Option<JobKey> {
     let name = match finding.kind {
         FindingKind::Negative if finding.group.is_some() => &finding.job,
         FindingKind::Negative | FindingKind::Drift => &finding.parent,
@@ -119,18 +120,37 @@ pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
     Some(JobKey::new(finding.namespace.clone()?, name.clone()?))
 }
 
+/// The jobs at the end of an audit, as far as faults depend on them.
+pub(super) trait FinalJobs {
+    /// Returns false if nobody can see the finding's counter, because the job is gone or is no longer a parent.
+    fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool;
+
+    /// Returns the value of the finding's counter.
+    fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64>;
+}
+
+impl FinalJobs for State {
+    fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool {
+        self.job(job).is_some_and(|job| finding.kind == FindingKind::GroupDrift || job.is_parent())
+    }
+
+    fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64> {
+        let summary = self.summary(job)?;
+        counter_value(finding, summary.children, &summary.groups)
+    }
+}
+
 /// The job whose counts a finding is about. Also returns `None` if the finding is still open but nobody can see the
 /// counts, because the job is gone or is no longer a parent. A count below zero is a fault even then.
-fn counted_job(finding: &Finding, state: &State) -> Option<JobKey> {
+fn counted_job(finding: &Finding, state: &dyn FinalJobs) -> Option<JobKey> {
     let key = job_of(finding)?;
     let is_negative = finding.count.is_some_and(|count| count.now < 0);
-    let is_seen = || state.job(&key).is_some_and(|job| finding.kind == FindingKind::GroupDrift || job.is_parent());
-    (finding.until != Some(Until::Never) || is_negative || is_seen()).then_some(key)
+    (finding.until != Some(Until::Never) || is_negative || state.shows_counter(&key, finding)).then_some(key)
 }
 
 /// Joins findings of one job that overlap or touch. Those that are not about counts are left over. Both are in order of
 /// index; `state` is that at the end of the replay.
-pub(super) fn join(findings: Vec<Finding>, state: &State) -> (Vec<Fault>, Vec<Finding>) {
+pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>, Vec<Finding>) {
     let (mut stretches, mut others): (Vec<(JobKey, Vec<Finding>)>, _) = (Vec::new(), Vec::new());
     // For each job its last stretch, and the first entry after it; `None` if it lasts.
     let mut last: BTreeMap<JobKey, (usize, Option<Index>)> = BTreeMap::new();
@@ -158,7 +178,7 @@ pub(super) fn join(findings: Vec<Finding>, state: &State) -> (Vec<Fault>, Vec<Fi
 
 impl Fault {
     /// `None` without findings.
-    fn new(key: JobKey, findings: Vec<Finding>, state: &State) -> Option<Self> {
+    fn new(key: JobKey, findings: Vec<Finding>, state: &dyn FinalJobs) -> Option<Self> {
         let first = findings.first()?;
         let wrong_now = findings.iter().any(|finding| finding.until == Some(Until::Never));
         let ended = findings.iter().filter_map(|finding| finding.ended.as_ref()).max_by_key(|end| end.index());
@@ -170,7 +190,7 @@ impl Fault {
             let (Some(counter), Some(mut count)) = (finding.counter, finding.count) else { continue };
             if wrong_now && finding.until != Some(Until::Never) {
                 // This counter healed before the others.
-                let stored = stored(&key, finding, state);
+                let stored = state.counter(&key, finding).unwrap_or_default();
                 (count.now, count.should_be) = (stored, stored);
             }
             let known = match &finding.group {
@@ -246,18 +266,25 @@ impl Fault {
     }
 }
 
-/// What the summary says at the end of the counter that a finding is about.
-fn stored(key: &JobKey, finding: &Finding, state: &State) -> i64 {
-    let Some(summary) = state.summary(key) else { return 0 };
-    match (&finding.group, finding.counter) {
-        (Some(group), counter) => summary.group(group).map_or(0, |group| {
-            named_counts(group).into_iter().find(|(name, _)| Some(*name) == counter).map_or(0, |(_, count)| count)
-        }),
-        (None, counter) => {
-            let slot = Counter::ALL.iter().position(|known| Some(known.name()) == counter);
-            slot.zip(summary.children).map_or(0, |(slot, children)| children.as_array()[slot])
-        }
-    }
+/// Picks the counter that a finding is about from the two parts of a summary.
+pub(super) fn counter_value(
+    finding: &Finding,
+    children: Option<Children>,
+    groups: &[(Arc<str>, GroupSummary)],
+) -> Option<i64> {
+    let counter = finding.counter?;
+    let Some(group) = &finding.group else {
+        let slot = Counter::ALL.iter().position(|known| known.name() == counter)?;
+        return Some(children?.as_array()[slot]);
+    };
+    let (_, group) = groups.iter().find(|(name, _)| name == group)?;
+    named_counts(group).into_iter().find(|(name, _)| *name == counter).map(|(_, count)| count)
+}
+
+/// Returns the name of a counter in the form that findings and faults have.
+pub(crate) fn counter_named(name: &str) -> Option<&'static str> {
+    let of_groups = named_counts(&GroupSummary::default()).map(|(name, _)| name);
+    Counter::ALL.iter().map(|counter| counter.name()).chain(of_groups).find(|known| *known == name)
 }
 
 pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {

@@ -43,7 +43,7 @@ impl Mechanism {
         }
     }
 
-    fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         let rules = Rule::ALL.iter().copied().map(Mechanism::Rule);
         rules.chain(WITHOUT_RULE).find(|mechanism| mechanism.name() == name)
     }
@@ -76,7 +76,7 @@ impl Cause {
         newer.unwrap_or(Mechanism::Rule(self.rule))
     }
 
-    pub(super) fn with_mechanism(self, mechanism: Mechanism) -> Self {
+    pub(crate) fn with_mechanism(self, mechanism: Mechanism) -> Self {
         match mechanism {
             Mechanism::Rule(rule) => Cause { rule, ..self },
             newer => Cause { rule: Rule::Unexplained, status: Some(newer.name().into()), ..self },

@@ -6,7 +6,8 @@
 //! [`cause`](self) identifies the [`mechanism`] that made a count wrong, and [`prove`] tests that cause by replaying an
 //! altered log. [`fault`] joins the findings about one job into a fault, and [`remedy`] tests whether reconciling the
 //! summaries would repair it. [`report`] assembles the results and the verdict, and [`words`] turns them into
-//! sentences. This module prints nothing and reads no files.
+//! sentences. `rewind` prepares the findings of a ledger for the same report. This module prints nothing and reads no
+//! files.
 
 pub mod fault;
 pub mod finding;
@@ -19,6 +20,8 @@ pub mod remedy;
 pub mod report;
 pub mod restarts;
 pub mod restore;
+pub(crate) mod rewind;
+pub(crate) mod selection;
 #[doc(hidden)]
 pub mod summary;
 pub mod words;
@@ -50,6 +53,7 @@ use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
+use crate::words::counted;
 use commitment::CommitSigns;
 use fault::{Fault, FaultEnd, WrongCount};
 use finding::{Finding, FindingKind, Until};
@@ -378,9 +382,9 @@ fn mismatch(differences: &[String]) -> String {
     let more = differences.len().saturating_sub(SHOWN);
     let more = if more > 0 { format!("; and {more} more") } else { String::new() };
     format!(
-        "the replay (here) and the snapshot (there) differ in {} rows: {}{more}. Other rules may have been in force; \
+        "the replay (here) and the snapshot (there) differ in {}: {}{more}. Other rules may have been in force; \
          the replay goes on from the snapshot",
-        differences.len(),
+        counted(differences.len(), "row"),
         shown.join("; ")
     )
 }

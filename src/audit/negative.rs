@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::finding::{Counter, Finding, FindingKind};
 use crate::fsm::row::{Job, Summary};
 use crate::replay::{Replayed, Subscriber};
-use crate::types::{Index, JobKey};
+use crate::types::{Index, JobKey, Position};
 use crate::words::{counted, joined};
 
 /// A sentence names at most this many children.
@@ -30,6 +30,12 @@ pub struct SubtractedChild {
 }
 
 impl SubtractedChild {
+    /// `statuses` are those before and after the entry.
+    pub(crate) fn new(job: Arc<str>, statuses: [Option<String>; 2], counter: Counter) -> Self {
+        let [status_before, status_after] = statuses;
+        SubtractedChild { job, status_before, status_after, counted_as: counter.status() }
+    }
+
     /// Returns a phrase for the statuses, such as `went from running to dead`.
     fn change(&self) -> String {
         let counted_as = self.counted_as;
@@ -61,8 +67,7 @@ fn subtracted_children(parent: &JobKey, counter: Counter, entry: &Replayed<'_>) 
     let children = changes.into_keys().map(|child| {
         let after = entry.state.job(child);
         let before = earlier.get(child).copied().unwrap_or(after);
-        let job = child.id.clone();
-        SubtractedChild { job, status_before: before.map(status), status_after: after.map(status), counted_as }
+        SubtractedChild::new(child.id.clone(), [before.map(status), after.map(status)], counter)
     });
     children.collect()
 }
@@ -70,6 +75,10 @@ fn subtracted_children(parent: &JobKey, counter: Counter, entry: &Replayed<'_>) 
 /// Says which children took the counter to `value`. Returns `None` if the entry subtracted no child from it.
 pub(super) fn clause(parent: &JobKey, counter: Counter, value: i64, entry: &Replayed<'_>) -> Option<String> {
     let children = subtracted_children(parent, counter, entry);
+    clause_of(parent, counter.name(), value, (entry.record.index, entry.record.term), &children)
+}
+
+fn clause_of(parent: &JobKey, counter: &str, value: i64, at: Position, children: &[SubtractedChild]) -> Option<String> {
     if children.is_empty() {
         return None;
     }
@@ -83,14 +92,18 @@ pub(super) fn clause(parent: &JobKey, counter: Counter, value: i64, entry: &Repl
     if let more @ 1.. = children.len().saturating_sub(NAMED_CHILDREN) {
         parts.push(format!("it also subtracted {}", counted(more, "other")));
     }
-    let record = entry.record;
-    Some(format!(
-        "entry {} (term {}) took {} to {value}: {}",
-        record.index,
-        record.term,
-        counter.name(),
-        parts.join("; ")
-    ))
+    Some(format!("{}took {counter} to {value}: {}", clause_subject(at), parts.join("; ")))
+}
+
+fn clause_subject((index, term): Position) -> String {
+    format!("entry {index} (term {term}) ")
+}
+
+/// Words a negative count for a text that has just named its entry and the child `named`.
+pub(super) fn continued_sentence(finding: &Finding, named: Option<&str>) -> Option<String> {
+    let deed = finding.detail.as_ref()?.strip_prefix(&clause_subject((finding.at.index, finding.at.term)))?;
+    let child = child_name(&finding.parent_key()?, named.unwrap_or_default());
+    Some(format!("That {}.", deed.replace(&format!("the child {child} "), "the child ")))
 }
 
 /// Returns the ID of a child without that of its parent in front.
@@ -111,6 +124,17 @@ struct NegativeStart {
 pub struct NegativeTracker(HashMap<NegativeStart, Vec<SubtractedChild>>);
 
 impl NegativeTracker {
+    /// Adds a child that a ledger has stored.
+    pub(crate) fn add(&mut self, parent: JobKey, counter: Counter, index: Index, child: SubtractedChild) {
+        self.0.entry(NegativeStart { parent, counter: counter.name(), index }).or_default().push(child);
+    }
+
+    /// Returns the `detail` of a negative count, which older ledgers did not store.
+    pub(crate) fn detail_of(&self, finding: &Finding) -> Option<String> {
+        let at = (finding.at.index, finding.at.term);
+        clause_of(&finding.parent_key()?, finding.counter?, finding.value?, at, self.children_of(finding)?)
+    }
+
     /// Returns `None` unless the finding is a negative count of children that began with a replayed entry.
     pub fn children_of(&self, finding: &Finding) -> Option<&[SubtractedChild]> {
         if finding.kind != FindingKind::Negative {

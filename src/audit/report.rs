@@ -1,7 +1,5 @@
 //! The audit as one document, with its verdict.
 
-use std::borrow::Cow;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::ValueEnum;
@@ -9,15 +7,15 @@ use serde::Serialize;
 
 use super::fault::Fault;
 use super::finding::{self, Finding, FindingKind, Severity, Until};
+use super::selection::WholeAudit;
 use super::{Audited, remedy};
-use crate::acts::senders;
 use crate::coverage::CoverageLimits;
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
+use crate::evidence::DamageKind;
 use crate::evidence::coverage::PartialSource;
 use crate::evidence::window::Window;
-use crate::evidence::{DamageKind, Scanned};
-use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
+use crate::filter::Filter;
 use crate::replay::Replay;
 use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;
@@ -26,10 +24,13 @@ use crate::types::{Index, JobKey, Term, Version};
 
 const SCHEMA_VERSION: u32 = 2;
 
+/// The value of `store` and of `rules_from` if the evidence is a ledger.
+pub(crate) const LEDGER: &str = "ledger";
+
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct EvidenceSummary {
     pub path: String,
-    /// `boltdb`, `wal`, `snapshot`, `json`, `print` or `bundle`.
+    /// `boltdb`, `wal`, `snapshot`, `json`, `print`, `bundle`, `live` or `ledger`.
     pub store: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub first_index: Option<Index>,
@@ -42,7 +43,7 @@ pub struct EvidenceSummary {
     pub undecodable: u64,
     pub rejected: u64,
     pub rules: String,
-    /// `flag`, `snapshot`, `writer` or `default`.
+    /// `flag`, `snapshot`, `writer`, `default` or `ledger`.
     pub rules_from: String,
     /// Other rules that the evidence allows and that would answer differently.
     pub rules_also_possible: Vec<String>,
@@ -273,104 +274,22 @@ impl AuditPlan<'_> {
         mut notes: impl Notes,
     ) -> Result<AuditReport, Error> {
         let from = replay.since().unwrap_or_default();
-        // Damage before the range is not listed, but a fault in the range could hide behind it.
-        let damaged = audited.findings.iter().find(|f| f.is_about_evidence() && f.at.index < from);
-        if let Some(finding) = damaged {
-            let (kind, index) = (finding.kind.name().replace('_', " "), finding.at.index);
-            notes.warn(format!("{kind} at index {index}, before the range: a fault in the range could hide behind it"));
-        }
-        let reaches = damaged.is_none()
-            && replay.reached.is_sure()
+        let limits = CoverageLimits::of_audit(replay.state(), self.filter.scope());
+        let is_answered = replay.reached.is_sure()
             && !matches!(replay.base, Base::Nothing(_))
-            && !replay.begins_before_base();
-        let Audited { faults, findings, parents, .. } = &mut audited;
+            && !replay.begins_before_base()
+            && limits.as_ref().is_none_or(|limits| limits.answered);
         // Before the filter: the repair is judged by its effect on all jobs.
         let at = (replay.reached.index, replay.reached.term);
-        remedy::find(faults, replay.fsm(), at);
-        let hidden =
-            faults.extract_if(.., |fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, replay)));
-        let wrong_outside_filter: Vec<JobKey> =
-            hidden.filter(|fault| fault.wrong_now).map(|fault| fault.key()).collect();
-        findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, replay)));
-        faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
-        let has_match = self.filter.is_empty()
-            || !faults.is_empty()
-            || findings.iter().any(|finding| self.wants(finding, replay))
-            || self.matches_job_or_entry(replay)?;
-        parents.retain(|parent| has_match && !wrong_outside_filter.contains(parent));
-        let summary = EvidenceSummary::of(replay, &audited);
-        let limits = CoverageLimits::of_audit(replay.state(), self.filter.scope());
-        let is_answered = reaches && has_match && limits.as_ref().is_none_or(|limits| limits.answered);
-        let mut report = AuditReport::new(summary, audited, self.fail_on, is_answered);
+        remedy::find(&mut audited.faults, replay.fsm(), at);
+        let whole = WholeAudit { summary: EvidenceSummary::of(replay, &audited), audited, from, is_answered };
+        let mut report = self.select(whole, &*replay, &mut notes)?;
         report.complete &= limits.is_none_or(|limits| limits.is_complete);
-        if !has_match {
-            notes.warn("the filter matches nothing that the audit checks");
-            report.nothing_checked = Some(NothingChecked::NoMatch);
-        }
         let restores =
             replay.holdings.holes.iter().map(|hole| hole.last).filter(|last| replay.evidence.restored_at(*last));
         let restores = restores.filter(|index| (from..=replay.range.1).contains(index)).collect();
         let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
-        Ok(AuditReport { versions, version_words, wrong_outside_filter, restores, ..report })
-    }
-
-    /// Whether the filter selects anything that could have had a finding.
-    fn matches_job_or_entry(&self, replay: &Replay) -> Result<bool, Error> {
-        let mut has_match = replay.state().jobs().any(|job| {
-            let mut facts = Facts::of(replay.reached.index, replay.reached.term, EntryType::Snapshot);
-            // Findings about a parent name it as both job and parent.
-            let parent = if job.parent_id.is_empty() && job.is_parent() { &*job.key.id } else { &*job.parent_id };
-            facts.add_job(JobFact {
-                parent: Some(parent.into()),
-                status: Some(job.status.as_str().into()),
-                ..JobFact::of(&job.key)
-            });
-            self.filter.matches(&facts, replay.last())
-        });
-        let audited = replay.range.0.max(replay.base.index().next())..=replay.reached.index;
-        if !has_match && !audited.is_empty() {
-            replay.evidence.log.scan(audited, &mut |scanned| {
-                if let Scanned::Entry(record) = scanned {
-                    // No finding names an allocation, evaluation, node or deployment.
-                    let Facts { index, term, kind, jobs, sender, .. } = carried::facts(&record).0;
-                    has_match = (jobs.iter().any(|fact| fact.job.is_some()) || !self.filter.needs_body())
-                        && self.filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, replay.last());
-                }
-                if has_match { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            })?;
-        }
-        Ok(has_match)
-    }
-
-    /// Whether the filter lets a finding through: by its parent or job, or by the job of its cause.
-    fn wants(&self, finding: &Finding, replay: &Replay) -> bool {
-        if self.filter.is_empty() {
-            return true;
-        }
-        fn text(text: &Option<Arc<str>>) -> Option<Cow<'_, str>> {
-            text.as_deref().map(Cow::Borrowed)
-        }
-        let kind = self.types.lookup(&finding.at.entry).map_or(EntryType::Snapshot, EntryType::Command);
-        let mut facts = Facts::of(finding.at.index, finding.at.term, kind);
-        facts.add_job(JobFact {
-            namespace: text(&finding.namespace),
-            job: text(&finding.job).or_else(|| text(&finding.parent)),
-            parent: text(&finding.parent),
-            status: None,
-        });
-        if let Some(cause) = &finding.cause {
-            if self.filter.needs_sender() {
-                let guilty = replay.evidence.log.data(cause.at.index).ok().flatten();
-                facts.sender = guilty.and_then(|data| senders::token(&data)).map(Cow::Owned);
-            }
-            facts.add_job(JobFact {
-                namespace: text(&cause.namespace),
-                job: text(&cause.job),
-                parent: text(&finding.parent),
-                status: cause.child_status().map(|status| Cow::Borrowed(&**status)),
-            });
-        }
-        self.filter.matches(&facts, replay.last())
+        Ok(AuditReport { versions, version_words, restores, ..report })
     }
 }
 
@@ -414,6 +333,21 @@ impl AuditReport {
         }
         self.has_baseline = true;
         self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
+    }
+
+    /// Keeps at most `limit` faults and as many other findings, and prefers those that fail the audit. The verdict and
+    /// the totals stay as they are.
+    #[doc(hidden)]
+    pub fn shorten(&mut self, limit: usize, fail_on: FailOn) {
+        if self.faults.len() > limit {
+            self.faults.sort_by_key(|fault| !fail_on.fails_by(fault));
+            self.faults.truncate(limit);
+        }
+        if self.findings.len() > limit {
+            self.findings.sort_by_key(|finding| (!fail_on.fails(finding), !fail_on.lists(finding)));
+            self.findings.truncate(limit);
+            self.findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        }
     }
 
     /// Returns true if counts are wrong now, but none of them needs a repair.

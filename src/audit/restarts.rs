@@ -6,6 +6,7 @@ use super::finding::{Finding, FindingKind, Until};
 use crate::entry::message_type::MessageTypes;
 use crate::replay::clock::EntryRef;
 use crate::restarts::{Moment, Restart};
+use crate::words::counted;
 
 /// `None` if enough allocations ran.
 pub(crate) fn finding(restart: &Restart, types: &MessageTypes) -> Option<Finding> {
@@ -18,12 +19,13 @@ pub(crate) fn finding(restart: &Restart, types: &MessageTypes) -> Option<Finding
         None => String::new(),
     };
     let detail = format!(
-        "the {} restart {} left {} of {} allocations running where {} were asked for{longest}",
+        "the {} restart {} left {} of {} running where {} {} asked for{longest}",
         restart.kind.to_string().replace('_', " "),
         restart.id,
         below.lowest,
-        below.count,
-        below.threshold
+        counted(below.count, "allocation"),
+        below.threshold,
+        if below.threshold == 1 { "was" } else { "were" }
     );
     Some(Finding {
         group: if let [one] = restart.groups.as_slice() { Some(one.clone()) } else { None },

@@ -9,8 +9,8 @@ use super::mechanism::Mechanism;
 use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::removal::is_collection;
-use super::report::{AuditReport, NothingChecked};
-use super::restore;
+use super::report::{AuditReport, LEDGER, NothingChecked};
+use super::{negative, restore};
 use crate::entry::message_type::short;
 use crate::evidence::coverage::PartialSource;
 use crate::replay::clock::EntryRef;
@@ -43,7 +43,7 @@ impl FaultWords {
         if let Some(like) = like {
             let same = if fault.wrong_now && !fault.is_harmless() { "cause and the repair are" } else { "cause is" };
             let mut explanation = vec![format!("{} The {same} the same as for {like}.", in_short(fault))];
-            explanation.extend(first_negatives(fault));
+            add_negatives(&mut explanation, fault);
             return FaultWords { headline, since, explanation, remedy: Vec::new() };
         }
         let mut explanation: Vec<String> = fault.causes.iter().flat_map(|cause| of_cause(cause, fault)).collect();
@@ -51,7 +51,7 @@ impl FaultWords {
             let index = fault.since.at.index;
             explanation.push(format!("{} `raftscope why {index}` shows what entry {index} changed.", in_short(fault)));
         }
-        explanation.extend(first_negatives(fault));
+        add_negatives(&mut explanation, fault);
         if fault.findings.iter().all(|finding| finding.kind == FindingKind::Negative) {
             explanation.push("A count below zero is wrong even without a recount.".to_owned());
         }
@@ -203,6 +203,32 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
     let mut seen = HashSet::new();
     let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.detail.is_some());
     negatives.filter(|finding| seen.insert(finding.counter)).filter_map(negative_sentence).collect()
+}
+
+/// Adds the first negative counts to the explanation of a fault.
+fn add_negatives(explanation: &mut Vec<String>, fault: &Fault) {
+    if let Some(first) = explanation.first_mut()
+        && let Some(merged) = merged_with_negative(first, fault)
+    {
+        *first = merged;
+    } else {
+        explanation.extend(first_negatives(fault));
+    }
+}
+
+/// One entry can begin a fault, cause it and take its count below zero. The line before the explanation has then named
+/// that entry, so this rewords the paragraph about the cause to repeat neither the entry nor its child.
+fn merged_with_negative(paragraph: &str, fault: &Fault) -> Option<String> {
+    let (cause, index) = (fault.causes.first()?, fault.since.at.index);
+    let negative = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
+    let is_one_entry = cause.first.at.index == index && negative.at.index == index;
+    if !is_one_entry || fault.until.is_some() || first_negatives(fault).len() != 1 {
+        return None;
+    }
+    let effect = negative::continued_sentence(negative, cause.first.job.as_deref())?;
+    let is_whole = paragraph.starts_with(&cause.explanation);
+    let (deed, rest) = paragraph.split_at(if is_whole { cause.explanation.len() } else { paragraph.find(". ")? + 1 });
+    Some(format!("{deed} {effect}{rest}").replace(&format!("Entry {index} "), "This entry "))
 }
 
 /// Returns `None` unless the finding is a negative count whose entry is known.
@@ -366,11 +392,26 @@ pub(crate) fn remedy(fault: &Fault) -> Vec<String> {
     words
 }
 
-/// Returns the hint that takes the place of the remedy if the evidence lacks jobs that the remedy could harm.
+/// Returns the hint that takes the place of the remedy if the evidence lacks jobs that the remedy could harm, or if it
+/// is a ledger.
 #[doc(hidden)]
 pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
-    report.evidence.partial_source()?;
-    report.faults.iter().find_map(unverified_remedy_of)
+    let hint = report.faults.iter().find_map(unverified_remedy_of)?;
+    if report.evidence.store != LEDGER {
+        return report.evidence.partial_source().and(Some(hint));
+    }
+    let mut hint = format!("{hint} This remedy was not checked, because that needs a log or a backup to replay.");
+    if let Some((Fault { wrong_now: true, .. }, advice)) = upgrade_advice(report) {
+        hint += &advice;
+    }
+    Some(hint)
+}
+
+/// Returns the first fault that would come back without an upgrade, and a sentence about it with a space in front.
+fn upgrade_advice(report: &AuditReport) -> Option<(&Fault, String)> {
+    let rules: Version = report.evidence.rules.parse().ok()?;
+    let (fault, version) = report.faults.iter().find_map(|fault| Some((fault, remedy::upgrade(fault, rules)?)))?;
+    Some((fault, format!(" Upgrade to Nomad {version} or newer: until then, a launch can break a count again.")))
 }
 
 /// Returns `None` if the fault needs no repair, or if its remedy was checked.
@@ -485,7 +526,8 @@ pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
         Some(NothingChecked::NoMatch) => return format!("The filter matches no count.{outside}"),
         None => {}
     }
-    let are_known = report.wrong_now > 0 && report.faults.iter().all(|fault| fault.known || !fault.wrong_now);
+    let known_faults = report.faults.iter().filter(|fault| fault.wrong_now && fault.known).count();
+    let are_known = report.wrong_now > 0 && known_faults == report.wrong_now;
     let known = match (are_known, report.has_baseline) {
         (false, _) => "",
         (true, false) => " The ledger knew that already.",
@@ -501,17 +543,14 @@ pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
         indexes => format!(" A backup was restored at index {}.", list(indexes, "and")),
     };
     let evidence = &report.evidence;
-    let upgrade = evidence.rules.parse::<Version>().ok().and_then(|rules| {
-        // The open ones come first, and say it themselves.
-        let (fault, version) = report.faults.iter().find_map(|fault| Some((fault, remedy::upgrade(fault, rules)?)))?;
-        (!fault.wrong_now)
-            .then(|| format!(" Upgrade to Nomad {version} or newer: until then, a launch can break a count again."))
-    });
+    // The open faults come first, and their remedy has this advice.
+    let upgrade = upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice);
     let checked = match evidence.entries {
         0 if evidence.base.kind == "snapshot" => {
             let source = evidence.partial_source().map_or("snapshot".to_owned(), |source| source.to_string());
             format!("The {source} at entry {}", evidence.base.index)
         }
+        1 => "1 entry".to_owned(),
         entries => format!("{} entries", number(entries as usize)),
     };
     let (upgrade, version) = (upgrade.unwrap_or_default(), version(report));

@@ -3,7 +3,8 @@
 -- Only changes are stored, never one row for each job at each index. How long a change held follows from the next one,
 -- so the views add it: a row with `until_idx` holds from `idx` up to but not including `until_idx`, or to the end of the
 -- ledger where that is NULL. What was so right after entry N are the rows with
--- `idx <= N AND (until_idx IS NULL OR until_idx > N)`.
+-- `idx <= N AND (until_idx IS NULL OR until_idx > N)`. In v_children and v_groups, `idx` is called `from_idx`.
+-- SQLite keeps only the comments inside a statement, so that is where a view has its description.
 --
 -- The Parquet export takes its columns from here too, so a column keeps its name, type and place; add new ones at the end.
 -- Older ledgers are converted in the order of this file, so a table comes after those that its rows are derived from.
@@ -338,14 +339,14 @@ CREATE TABLE undone_problem AS SELECT 0 AS undone, * FROM problem WHERE 0;
 CREATE INDEX undone_entry_by_idx ON undone_entry (idx);
 CREATE INDEX undone_event_by_idx ON undone_event (idx);
 
--- Each move of a parent's children counters.
 CREATE VIEW count_change AS
+-- Each move of a parent's children counters.
 SELECT id, idx, lead(idx) OVER (PARTITION BY namespace, parent ORDER BY id) AS until_idx,
        namespace, parent, child, old_status, new_status, pending, running, dead
   FROM count_row;
 
--- Each change of a job. A deletion ends where it begins. in_timeline is 1 if status, children or groups changed.
 CREATE VIEW job_change AS
+-- Each change of a job. A deletion ends where it begins. in_timeline is 1 if status, children or groups changed.
 SELECT id, idx, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history END AS until_idx,
        namespace, job, parent, type, version, stop, lag(status) OVER history AS old_status, status,
        pending, running, dead, groups,
@@ -355,22 +356,22 @@ SELECT id, idx, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history EN
        from_snapshot, lag(groups) OVER history IS NOT groups AS regrouped
   FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id);
 
--- The numbers of a job's task groups after each entry that changed any of them.
 CREATE VIEW group_change AS
+-- The numbers of a job's task groups after each entry that changed any of them.
 SELECT j.idx, j.namespace, j.job, g.key AS task_group, g.value ->> 0 AS queued, g.value ->> 1 AS complete,
        g.value ->> 2 AS failed, g.value ->> 3 AS running, g.value ->> 4 AS starting, g.value ->> 5 AS lost,
        g.value ->> 6 AS unknown
   FROM job_change j, json_each(j.groups) g
  WHERE j.regrouped;
 
--- Unbroken runs of entries of one term.
 CREATE VIEW term_span AS
+-- Unbroken runs of entries of one term.
 SELECT min(idx) AS first_idx, max(idx) AS last_idx, term, count(*) AS entries
   FROM (SELECT idx, term, idx - row_number() OVER (PARTITION BY term ORDER BY idx) AS span FROM entry)
  GROUP BY term, span;
 
--- The rows of `raftscope timeline`; groups is JSON. Order by idx, namespace, job.
 CREATE VIEW v_timeline AS
+-- The rows of `raftscope timeline`; groups is JSON. Order by idx, namespace, job.
 SELECT j.idx, coalesce(e.term, (SELECT s.term FROM snapshot s WHERE s.idx = j.idx)) AS term,
        CASE WHEN j.from_snapshot THEN 'snapshot' ELSE e.type END AS entry,
        j.namespace, j.job, j.status, j.pending, j.running, j.dead,
@@ -384,24 +385,25 @@ SELECT j.idx, coalesce(e.term, (SELECT s.term FROM snapshot s WHERE s.idx = j.id
   FROM job_change j LEFT JOIN entry e ON e.idx = j.idx
  WHERE j.in_timeline;
 
+CREATE VIEW v_groups AS
 -- The numbers of each task group, each row for as long as nothing of its job changes.
 -- queued is NULL if a scheduler run inside a reconcile decided it.
-CREATE VIEW v_groups AS
 SELECT j.namespace, j.job, g.key AS task_group, g.value ->> 0 AS queued, g.value ->> 1 AS complete,
        g.value ->> 2 AS failed, g.value ->> 3 AS running, g.value ->> 4 AS starting, g.value ->> 5 AS lost,
        g.value ->> 6 AS unknown, j.idx AS from_idx, j.until_idx
   FROM job_change j, json_each(j.groups) g
  WHERE j.until_idx IS NULL OR j.until_idx > j.idx;
 
--- The children counters of each parent, each row for as long as it holds.
 CREATE VIEW v_children AS
+-- The children counters of each parent, each row for as long as it holds. The counts after entry N are the rows with
+-- from_idx <= N AND (until_idx IS NULL OR until_idx > N).
 SELECT namespace, parent, pending, running, dead, idx AS from_idx, until_idx
   FROM count_change
  WHERE pending IS NOT NULL AND (until_idx IS NULL OR until_idx > idx);
 
+CREATE VIEW v_first_negative AS
 -- For each parent and counter that ever went below zero, the first time: until_idx is the entry at
 -- which it was zero or more again, or gone.
-CREATE VIEW v_first_negative AS
 WITH settled AS (
     SELECT * FROM count_change WHERE until_idx IS NULL OR until_idx > idx
 ), counter AS (
@@ -425,10 +427,10 @@ SELECT f.namespace, f.parent, f.counter, f.value, f.idx, e.term, e.type AS entry
                      AND c.idx > f.idx AND coalesce(c.value, 0) >= 0
  GROUP BY f.namespace, f.parent, f.counter;
 
+CREATE VIEW v_negative AS
 -- Each time that a parent's counter went below zero, with one row for each child that the entry subtracted from it.
 -- status_before is NULL if the entry created the child, and status_after if it removed the child. counted_as is the
 -- status whose counter Nomad lowered. The child is NULL if the ledger lacks the entry.
-CREATE VIEW v_negative AS
 WITH subtracted AS MATERIALIZED (
     SELECT f.id, r.child, lower(f.counter) AS counted_as
       FROM finding f JOIN count_row r USING (idx, namespace, parent)
@@ -449,22 +451,22 @@ SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term, f.entry, s.chil
  WHERE f.kind = 'negative' AND f.parent IS NOT NULL
  ORDER BY f.idx, f.namespace, f.parent, f.counter, s.child;
 
--- What the log is made of: one row for each kind of entry.
 CREATE VIEW v_entry_types AS
+-- What the log is made of: one row for each kind of entry.
 SELECT log_type, type, count(*) AS entries, sum(bytes) AS bytes, max(bytes) AS largest,
        min(idx) AS first_idx, max(idx) AS last_idx,
        sum(outcome IN ('refused', 'partially_applied', 'crashed')) AS refused,
        sum(outcome IN ('undecodable', 'empty', 'unknown_type')) AS undecodable
   FROM entry GROUP BY log_type, type;
 
--- Terms, with the leader's clock at the first and last entry that has one.
 CREATE VIEW v_terms AS
+-- Terms, with the leader's clock at the first and last entry that has one.
 SELECT term, min(idx) AS first_idx, max(idx) AS last_idx, count(*) AS entries,
        min(appended_at) AS started_at, max(appended_at) AS ended_at
   FROM entry GROUP BY term;
 
--- Entries that the ledger lacks, between the first and the last that it knows of.
 CREATE VIEW gap AS
+-- Entries that the ledger lacks, between the first and the last that it knows of.
 SELECT first_idx, last_idx, last_idx - first_idx + 1 AS entries,
        earlier.appended_at AS after_time, later.appended_at AS before_time
   FROM (SELECT max(last_idx) OVER (ORDER BY first_idx ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) + 1 AS first_idx,

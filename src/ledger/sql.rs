@@ -1,8 +1,9 @@
 //! Small helpers for queries and their values.
 
 use jiff::Timestamp;
-use rusqlite::types::FromSql;
+use rusqlite::types::{FromSql, Type};
 use rusqlite::{Connection, OptionalExtension, Params, Result, Row};
+use serde::de::DeserializeOwned;
 
 use crate::types::Index;
 
@@ -95,4 +96,11 @@ pub(super) fn time_text(time: Timestamp) -> String {
 
 pub(super) fn time_at(row: &Row<'_>, column: usize) -> Result<Option<Timestamp>> {
     Ok(row.get::<_, Option<String>>(column)?.and_then(|text| text.parse().ok()))
+}
+
+/// Parses a column that holds JSON. NULL counts as JSON's null.
+pub(super) fn json_in<T: DeserializeOwned>(row: &Row<'_>, column: &str) -> Result<T> {
+    let position = row.as_ref().column_index(column)?;
+    serde_json::from_str(row.get_ref(position)?.as_str_or_null()?.unwrap_or("null"))
+        .map_err(|error| rusqlite::Error::FromSqlConversionFailure(position, Type::Text, error.into()))
 }

@@ -1,6 +1,7 @@
 //! Every index at which a job's status or summary changed.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 
@@ -29,6 +30,29 @@ impl TimelineRow {
     /// A row without time and type.
     pub fn new(index: Index, term: Term, (job, view): (JobKey, Option<JobView>)) -> Self {
         TimelineRow { index, term, time: None, entry: String::new(), job, view }
+    }
+}
+
+/// What a ledger has stored of a job at one index.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct StoredJob {
+    pub parent: Option<Arc<str>>,
+    pub view: JobView,
+}
+
+/// A job before and after an entry or a snapshot. It is `None` where the job does not exist.
+pub(crate) struct JobChange {
+    pub index: Index,
+    pub is_from_snapshot: bool,
+    pub job: JobKey,
+    pub before: Option<StoredJob>,
+    pub after: Option<StoredJob>,
+}
+
+impl JobChange {
+    /// Returns the ParentID, also if the job was deleted. It is empty for a job without a parent.
+    pub fn parent(&self) -> &str {
+        self.after.as_ref().or(self.before.as_ref()).and_then(|job| job.parent.as_deref()).unwrap_or_default()
     }
 }
 

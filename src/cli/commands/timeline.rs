@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use raftscope::audit::words::job_name;
+use raftscope::audit::words::{self, job_name};
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact, carried};
 use raftscope::fsm::row::{Children, GroupSummary};
 use raftscope::fsm::state::State;
+use raftscope::ledger::LedgerFile;
 use raftscope::questions::timeline::{JobView, TimelineRow, all_jobs, changed_jobs, differing_jobs};
 use raftscope::render::{Cell, Field, Tone};
 use raftscope::replay::clock::{EntryRef, EntryTime};
@@ -20,31 +21,47 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::ledger::{self, FilterTerms};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
-static FIELDS: &[Field<TimelineRow>] = &[
-    Field::text("Time", "").shown(|row| Cell::time(row.time.map(|at| at.time))),
-    Field::number("Index", "index"),
-    Field::number("Term", "term").spare(),
-    Field::hidden("time"),
-    Field::text("Entry", "entry").spare().shown(|row| short(&row.entry).into()),
-    Field::hidden("namespace"),
-    Field::text("Job", "job").shown(|row| job_name(&row.job).into()),
-    Field::text("Status", "status").shown(|row| match &row.view {
-        Some(view) => view.status.as_str().into(),
-        None => Cell::toned("(gone)", Tone::Dim),
-    }),
-    Field::hidden("children"),
-    Field::number("Pending", "").shown(|row| count(row, |children| children.pending)),
-    Field::number("Running", "").shown(|row| count(row, |children| children.running)),
-    Field::number("Dead", "").shown(|row| count(row, |children| children.dead)),
-    Field::text("Groups", "groups").shown(|row| row.view.as_ref().map(groups).unwrap_or_default().into()),
-    Field::hidden("deleted"),
-];
+const MAX_WARNINGS: usize = 5;
+
+/// A narrow terminal keeps the counts of children, and drops Groups first.
+static FIELDS: &[Field<TimelineRow>] = &fields(true);
+
+/// If no row counts a child, the counts that a narrow terminal must keep are in Groups.
+static FIELDS_WITHOUT_CHILDREN: &[Field<TimelineRow>] = &fields(false);
+
+const fn fields(has_children: bool) -> [Field<TimelineRow>; 14] {
+    [
+        Field::text("Time", "").spare().shown(|row| Cell::time(row.time.map(|at| at.time))),
+        Field::number("Index", "index"),
+        Field::number("Term", "term"),
+        Field::hidden("time"),
+        Field::text("Entry", "entry").spare().shown(|row| short(&row.entry).into()),
+        Field::hidden("namespace"),
+        Field::text("Job", "job").shown(|row| job_name(&row.job).into()),
+        Field::text("Status", "status").shown(|row| match &row.view {
+            Some(view) => view.status.as_str().into(),
+            None => Cell::toned("(gone)", Tone::Dim),
+        }),
+        Field::hidden("children"),
+        kept_if(has_children, Field::number("Pending", "")).shown(|row| count(row, |children| children.pending)),
+        kept_if(has_children, Field::number("Running", "")).shown(|row| count(row, |children| children.running)),
+        kept_if(has_children, Field::number("Dead", "")).shown(|row| count(row, |children| children.dead)),
+        kept_if(!has_children, Field::text("Groups", "groups"))
+            .shown(|row| row.view.as_ref().map(groups).unwrap_or_default().into()),
+        Field::hidden("deleted"),
+    ]
+}
+
+const fn kept_if(is_kept: bool, field: Field<TimelineRow>) -> Field<TimelineRow> {
+    if is_kept { field } else { field.spare() }
+}
 
 fn count(row: &TimelineRow, counter: fn(Children) -> i64) -> Cell {
     match row.view.as_ref().and_then(|view| view.children).map(counter) {
@@ -58,6 +75,10 @@ fn count(row: &TimelineRow, counter: fn(Children) -> i64) -> Cell {
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope timeline [OPTIONS] [JOB] [PATH]",
+    mut_arg("operands", |operands| operands.help(
+        "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data directory, a copy of \
+         its log, a backup, a printed state or a ledger; it defaults to the current directory"
+    )),
     before_help = "Examples:
   # List the changes of the job web and its children.
   raftscope timeline web server/raft
@@ -77,15 +98,19 @@ pub struct TimelineCommand {
     selection: Selection,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    terms: FilterTerms,
 }
 
 impl TimelineCommand {
     pub fn run(mut self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let request = SourceRequest::new(line, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
-        let out = self.output.rows(FIELDS);
+        if let Some(ledger) = source.ledger() {
+            return self.run_on_ledger(ledger, reporter);
+        }
         let Some(mut replay) = self.db.open(&source, &self.selection, Purpose::History, reporter)? else {
-            out.write_all([])?;
+            self.print(&[])?;
             return Ok(Exit::Success);
         };
         let mut found = FoundRows {
@@ -95,8 +120,40 @@ impl TimelineCommand {
             last: replay.last(),
         };
         reporter.run(&mut replay, &mut [&mut found])?;
-        out.write_all(&found.rows)?;
+        self.print(&found.rows)?;
         Ok(self.replay.judge(replay, reporter))
+    }
+
+    fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some(counts) = ledger::asked_counts(file, &self.selection, &self.terms, &self.replay, reporter)? else {
+            self.print(&[])?;
+            return Ok(Exit::Success);
+        };
+        let rows = counts.timeline(&self.selection.filter, self.selection.max_rows())?;
+        let mut damage = counts.damage()?;
+        if Some(rows.len()) == self.selection.limit {
+            // Damage after the last row cannot have changed the rows.
+            damage.retain(|finding| rows.last().is_some_and(|last| finding.at.index <= last.index));
+        }
+        for omission in counts.omissions()? {
+            reporter.note(omission);
+        }
+        // A pager must not keep the transaction open, because a writer can be waiting for it.
+        drop(counts);
+        self.print(&rows)?;
+        for finding in damage.iter().take(MAX_WARNINGS) {
+            reporter.warn(words::finding(finding));
+        }
+        if damage.len() > MAX_WARNINGS {
+            reporter.warn("more entries are missing or unreadable; `raftscope audit --all` lists them");
+        }
+        Ok(if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+    }
+
+    fn print(&self, rows: &[TimelineRow]) -> Result<(), Error> {
+        let mut counts = rows.iter().filter_map(|row| row.view.as_ref()?.children);
+        let has_children = counts.any(|children| children != Children::default());
+        self.output.rows(if has_children { FIELDS } else { FIELDS_WITHOUT_CHILDREN }).write_all(rows)
     }
 }
 
@@ -165,7 +222,7 @@ impl Subscriber for FoundRows<'_> {
         }
         let mut facts = Facts::of(record.index, record.term, kind);
         if filter.needs_body() {
-            facts = Facts { jobs: Vec::new(), ..carried::facts(record).0 };
+            facts = Facts { jobs: Vec::new(), sender: filter.sender_of_entry(record), ..carried::facts(record).0 };
         }
         let (name, time) = (EntryRef::of(record, &self.wanted.types).entry.to_string(), EntryTime::of(&entry));
         for job in changed {

@@ -2,21 +2,32 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{BufReader, Write};
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raftscope::audit::fault::Fault;
-use raftscope::audit::finding::Finding;
-use raftscope::audit::report::AuditReport;
+use raftscope::audit::finding::{Finding, FindingKind, Until};
+use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words::job_name;
 use raftscope::error::Error;
+use raftscope::filter::JobFact;
+use raftscope::render::encoding::decode_text;
 use raftscope::render::text::visible;
+use raftscope::types::JobKey;
+use raftscope::words::counted;
 use serde::{Deserialize, Serialize};
 
+use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 
 const SCHEMA_VERSION: u32 = 1;
+
+/// A large file that was named by mistake is read only this far.
+const MAX_BYTES: u64 = 32 << 20;
+
+/// A note names at most this many lines of a baseline.
+const NAMED_LINES: usize = 10;
 
 /// Identifies a finding without its index, which changes when the log is compacted.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -40,6 +51,36 @@ impl Fingerprint {
             counter: finding.counter.map(Into::into),
         }
     }
+
+    fn job(&self) -> Option<JobKey> {
+        Some(JobKey::new(self.namespace.clone()?, self.parent.clone()?))
+    }
+
+    /// Returns a phrase such as `Running of etl (negative)`.
+    fn words(&self) -> String {
+        match (&self.counter, self.job()) {
+            (Some(counter), Some(job)) => format!("{counter} of {} ({})", job_name(&job), self.kind),
+            (None, Some(job)) => format!("{} ({})", job_name(&job), self.kind),
+            (_, None) => self.kind.clone(),
+        }
+    }
+
+    /// Returns true if the line is of a kind that every audit looks for, and that can fail this one.
+    fn can_excuse(&self, fail_on: FailOn) -> bool {
+        let Some(&kind) = FindingKind::ALL.iter().find(|kind| kind.name() == self.kind) else { return false };
+        let lasting = Finding { until: Some(Until::Never), ..Finding::new(kind, Default::default()) };
+        kind != FindingKind::RestartBelowThreshold && (self.counter.is_some() || fail_on.fails(&lasting))
+    }
+
+    /// Returns true if the selection can have hidden no finding that needs this line.
+    fn is_within(&self, selection: &Selection, fail_on: FailOn) -> bool {
+        let (filter, range) = (&selection.filter, selection.range);
+        if range.until.is_some() || (range.since.is_some() && !matches!(fail_on, FailOn::Now | FailOn::New)) {
+            return false;
+        }
+        let is_selected = self.job().is_some_and(|job| filter.asks_for(&JobFact::of(&job)));
+        filter.is_empty() || (filter.has_only_names() && is_selected && self.counter.is_some())
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,9 +92,12 @@ pub struct Baseline {
 impl Baseline {
     pub fn read(path: &str) -> Result<Self, String> {
         let hint = "make one with --write-baseline";
-        let file = File::open(path).map_err(|error| format!("{path}: {error}; {hint}"))?;
+        let mut bytes = Vec::new();
+        let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
+        read.map_err(|error| format!("{path}: {error}; {hint}"))?;
+        let text = decode_text(&bytes).ok_or_else(|| format!("{path} is not a baseline (it is not text); {hint}"))?;
         // The parser's message could quote a secret from a file that was named by mistake.
-        let baseline: Baseline = serde_json::from_reader(BufReader::new(file)).map_err(|error| {
+        let baseline: Baseline = serde_json::from_str(&text).map_err(|error| {
             format!("{path} is not a baseline (line {}, column {}); {hint}", error.line(), error.column())
         })?;
         match baseline.schema_version {
@@ -64,6 +108,31 @@ impl Baseline {
 
     pub fn knows(&self, finding: &Finding) -> bool {
         self.findings.contains(&Fingerprint::of(finding))
+    }
+
+    /// Notes the lines that excuse nothing in a report. No baseline may have been applied to that report yet.
+    pub fn note_stale_lines(&self, report: &AuditReport, selection: &Selection, fail_on: FailOn, reporter: &Reporter) {
+        if !report.complete || !report.evidence.altered.is_empty() {
+            return;
+        }
+        let faults = report.faults.iter().filter(|fault| fault.wrong_now || fail_on.fails_by(fault));
+        let others = report.findings.iter().filter(|f| f.until == Some(Until::Never) || fail_on.fails(f));
+        let needed = faults.flat_map(|fault| &fault.findings).chain(others).map(Fingerprint::of).collect();
+        let unneeded = self.findings.difference(&needed);
+        let stale =
+            Vec::from_iter(unneeded.filter(|line| line.can_excuse(fail_on) && line.is_within(selection, fail_on)));
+        if stale.is_empty() {
+            return;
+        }
+        let mut names = Vec::from_iter(stale.iter().take(NAMED_LINES).map(|line| line.words())).join(", ");
+        if stale.len() > NAMED_LINES {
+            names += &format!(" and {} more", stale.len() - NAMED_LINES);
+        }
+        let (verb, pronoun) = if stale.len() == 1 { ("matches", "it") } else { ("match", "them") };
+        reporter.note(format!(
+            "{} of the baseline no longer {verb} an open fault, and would excuse a later one; remove {pronoun}: {names}",
+            counted(stale.len(), "line")
+        ));
     }
 }
 
@@ -91,9 +160,22 @@ pub fn write(report: &AuditReport, path: &Path, reporter: &Reporter) -> Result<(
     Ok(())
 }
 
-/// A paragraph that names the jobs of the known faults; empty if there are none.
-pub fn known_jobs<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> String {
-    let jobs: BTreeSet<_> = faults.into_iter().filter(|fault| fault.known).map(Fault::key).collect();
-    let names: Vec<String> = jobs.iter().map(job_name).collect();
-    if names.is_empty() { String::new() } else { format!("In the baseline: {}\n\n", visible(&names.join(", "))) }
+/// Returns a paragraph with the jobs that the baseline excuses, and the counts that fail because it lacks them.
+pub fn comparison(faults: &[&Fault], fail_on: FailOn) -> String {
+    let mut known = BTreeSet::from_iter(faults.iter().filter(|fault| fault.known).map(|fault| fault.key()));
+    let mut new = BTreeSet::new();
+    for fault in faults.iter().filter(|fault| fail_on.fails_by(fault)) {
+        known.remove(&fault.key());
+        new.extend(fault.findings.iter().filter(|finding| !finding.known).map(Fingerprint::of));
+    }
+    let mut text = String::new();
+    for (label, names) in [
+        ("In the baseline", Vec::from_iter(known.iter().map(job_name))),
+        ("New since the baseline", Vec::from_iter(new.iter().map(Fingerprint::words))),
+    ] {
+        if !names.is_empty() {
+            text += &format!("{label}: {}\n", visible(&names.join(", ")));
+        }
+    }
+    if text.is_empty() { text } else { text + "\n" }
 }

@@ -34,9 +34,20 @@ pub struct AuditDocument {
     pub preview: Option<ReconcilePreview>,
     #[serde(skip)]
     pub negatives: NegativeTracker,
+    /// A clause for each thing that a ledger cannot show.
+    #[serde(skip)]
+    pub omissions: Vec<String>,
+    /// The report as it was before `--limit` shortened its lists.
+    #[serde(skip)]
+    pub unlimited: Option<AuditReport>,
 }
 
 impl AuditDocument {
+    /// Returns the report with all its faults and findings. Every total and every sentence comes from this one.
+    pub fn whole(&self) -> &AuditReport {
+        self.unlimited.as_ref().unwrap_or(&self.report)
+    }
+
     /// Returns the document with the `children` of each negative count, for which a [`Finding`] has no field.
     pub fn with_children(&self) -> Result<Value, Error> {
         let mut document = serde_json::to_value(self).map_err(|error| Error::Internal(error.to_string()))?;
@@ -63,6 +74,8 @@ impl From<AuditReport> for AuditDocument {
             job_summary: None,
             preview: None,
             negatives: NegativeTracker::default(),
+            omissions: Vec::new(),
+            unlimited: None,
         }
     }
 }
@@ -88,7 +101,7 @@ impl<'f> FindingRow<'f> {
 pub fn finding_rows(document: &AuditDocument, counts_later: bool) -> Vec<FindingRow<'_>> {
     let findings = document.report.all_findings();
     let mut later = BTreeMap::new();
-    for finding in &findings {
+    for finding in document.whole().all_findings() {
         later.entry(Fingerprint::of(finding)).and_modify(|more| *more += 1).or_insert(0usize);
     }
     later.retain(|_, more| counts_later && *more > 0);

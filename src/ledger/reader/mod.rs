@@ -1,5 +1,6 @@
 //! Answers from a ledger alone, for what the log has lost.
 
+pub(super) mod counts;
 pub(super) mod course;
 mod entries;
 mod errors;

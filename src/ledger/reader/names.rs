@@ -4,7 +4,7 @@ use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
 use crate::acts::senders::{Namesakes, Sender, TokenOwner};
-use crate::acts::{Act, Action, ClusterAction, Stamp, Subject, Target, TargetKind};
+use crate::acts::{Act, Action, ClusterAction, JobFact, Stamp, Subject, Target, TargetKind};
 use crate::error::Error;
 use crate::fsm::id::Id;
 use crate::history::search::Search;
@@ -46,7 +46,26 @@ impl LedgerFile {
     /// As [`subject::find_job`](crate::history::subject::find_job).
     #[doc(hidden)]
     pub fn find_job(&self, text: &str, namespace: Option<&str>) -> Result<JobKey, Error> {
-        self.search(text, namespace)?.job_key()
+        let mut search = self.search(text, namespace)?;
+        // Only the counts have the jobs of schema 4, and the children whose events have expired.
+        if !search.has_whole_match() || search.job_key().is_err() {
+            let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row";
+            self.query(|conn| conn.rows(sql, [], target))?.iter().for_each(|job| search.target(job));
+        }
+        search.job_key()
+    }
+
+    /// Returns every job and namespace that the ledger has had, as a filter sees them.
+    #[doc(hidden)]
+    pub fn job_facts(&self) -> Result<Vec<JobFact<'static>>, LedgerError> {
+        let sql = "SELECT namespace, job, parent FROM job_row WHERE status NOT NULL
+                   UNION SELECT namespace, object, NULL FROM name WHERE object_kind = 'job'
+                   UNION SELECT object, NULL, NULL FROM name WHERE object_kind = 'namespace'";
+        let fact = |row: &Row<'_>| {
+            let text = |column: usize| row.get::<_, Option<String>>(column).map(|text| text.map(Into::into));
+            Ok(JobFact { namespace: text(0)?, job: text(1)?, parent: text(2)?, status: None })
+        };
+        self.query(|conn| conn.rows(sql, [], fact))
     }
 
     /// Each node under each of its names.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
-use raftscope::audit::report::AuditReport;
+use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
@@ -154,7 +154,10 @@ impl<'o> FindingLines<'o> {
                 text::line(&mut updates, 0, &format!("{}: {sentence}", words::job_name(&fault.key())), &output.style);
             }
         }
-        let mut text = updates + &baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
+        if report.has_baseline {
+            updates += &baseline::comparison(&new, FailOn::default());
+        }
+        let mut text = updates + &text::faults(new, &output.style);
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
         let folded = refusals.fold(&mut others, Instant::now());
         text::others(&mut text, others, true, &output.style);

@@ -8,23 +8,25 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftscope::audit::negative::NegativeTracker;
-use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
+use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, EvidenceSummary, FailOn};
 use raftscope::audit::summary::SummaryTracker;
 use raftscope::coverage::CoverageLimits;
 use raftscope::error::Error;
 use raftscope::history::subject::Subject;
-use raftscope::ledger::Retention;
+use raftscope::ledger::{LedgerFile, Retention, StoredAudit};
 use raftscope::record::{self, AuditOptions, LedgerOptions};
 use raftscope::render::Format;
 use raftscope::replay::{self, Purpose, Replay, Subscriber};
 use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
+use raftscope::words::counted;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::ledger::{self, FilterTerms};
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
@@ -59,6 +61,10 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
     before_help = "Examples:
   # Check the counts of every job.
   raftscope audit server/raft
+  # Also save the counts at each index to a SQLite file.
+  raftscope audit --db ledger.db server/raft
+  # Ask that file, even after the server has deleted the entries.
+  raftscope audit ledger.db
   # Check the most up-to-date log of three servers.
   raftscope audit s1/raft s2/raft s3/raft
   # Explain all faults of one job, under the rules of Nomad 1.0.4.
@@ -70,9 +76,9 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
 )]
 pub struct AuditCommand {
     /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
-    /// directory, a copy of its log, a backup, a printed state or a debug bundle; it defaults to the current directory.
-    /// Given several servers of a cluster, `audit` checks the most up-to-date log, and uses the others to see which
-    /// entries were committed.
+    /// directory, a copy of its log, a backup, a printed state, a debug bundle or a ledger; it defaults to the current
+    /// directory. Given several servers of a cluster, `audit` checks the most up-to-date log, and uses the others to see
+    /// which entries were committed.
     #[arg(value_name = "JOB PATH")]
     paths: Vec<PathBuf>,
     /// Also explain faults that healed, and list refused entries, orphans and odd summaries.
@@ -119,6 +125,8 @@ pub struct AuditCommand {
     output: Output,
     #[command(flatten)]
     metrics: MetricsFlags,
+    #[command(flatten)]
+    terms: FilterTerms,
 }
 
 impl AuditCommand {
@@ -142,6 +150,7 @@ impl AuditCommand {
             selection,
             output,
             metrics: MetricsFlags::default(),
+            terms: FilterTerms::default(),
         }
     }
 
@@ -165,6 +174,12 @@ impl AuditCommand {
     }
 
     pub fn run_on(self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.selection.filter.needs_status() {
+            reporter.note(
+                "status= matches the status that the guilty entry gave a child, and not a job's present status; \
+                 `raftscope timeline` filters by that",
+            );
+        }
         let paths = source.paths();
         match paths {
             _ if !self.follow => {}
@@ -181,19 +196,26 @@ impl AuditCommand {
         }
         // The report does not name a gap in the ledger, so even a quiet run warns of it.
         let ledger_reporter = (self.db.is_some() && reporter.is_quiet()).then(|| reporter.immediate());
-        // Nothing else is said on success, so that cron sends no mail.
-        let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
         if self.follow && paths.iter().any(|path| path.as_os_str() == "-") {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         if self.follow {
-            let audit = |reporter: &Reporter| self.audit(source, reporter, reporter);
+            let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
+            let audit = |reporter: &Reporter| {
+                let mut document = self.audit(source, reporter, reporter)?;
+                self.apply_baseline(&mut document.report);
+                Ok(document)
+            };
             return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), paths, &self.output, reporter, &audit);
         }
         let is_text = self.output.style.format == Format::Table;
         let reporter = &if is_text { reporter.without_version() } else { reporter.clone() };
         let mut document = self.audit(source, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;
         let report = &mut document.report;
+        if let Some(baseline) = &self.old.baseline {
+            baseline.note_stale_lines(report, &self.selection, self.fail_on, reporter);
+        }
+        self.apply_baseline(report);
         if let Some(path) = &self.old.write_baseline {
             baseline::write(report, path, reporter)?;
         }
@@ -204,20 +226,37 @@ impl AuditCommand {
         } else if self.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
-        if let Some(limit) = self.selection.limit {
-            let left_out = report.faults.len().saturating_sub(limit);
-            if left_out > 0 {
-                reporter.note(format!("{left_out} faults are not listed because of --limit"));
-            }
-            report.faults.truncate(limit);
-            report.findings.truncate(limit);
-        }
         let exit = self.replay.exit(report.verdict);
-        let is_wanted = self.output.style.format != Format::Table || self.old.preview_reconcile;
+        if !is_text {
+            document.omissions.iter().for_each(|omission| reporter.note(omission));
+        }
+        self.apply_limit(&mut document, reporter);
+        let is_wanted = self.output.style.format != Format::Table || document.preview.is_some();
         if is_wanted || exit != Exit::Success || !reporter.is_quiet() {
             self.print(&document)?;
         }
         Ok(if self.exit_zero { Exit::Success } else { exit })
+    }
+
+    /// Shortens the lists of a document whose verdict is known.
+    fn apply_limit(&self, document: &mut AuditDocument, reporter: &Reporter) {
+        let Some(mut limit) = self.selection.limit else { return };
+        let format = self.output.style.format;
+        let whole = document.report.clone();
+        if limit == 0 && matches!(format, Format::Junit | Format::Sarif) && whole.verdict != AuditVerdict::Clean {
+            reporter.note("--limit 0 counts as 1 here, because an empty report would look like a success");
+            limit = 1;
+        }
+        document.report.shorten(limit, self.fail_on);
+        let lists_all = self.all || !matches!(format, Format::Table | Format::Sarif);
+        let findings = whole.findings.iter().filter(|finding| lists_all || self.fail_on.lists(finding)).count();
+        for (all, noun) in [(whole.faults.len(), "fault"), (findings, "other finding")] {
+            if let left_out @ 1.. = all.saturating_sub(limit) {
+                let verb = if left_out == 1 { "is" } else { "are" };
+                reporter.note(format!("{} {verb} not listed because of --limit", counted(left_out, noun)));
+            }
+        }
+        document.unlimited = Some(whole);
     }
 
     fn print(&self, document: &AuditDocument) -> Result<(), Error> {
@@ -229,7 +268,7 @@ impl AuditCommand {
                     output.exact_text(&preview.text())?;
                 }
                 if report.has_baseline {
-                    output.exact_text(&baseline::known_jobs(&report.faults))?;
+                    output.exact_text(&baseline::comparison(&Vec::from_iter(&document.whole().faults), fail_on))?;
                 }
                 output.ready_text(&text::report(document, fail_on, self.all, &output.style))
             }
@@ -260,7 +299,22 @@ impl AuditCommand {
         AuditOptions { prove: self.prove, min_running: self.min_running, db: self.db.as_deref(), ledger }
     }
 
+    fn audit_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<AuditDocument, Error> {
+        let Some(counts) = ledger::asked_counts(file, &self.selection, &self.terms, &self.replay, reporter)? else {
+            return Ok(file.audit_of_nothing()?.into());
+        };
+        let StoredAudit { report, negatives, mut omissions } = counts.audit(&self.plan(), reporter)?;
+        if self.selection.name.is_some() {
+            omissions
+                .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
+        }
+        Ok(AuditDocument { negatives, omissions, ..report.into() })
+    }
+
     fn audit(&self, source: &Source, reporter: &Reporter, ledger_reporter: &Reporter) -> Result<AuditDocument, Error> {
+        if let Some(ledger) = source.ledger() {
+            return self.audit_ledger(ledger, reporter);
+        }
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
             return Ok(of_nothing(source.path())?.into());
         };
@@ -273,9 +327,8 @@ impl AuditCommand {
         if let Some(tracker) = &mut tracker {
             trackers.push(tracker);
         }
-        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
+        let report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
-        self.apply_baseline(&mut report);
         let coverage = CoverageLimits::of_audit(replay.state(), self.selection.filter.scope());
         if let Some(limits) = &coverage
             && self.old.preview_reconcile

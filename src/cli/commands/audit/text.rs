@@ -33,15 +33,19 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
         text += &hanging(&visible(&summary), style.width.map(|width| width.min(LONGEST))).join("\n");
         text.push('\n');
     }
-    if !all && report.healed > 0 {
+    if !all && report.faults.iter().any(|fault| !fault.wrong_now) {
         text.push('\n');
     }
     let listed = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
-    others(&mut text, listed, all, style);
+    // With --limit, a note says how many findings are left out, and this list would count too few.
+    others(&mut text, listed, all || document.whole().findings.len() > report.findings.len(), style);
     if let Some(job) = &document.job_summary {
         text += &super::summary::text(job, style);
     }
-    let totals = summary(report, style) + &limits(document.coverage.as_ref(), style);
+    let mut totals = summary(document.whole(), style) + &limits(document.coverage.as_ref(), style);
+    for omission in &document.omissions {
+        line(&mut totals, 0, &format!("Note: {omission}."), style);
+    }
     match terminal::height().filter(|_| style.width.is_some()) {
         Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
         _ => text + &totals,

@@ -1,0 +1,152 @@
+//! Turns the findings that a ledger has stored into those of an audit that ends at any of its entries.
+//!
+//! A stored finding has only its first and its last numbers. But a ledger also has each change of each job, so
+//! [`CountHistory`] can count the children again for any entry. It has no allocations, so a task group's counter is
+//! taken to be wrong by as much as it was at first.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use super::children::{self, Counts};
+use super::fault::{self, Fault, FinalJobs, WrongCount};
+use super::finding::{Finding, FindingKind, Severity, Until};
+use super::jobs::PATIENCE;
+use crate::fsm::row::Children;
+use crate::questions::timeline::{JobChange, JobView};
+use crate::types::{Index, JobKey};
+
+/// A job's summary and its real children after one entry.
+#[derive(Clone, Default)]
+struct CountStep {
+    index: Index,
+    view: Option<JobView>,
+    recount: Counts,
+    /// The number of children that were already dead when the job was last registered anew.
+    older_dead: i64,
+}
+
+impl CountStep {
+    fn stored(&self, finding: &Finding) -> Option<i64> {
+        let view = self.view.as_ref()?;
+        fault::counter_value(finding, view.children, view.groups.as_ref()?)
+    }
+
+    /// Returns the finding's counter, with the value that it should have.
+    fn count(&self, finding: &Finding) -> Option<WrongCount> {
+        let stored = self.stored(finding)?;
+        let [pending, running, dead] = self.recount;
+        let should_be = match finding.kind {
+            FindingKind::GroupDrift => stored.saturating_sub(finding.value?).max(0),
+            _ => fault::counter_value(finding, Some(Children { pending, running, dead }), &[]).unwrap_or_default(),
+        };
+        Some(WrongCount::new(stored, should_be))
+    }
+
+    /// Judges a wrong count of children again, because it can become harmless.
+    fn severity(&self, finding: &Finding) -> Option<Severity> {
+        let stored = self.view.as_ref()?.children?.as_array();
+        let offsets = [0, 1, 2].map(|i| stored[i].saturating_sub(self.recount[i]));
+        // Only the audit of the log has seen how old the children in a snapshot are.
+        let older_dead = if finding.is_harmless() && self.older_dead == 0 { i64::MAX } else { self.older_dead };
+        Some(children::severity(stored, offsets, older_dead))
+    }
+}
+
+/// The counts of the jobs that have findings, up to the end of an audit.
+pub(crate) struct CountHistory {
+    steps: HashMap<JobKey, Vec<CountStep>>,
+    /// The jobs that are known to be neither periodic nor parameterized at the end.
+    pub plain_jobs: HashSet<JobKey>,
+}
+
+impl CountHistory {
+    pub fn of_jobs(jobs: &BTreeSet<JobKey>) -> Self {
+        CountHistory { steps: jobs.iter().map(|job| (job.clone(), Vec::new())).collect(), plain_jobs: HashSet::new() }
+    }
+
+    /// The changes must come in order of index.
+    pub fn add(&mut self, change: &JobChange) {
+        if let Some(step) = self.step_at(&change.job, change.index) {
+            if change.before.is_none() && !change.is_from_snapshot {
+                step.older_dead = step.recount[2];
+            }
+            step.view = change.after.as_ref().map(|job| job.view.clone());
+        }
+        for (child, difference) in [(&change.before, -1), (&change.after, 1)] {
+            if let Some(child) = child
+                && let Some(parent) = &child.parent
+                && let Some(slot) = children::slot(child.view.status.as_str())
+                && let Some(step) =
+                    self.step_at(&JobKey::new(change.job.namespace.clone(), parent.clone()), change.index)
+            {
+                step.recount[slot] += difference;
+            }
+        }
+    }
+
+    fn step_at(&mut self, job: &JobKey, index: Index) -> Option<&mut CountStep> {
+        let steps = self.steps.get_mut(job)?;
+        if steps.last().is_none_or(|last| last.index < index) {
+            steps.push(CountStep { index, ..steps.last().cloned().unwrap_or_default() });
+        }
+        steps.last_mut()
+    }
+
+    /// Returns the faults and the other findings. `end` is `None` if the audit ends where the ledger does.
+    pub fn rewind(&self, mut findings: Vec<Finding>, end: Option<Index>) -> (Vec<Fault>, Vec<Finding>) {
+        findings.retain(|finding| end.is_none_or(|end| is_found_by(finding, end)));
+        for finding in &mut findings {
+            let is_cut =
+                finding.until.is_some() && end.is_some_and(|end| finding.end().is_none_or(|until| until > end));
+            if is_cut {
+                finding.until = Some(Until::Never);
+                finding.until_entry = None;
+                finding.ended = None;
+            }
+            if let Some(job) = fault::job_of(finding) {
+                recount(finding, self.steps.get(&job).map_or(&[], Vec::as_slice), is_cut);
+            }
+        }
+        findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        fault::join(findings, self)
+    }
+}
+
+impl FinalJobs for CountHistory {
+    fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool {
+        self.counter(job, finding).is_some() && (finding.group.is_some() || !self.plain_jobs.contains(job))
+    }
+
+    fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64> {
+        self.steps.get(job)?.last()?.stored(finding)
+    }
+}
+
+/// A wait is reported late, under the entry at which it began.
+fn is_found_by(finding: &Finding, end: Index) -> bool {
+    let is_wait = finding.kind == FindingKind::Orphan && finding.parent.is_none() && finding.until.is_some();
+    finding.at.index.0.saturating_add(if is_wait { PATIENCE } else { 0 }) <= end.0
+}
+
+/// Follows a wrong counter through the steps of its job. The stored last numbers stay, unless the finding `is_cut`.
+fn recount(finding: &mut Finding, steps: &[CountStep], is_cut: bool) {
+    let first_value = finding.stored.or(finding.value).unwrap_or_default();
+    let mut count = WrongCount::new(first_value, finding.recount.unwrap_or_default());
+    let mut severity = None;
+    let start = steps.partition_point(|step| step.index <= finding.at.index).saturating_sub(1);
+    for step in steps.iter().skip(start).take_while(|step| finding.end().is_none_or(|end| step.index < end)) {
+        if let Some(later) = step.count(finding).filter(|later| later.now != later.should_be) {
+            count.becomes(later.now, later.should_be);
+            severity = step.severity(finding);
+        }
+    }
+    finding.count = Some(count);
+    // Older releases have stored a harmless count as an error.
+    if finding.kind == FindingKind::Drift && (is_cut || !finding.is_harmless()) {
+        finding.severity = severity.unwrap_or(finding.severity);
+    }
+    if is_cut && finding.kind == FindingKind::Negative {
+        finding.min_value = Some(count.worst);
+    } else if is_cut {
+        finding.final_value = Some(count.now.saturating_sub(count.should_be));
+    }
+}

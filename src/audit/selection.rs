@@ -1,0 +1,144 @@
+//! Narrows an audit to a range and a filter. The audits of a log and of a ledger both become reports here.
+
+use std::borrow::Cow;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use super::Audited;
+use super::fault::Fault;
+use super::finding::Finding;
+use super::report::{AuditPlan, AuditReport, EvidenceSummary, NothingChecked};
+use crate::error::Error;
+use crate::evidence::Scanned;
+use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
+use crate::replay::Replay;
+use crate::replay::notes::Notes;
+use crate::types::Index;
+
+/// All that an audit has found up to the end of its range.
+pub(crate) struct WholeAudit {
+    pub audited: Audited,
+    pub summary: EvidenceSummary,
+    /// The first index of the range.
+    pub from: Index,
+    /// False if the evidence lacks a part of what was asked for.
+    pub is_answered: bool,
+}
+
+/// What a filter needs to know of a log or a ledger.
+pub(crate) trait AuditedEvidence {
+    fn last_index(&self) -> Index;
+
+    /// Returns the sender of an entry, in the form that the filter compares.
+    fn sender(&self, entry: Index, filter: &Filter) -> Option<Cow<'static, str>>;
+
+    /// Returns true if the filter selects anything that could have had a finding.
+    fn matches_job_or_entry(&self, filter: &Filter) -> Result<bool, Error>;
+}
+
+impl AuditPlan<'_> {
+    pub(crate) fn select(
+        &self,
+        whole: WholeAudit,
+        evidence: &dyn AuditedEvidence,
+        mut notes: impl Notes,
+    ) -> Result<AuditReport, Error> {
+        let WholeAudit { mut audited, summary, from, mut is_answered } = whole;
+        let Audited { faults, findings, parents, .. } = &mut audited;
+        // Damage before the range is not listed, but a fault in the range could hide behind it.
+        if let Some(finding) = findings.iter().find(|f| f.is_about_evidence() && f.at.index < from) {
+            let (kind, index) = (finding.kind.name().replace('_', " "), finding.at.index);
+            notes.warn(format!("{kind} at index {index}, before the range: a fault in the range could hide behind it"));
+            is_answered = false;
+        }
+        faults.retain(|fault| fault.findings.iter().any(|finding| finding.reaches(from)));
+        let is_hidden = |fault: &mut Fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, evidence));
+        let hidden = Vec::from_iter(faults.extract_if(.., is_hidden));
+        findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, evidence)));
+        faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
+        let has_match = self.filter.is_empty()
+            || !faults.is_empty()
+            || findings.iter().any(|finding| self.wants(finding, evidence))
+            || evidence.matches_job_or_entry(self.filter)?;
+        // A parent without a listed fault reads as a parent that has passed.
+        let failed = Vec::from_iter(hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key));
+        parents.retain(|parent| has_match && !failed.contains(parent));
+        let mut report = AuditReport::new(summary, audited, self.fail_on, is_answered && has_match);
+        report.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
+        if !has_match {
+            notes.warn("the filter matches nothing that the audit checks");
+            report.nothing_checked = Some(NothingChecked::NoMatch);
+        }
+        Ok(report)
+    }
+
+    /// Whether the filter lets a finding through: by its parent or job, or by the job of its cause.
+    fn wants(&self, finding: &Finding, evidence: &dyn AuditedEvidence) -> bool {
+        if self.filter.is_empty() {
+            return true;
+        }
+        fn text(text: &Option<Arc<str>>) -> Option<Cow<'_, str>> {
+            text.as_deref().map(Cow::Borrowed)
+        }
+        let kind = self.types.lookup(&finding.at.entry).map_or(EntryType::Snapshot, EntryType::Command);
+        let mut facts = Facts::of(finding.at.index, finding.at.term, kind);
+        facts.add_job(JobFact {
+            namespace: text(&finding.namespace),
+            job: text(&finding.job).or_else(|| text(&finding.parent)),
+            parent: text(&finding.parent),
+            status: None,
+        });
+        if let Some(cause) = &finding.cause {
+            if self.filter.needs_sender() {
+                facts.sender = evidence.sender(cause.at.index, self.filter);
+            }
+            facts.add_job(JobFact {
+                namespace: text(&cause.namespace),
+                job: text(&cause.job),
+                parent: text(&finding.parent),
+                status: cause.child_status().map(|status| Cow::Borrowed(&**status)),
+            });
+        }
+        self.filter.matches(&facts, evidence.last_index())
+    }
+}
+
+impl AuditedEvidence for Replay {
+    fn last_index(&self) -> Index {
+        self.last()
+    }
+
+    fn sender(&self, entry: Index, filter: &Filter) -> Option<Cow<'static, str>> {
+        let mut sender = None;
+        self.evidence.log.entries(entry..=entry, &mut |record| sender = filter.sender_of_entry(&record)).ok()?;
+        sender
+    }
+
+    fn matches_job_or_entry(&self, filter: &Filter) -> Result<bool, Error> {
+        let mut has_match = self.state().jobs().any(|job| {
+            let mut facts = Facts::of(self.reached.index, self.reached.term, EntryType::Snapshot);
+            // Findings about a parent name it as both job and parent.
+            let parent = if job.parent_id.is_empty() && job.is_parent() { &*job.key.id } else { &*job.parent_id };
+            facts.add_job(JobFact {
+                parent: Some(parent.into()),
+                status: Some(job.status.as_str().into()),
+                ..JobFact::of(&job.key)
+            });
+            filter.matches(&facts, self.last())
+        });
+        let audited = self.range.0.max(self.base.index().next())..=self.reached.index;
+        if !has_match && !audited.is_empty() {
+            self.evidence.log.scan(audited, &mut |scanned| {
+                if let Scanned::Entry(record) = scanned {
+                    // No finding names an allocation, evaluation, node or deployment.
+                    let Facts { index, term, kind, jobs, .. } = carried::facts(&record).0;
+                    let sender = filter.sender_of_entry(&record);
+                    has_match = (jobs.iter().any(|fact| fact.job.is_some()) || !filter.needs_body())
+                        && filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, self.last());
+                }
+                if has_match { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            })?;
+        }
+        Ok(has_match)
+    }
+}

@@ -1,0 +1,253 @@
+//! Makes the report of `audit` from the findings in a ledger.
+
+use std::borrow::Cow;
+use std::collections::{BTreeSet, HashSet};
+use std::ops::ControlFlow;
+
+use rusqlite::{Connection, Result as Sqlite, Row};
+
+use super::faults::{EarlyEnd, FaultRows};
+use super::jobs::{entry_at, entry_of};
+use super::{StoredCounts, findings, last_state, term_at};
+use crate::audit::Audited;
+use crate::audit::fault::job_of;
+use crate::audit::finding::{Finding, FindingKind, Until};
+use crate::audit::negative::NegativeTracker;
+use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
+use crate::audit::rewind::CountHistory;
+use crate::audit::selection::{AuditedEvidence, WholeAudit};
+use crate::error::Error;
+use crate::filter::{Filter, JobFact};
+use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::unrecorded::Unrecorded;
+use crate::ledger::{LedgerError, LedgerFile};
+use crate::replay::clock::EntryRef;
+use crate::replay::notes::Notes;
+use crate::types::{Index, JobKey};
+use crate::words::counted;
+
+/// The audit of a ledger.
+pub struct StoredAudit {
+    pub report: AuditReport,
+    pub negatives: NegativeTracker,
+    /// A clause for each thing that the audit of the log would have shown better.
+    pub omissions: Vec<String>,
+}
+
+impl LedgerFile {
+    /// Returns the report on a range without entries.
+    #[doc(hidden)]
+    pub fn audit_of_nothing(&self) -> Result<AuditReport, LedgerError> {
+        let summary = self.query(|conn| self.evidence_summary(conn))?;
+        Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
+    }
+
+    fn evidence_summary(&self, conn: &Connection) -> Sqlite<EvidenceSummary> {
+        Ok(EvidenceSummary {
+            path: self.name.clone(),
+            store: LEDGER.to_owned(),
+            first_index: conn.value("SELECT min(idx) FROM entry", [])?.map(index),
+            last_index: conn.value("SELECT max(idx) FROM entry", [])?.map(index),
+            base: ReplayBase { kind: "empty", ..ReplayBase::default() },
+            rules: conn.meta("rules")?.unwrap_or_default(),
+            rules_from: LEDGER.to_owned(),
+            ..EvidenceSummary::default()
+        })
+    }
+}
+
+impl StoredCounts<'_> {
+    pub fn audit(&self, plan: &AuditPlan<'_>, notes: impl Notes) -> Result<StoredAudit, Error> {
+        let ledger = self.ledger;
+        let mut omissions = self.omissions()?;
+        let mut found = ledger.query(findings::read)?;
+        // A restart never heals, so it would fail every later audit, although that has not asked for restarts.
+        let restarts = found.extract_if(.., |finding| finding.kind == FindingKind::RestartBelowThreshold).count();
+        if restarts > 0 {
+            omissions.push(format!(
+                "the table `finding` also has {} that --min-running found",
+                counted(restarts, "restart")
+            ));
+        }
+        let negatives = ledger.query(|conn| findings::negatives(conn, self.to))?;
+        for finding in found.iter_mut().filter(|finding| finding.detail.is_none()) {
+            finding.detail = negatives.detail_of(finding);
+        }
+        let end = ledger.query(|conn| self.early_end(conn, &found))?;
+        let audited = ledger.query(|conn| self.audited(conn, found, end.as_ref()))?;
+        let summary = ledger.query(|conn| self.summary(conn, &audited))?;
+        let begins_before_base = self.from > Index(0) && self.from <= self.base;
+        let whole = WholeAudit { audited, summary, from: self.from, is_answered: !begins_before_base };
+        let mut report = plan.select(whole, self, notes)?;
+        let sql = "SELECT DISTINCT idx FROM snapshot WHERE role = 'restored' AND idx BETWEEN ?1 AND ?2
+                   UNION SELECT last_idx FROM source WHERE kind = 'restore' AND last_idx BETWEEN ?1 AND ?2 ORDER BY 1";
+        let range = [int(self.from.0), int(self.to.0)];
+        report.restores = ledger.query(|conn| conn.rows(sql, range, |row| row.get(0).map(index)))?;
+        omissions.extend(ledger.query(|conn| omissions_of_faults(conn, &report, end.as_ref()))?);
+        Ok(StoredAudit { report, negatives, omissions })
+    }
+
+    fn early_end(&self, conn: &Connection, findings: &[Finding]) -> Sqlite<Option<EarlyEnd>> {
+        if self.reached == last_state(conn, index(conn.last_idx()?.unwrap_or_default()))? {
+            return Ok(None);
+        }
+        let later = findings.iter().filter(|f| f.at.index > self.to && f.kind != FindingKind::Negative);
+        let dormant_causes = later.filter_map(|finding| Some(finding.cause.as_ref()?.at.index)).collect();
+        Ok(Some(EarlyEnd { index: self.to, dormant_causes }))
+    }
+
+    fn audited(&self, conn: &Connection, mut found: Vec<Finding>, end: Option<&EarlyEnd>) -> Sqlite<Audited> {
+        found.retain(|finding| self.is_open_ended || finding.at.index <= self.to);
+        let mut parents = self.parents(conn)?;
+        parents.extend(found.iter().filter_map(Finding::parent_key));
+        let jobs = BTreeSet::from_iter(found.iter().filter_map(job_of));
+        let mut history = CountHistory::of_jobs(&jobs);
+        if !jobs.is_empty() {
+            history.plain_jobs = self.plain_jobs(conn, end.is_some())?;
+            self.each_change(Some(&jobs), &mut |change| {
+                history.add(change);
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+        let (mut faults, mut findings) = history.rewind(found, end.map(|end| end.index));
+        let stored = FaultRows::read(conn)?;
+        for fault in &mut faults {
+            stored.complete(fault, end);
+        }
+        self.add_gaps(&mut findings)?;
+        Ok(Audited { faults, findings, parents: parents.into_iter().collect(), ..Audited::default() })
+    }
+
+    /// Returns the jobs that count children at the end of the range.
+    fn parents(&self, conn: &Connection) -> Sqlite<BTreeSet<JobKey>> {
+        let sql = "SELECT namespace, parent FROM (SELECT namespace, parent, pending, max(id) FROM count_row
+                                                   WHERE idx <= ? GROUP BY namespace, parent)
+                    WHERE pending NOT NULL";
+        Ok(conn.rows(sql, [int(self.to.0)], job_in)?.into_iter().collect())
+    }
+
+    /// Returns jobs that are not parents at the end of the range. Their counts of children are no faults.
+    fn plain_jobs(&self, conn: &Connection, ends_early: bool) -> Sqlite<HashSet<JobKey>> {
+        let jobs = if ends_early {
+            let sql = "SELECT namespace, object FROM (SELECT namespace, object, condition, max(id) FROM health
+                                                       WHERE idx <= ? AND object_kind = 'job'
+                                                         AND object IN (SELECT parent FROM finding)
+                                                       GROUP BY namespace, object)
+                        WHERE condition NOT IN ('parent', 'idle')";
+            conn.rows(sql, [int(self.to.0)], job_in)?
+        } else {
+            let sql = "SELECT namespace, parent FROM finding WHERE lasts AND kind = 'drift'
+                       EXCEPT SELECT namespace, job FROM fault WHERE lasts AND (counters != '{}' OR groups = '{}')";
+            conn.rows(sql, [], job_in)?
+        };
+        Ok(jobs.into_iter().collect())
+    }
+
+    fn summary(&self, conn: &Connection, audited: &Audited) -> Sqlite<EvidenceSummary> {
+        let mut summary = self.ledger.evidence_summary(conn)?;
+        let range = [int(self.base.0), int(self.to.0)];
+        let replayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome != 'unknown'";
+        summary.entries = conn.value::<i64>(replayed, range)?.unwrap_or_default().unsigned_abs();
+        if self.base > Index(0) {
+            summary.base = ReplayBase { kind: "snapshot", index: self.base, term: term_at(conn, self.base)? };
+        }
+        let earlier_rules = "SELECT rules FROM snapshot
+                              WHERE idx <= ?1 AND EXISTS (SELECT 1 FROM snapshot WHERE role = 'rules' AND idx > ?1)
+                              ORDER BY idx DESC, id DESC LIMIT 1";
+        if let Some(rules) = conn.value(earlier_rules, [int(self.to.0)])? {
+            summary.rules = rules;
+        }
+        for finding in &audited.findings {
+            summary.undecodable += u64::from(finding.kind == FindingKind::UndecodableEntry);
+            summary.rejected += u64::from(finding.kind == FindingKind::RejectedEntry);
+            if let Some(last_index) = finding.last_index {
+                summary.gaps.push(MissingEntries { first_index: finding.at.index, last_index });
+                if finding.at.index > self.reached {
+                    summary.stopped_at = Some(self.reached);
+                }
+            }
+        }
+        Ok(summary)
+    }
+
+    fn has_matching_entry(&self, conn: &Connection, filter: &Filter) -> Sqlite<bool> {
+        let (first, last) = filter.index_bounds(self.from.max(self.base.next()), self.ledger.last);
+        let mut indexes = conn.prepare("SELECT idx FROM entry WHERE idx BETWEEN ? AND ?")?;
+        for idx in indexes.query_map([int(first.0), int(last.min(self.reached).0)], |row| row.get(0))? {
+            if entry_at(conn, index(idx?))?.is_some_and(|entry| self.matches(filter, &entry, Vec::new())) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn has_matching_job(&self, conn: &Connection, filter: &Filter) -> Sqlite<bool> {
+        let mut has_match = false;
+        let jobs = self.each_change(None, &mut |change| {
+            let status = change.after.as_ref().map(|job| job.view.status.as_str().into());
+            let job = JobFact { parent: Some(change.parent().into()), status, ..JobFact::of(&change.job) };
+            has_match = change.index >= self.from
+                && !change.is_from_snapshot
+                && filter.asks_for(&job)
+                && self.matches(filter, &entry_of(conn, change)?, vec![job]);
+            Ok(if has_match { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
+        if has_match {
+            return Ok(true);
+        }
+        let (end, parents) = (EntryRef::snapshot(self.reached, term_at(conn, self.reached)?), self.parents(conn)?);
+        Ok(jobs.iter().any(|(key, job)| {
+            // Findings about a parent name it as both job and parent.
+            let parent = job.parent.as_deref().unwrap_or(if parents.contains(key) { &key.id } else { "" });
+            let status = Some(job.view.status.as_str().into());
+            self.matches(filter, &end, vec![JobFact { parent: Some(parent.into()), status, ..JobFact::of(key) }])
+        }))
+    }
+}
+
+impl AuditedEvidence for StoredCounts<'_> {
+    fn last_index(&self) -> Index {
+        self.ledger.last
+    }
+
+    /// A ledger has the senders of acts, but not of all entries.
+    fn sender(&self, _: Index, _: &Filter) -> Option<Cow<'static, str>> {
+        None
+    }
+
+    fn matches_job_or_entry(&self, filter: &Filter) -> Result<bool, Error> {
+        if !filter.needs_body() && self.ledger.query(|conn| self.has_matching_entry(conn, filter))? {
+            return Ok(true);
+        }
+        Ok(self.ledger.query(|conn| self.has_matching_job(conn, filter))?)
+    }
+}
+
+/// Says what the ledger cannot show of the faults in a report.
+fn omissions_of_faults(conn: &Connection, report: &AuditReport, end: Option<&EarlyEnd>) -> Sqlite<Vec<String>> {
+    let mut clauses = Vec::new();
+    // The table of faults came with the same schema as the events.
+    if let Some(last) = Unrecorded::Events.through(conn)?
+        && report.faults.iter().any(|fault| fault.since.at.index <= last)
+    {
+        clauses.push(format!(
+            "up to entry {last}, an older schema recorded only the entry that made a count wrong, and not those that \
+             made it worse"
+        ));
+    }
+    let mut findings = report.faults.iter().flat_map(|fault| &fault.findings);
+    if let Some(end) = end
+        && findings.any(|f| f.group.is_some() && f.until == Some(Until::Never) && f.at.index < end.index)
+    {
+        clauses.push(format!(
+            "a ledger has no allocations to count at entry {}, so a task group's count is taken to be wrong by as much \
+             as it was at first",
+            end.index
+        ));
+    }
+    Ok(clauses)
+}
+
+fn job_in(row: &Row<'_>) -> Sqlite<JobKey> {
+    Ok(JobKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?))
+}

@@ -1,0 +1,97 @@
+//! Reads the rows of `fault`. They add what the stored findings lack: the later causes, the last counts of task groups,
+//! and a beginning whose findings have expired.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rusqlite::{Connection, Result as Sqlite, Row};
+
+use crate::audit::fault::{DatedEntry, Fault, FaultCause, WrongCount, counter_named};
+use crate::ledger::sql::{CachedQueries, index, json_in};
+use crate::types::{Index, JobKey};
+
+type NamedCounts = BTreeMap<String, WrongCount>;
+
+struct FaultRow {
+    job: JobKey,
+    since: DatedEntry,
+    until: Option<Index>,
+    groups: BTreeMap<Arc<str>, NamedCounts>,
+    causes: Vec<FaultCause>,
+    leader_change: Option<DatedEntry>,
+}
+
+/// The stored faults of each job, in order.
+pub(super) struct FaultRows(BTreeMap<JobKey, Vec<FaultRow>>);
+
+/// The end of an audit that stops before the ledger does.
+pub(super) struct EarlyEnd {
+    pub index: Index,
+    /// The guilty entries that made a count wrong only after this end, as a purge does when the job comes back.
+    pub dormant_causes: BTreeSet<Index>,
+}
+
+impl FaultRows {
+    pub fn read(conn: &Connection) -> Sqlite<Self> {
+        let sql = "SELECT *, json_object('index', idx, 'term', term, 'entry', coalesce(entry, ''), 'time', time,
+                                         'time_from', time_from) AS since
+                     FROM fault ORDER BY idx, id";
+        let mut by_job = BTreeMap::<_, Vec<_>>::new();
+        for row in conn.rows(sql, [], fault_in)? {
+            by_job.entry(row.job.clone()).or_default().push(row);
+        }
+        Ok(FaultRows(by_job))
+    }
+
+    /// Adds what is stored about a fault that was joined from its findings.
+    pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>) {
+        let start = fault.since.at.index;
+        let rows = self.0.get(&fault.key()).map_or(&[][..], Vec::as_slice);
+        let Some(row) = rows.iter().rfind(|row| row.since.at.index <= start) else { return };
+        if row.until.is_some_and(|until| until < start) {
+            return;
+        }
+        // The row has its time only in milliseconds, so the entry's own time is better.
+        if row.since.at.index < start || fault.since.time.is_none() {
+            fault.since = row.since.clone();
+        }
+        if row.since.at.index < start || fault.leader_change.as_ref().is_some_and(|change| change.time.is_none()) {
+            fault.leader_change.clone_from(&row.leader_change);
+        }
+        let found = std::mem::take(&mut fault.causes);
+        fault.causes.extend(row.causes.iter().filter_map(|cause| cause_until(cause, end)));
+        for cause in found {
+            fault.add_cause(cause);
+        }
+        // A row of schema 4 has no counts.
+        let has_last_counts = end.is_none() || !fault.wrong_now;
+        if has_last_counts && row.until == fault.until.as_ref().map(|until| until.index()) && !row.groups.is_empty() {
+            fault.groups = row.groups.iter().map(|(group, counts)| (group.clone(), known_counters(counts))).collect();
+        }
+    }
+}
+
+fn fault_in(row: &Row<'_>) -> Sqlite<FaultRow> {
+    Ok(FaultRow {
+        job: JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("job")?.as_str()?),
+        since: json_in(row, "since")?,
+        until: row.get::<_, Option<i64>>("until_idx")?.map(index),
+        groups: json_in(row, "groups")?,
+        causes: json_in(row, "causes")?,
+        leader_change: json_in(row, "leader_change")?,
+    })
+}
+
+/// Returns `None` if the cause had not struck by the end of the audit.
+fn cause_until(cause: &FaultCause, end: Option<&EarlyEnd>) -> Option<FaultCause> {
+    let mut cause = cause.clone();
+    if let Some(end) = end {
+        cause.entries.retain(|entry| *entry <= end.index && !end.dormant_causes.contains(entry));
+        cause.times = cause.entries.len();
+    }
+    (cause.times > 0).then_some(cause)
+}
+
+fn known_counters(counts: &NamedCounts) -> BTreeMap<&'static str, WrongCount> {
+    counts.iter().filter_map(|(name, count)| Some((counter_named(name)?, *count))).collect()
+}
