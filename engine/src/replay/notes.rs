@@ -30,6 +30,12 @@ pub trait Notes {
         self.add(Level::Warning, text.into());
     }
 
+    /// False if a short note should replace one that lists versions and entries.
+    #[doc(hidden)]
+    fn wants_details(&self) -> bool {
+        true
+    }
+
     /// Adds a note that is needless if the answer itself says that other versions would give another one.
     #[doc(hidden)]
     fn note_on_version(&mut self, text: String) {
@@ -51,6 +57,10 @@ impl Notes for () {
 impl<N: Notes> Notes for &mut N {
     fn add(&mut self, level: Level, text: String) {
         (**self).add(level, text);
+    }
+
+    fn wants_details(&self) -> bool {
+        (**self).wants_details()
     }
 
     fn note_on_version(&mut self, text: String) {

@@ -366,7 +366,8 @@ impl Chosen {
         if self.stretches.len() > 1 {
             notes.note(format!("the servers changed their version: Nomad {}", self.versions()));
         }
-        for (stretch, doubt) in self.doubts() {
+        let doubts = if notes.wants_details() { self.doubts() } else { Vec::from_iter(self.brief_doubt()) };
+        for (stretch, doubt) in doubts {
             if stretch.differs_only_in_job_status() {
                 notes.note_on_job_status(doubt);
             } else if self.stretches.len() == 1 {
@@ -375,6 +376,16 @@ impl Chosen {
                 notes.note(doubt);
             }
         }
+    }
+
+    /// Sums up all doubts in one short line, and returns it with the stretch whose doubt matters most.
+    fn brief_doubt(&self) -> Option<(&VersionStretch, String)> {
+        let (stretch, _) = self.doubts().into_iter().min_by_key(|(stretch, _)| stretch.differs_only_in_job_status())?;
+        let line = match self.stretches.as_slice() {
+            [only] => format!("replaying as Nomad {}; other versions that fit may differ (see -v)", only.version),
+            _ => "other versions that fit the log may give another answer (see -v)".to_owned(),
+        };
+        Some((stretch, line))
     }
 
     /// Returns each stretch in which other fitting versions would answer differently, with a sentence that says so.

@@ -267,6 +267,10 @@ impl Notes for &Reporter {
         self.say(level, &text);
     }
 
+    fn wants_details(&self) -> bool {
+        self.verbose
+    }
+
     fn note_on_version(&mut self, text: String) {
         if !self.states_version || self.verbose {
             self.say(Level::Note, &text);

@@ -43,7 +43,9 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
     let hey = fixture("horizontal_hey");
     assert_eq!(run_to(1, &["audit", &hey]).stderr, "", "the last line of an audit has the version");
     for command in ["timeline", "state"] {
-        let told = run_to(0, &[command, &hey]).stderr;
+        let brief = run_to(0, &[command, &hey]).stderr;
+        assert!(brief.starts_with("note: replaying as Nomad 1.0.5; other versions that fit may differ (see -v)\n"));
+        let told = run_to(0, &[command, "-v", &hey]).stderr;
         let note = "replaying as Nomad 1.0.5 (1.0.0 to 1.0.5 fit); 1.0.0 to 1.0.3 would count differently at entry 15";
         assert!(told.contains(note), "{told}");
         for case in ["oracles/healthy", "oracles/compacted_mismatch", "oracles/compacted_old_rules"] {
@@ -57,7 +59,7 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
 #[test]
 fn a_version_that_differs_only_in_a_status_is_mentioned_where_the_status_is_shown() {
     let log = fixture("reports/group-down/raft.tar.xz");
-    let has_note = |args: &[&str]| run(&[args, &[&log]].concat()).stderr.contains("would give a job another status");
+    let has_note = |args: &[&str]| run(&[args, &[&log]].concat()).stderr.contains("replaying as");
     assert!(has_note(&["state"]) && has_note(&["timeline"]) && has_note(&["doctor", "--verbose"]));
     for args in [&["doctor"][..], &["history"], &["spec", "shop"], &["report", "--format=markdown"]] {
         assert!(!run(&[args, &[&log]].concat()).stderr.contains("replaying as"), "{args:?}");

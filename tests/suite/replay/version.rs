@@ -178,7 +178,7 @@ fn a_later_evaluation_or_plan_proves_that_a_scaling_was_applied() {
 #[test]
 fn a_disagreement_on_a_refusal_is_mentioned_if_the_answer_includes_it() {
     let log = fixture("replay/versions/1.5.6/raft.tar.xz");
-    let notes = run_to(0, &["timeline", &log]).stderr;
+    let notes = run_to(0, &["timeline", "-v", &log]).stderr;
     assert!(notes.contains("1.5.6 (1.5.0 to 1.5.17 fit); 1.5.13 to 1.5.17 would refuse entry 44"), "{notes}");
     assert!(!run_to(0, &["timeline", "--until", "20", &log]).stderr.contains("replaying as"));
 }
