@@ -26,7 +26,7 @@ pub mod text;
 
 pub use crate::moved::render::*;
 pub use json::{JsonWriter, document};
-use table::Heading;
+use table::{Clip, Heading};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
@@ -66,11 +66,12 @@ pub struct Field<R: ?Sized> {
     /// In the row's JSON object, and in CSV; empty if CSV leaves the field out.
     key: &'static str,
     cell: Option<fn(&R) -> Cell>,
+    clip: Option<Clip>,
 }
 
 impl<R: ?Sized> Field<R> {
     pub const fn text(text: &'static str, key: &'static str) -> Self {
-        Field { heading: Heading { text, is_number: false, is_spare: false }, key, cell: None }
+        Field { heading: Heading { text, is_number: false, is_spare: false }, key, cell: None, clip: None }
     }
 
     /// Right-aligned in the table.
@@ -94,6 +95,13 @@ impl<R: ?Sized> Field<R> {
     /// Left out on a terminal that is too narrow for all columns.
     pub const fn spare(mut self) -> Self {
         self.heading.is_spare = true;
+        self
+    }
+
+    /// Lets [`RowWriter::on_one_line`] shorten the cells of this field.
+    #[doc(hidden)]
+    pub const fn clipped(mut self, clip: Clip) -> Self {
+        self.clip = Some(clip);
         self
     }
 }
@@ -176,6 +184,16 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
             _ => Target::Json(json::JsonRows::new(style, out)),
         };
         RowWriter { fields, target, json: Vec::new() }
+    }
+
+    /// Keeps each row of a table on one line of `width` columns, if it can. The width is `None` for a pipe.
+    #[doc(hidden)]
+    pub fn on_one_line(mut self, width: Option<usize>) -> Self {
+        if let Target::Table(table) = &mut self.target {
+            let shown = self.fields.iter().filter(|field| !field.heading.text.is_empty());
+            table.keep_on_one_line(width, shown.map(|field| field.clip));
+        }
+        self
     }
 
     pub fn write_all<'r>(mut self, rows: impl IntoIterator<Item = &'r R>) -> Result<(), Error>

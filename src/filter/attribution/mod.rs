@@ -12,6 +12,7 @@
 //! incomplete.
 
 mod owners;
+pub mod roster;
 mod survey;
 
 use std::borrow::Cow;

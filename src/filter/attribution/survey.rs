@@ -14,7 +14,7 @@ use crate::replay::Replay;
 use crate::replay::rules::Chosen;
 use crate::types::{Index, JobKey};
 
-const JOB_REGISTER: EntryType = EntryType::Command(4);
+pub(super) const JOB_REGISTER: EntryType = EntryType::Command(4);
 const PLAN: EntryType = EntryType::Command(13);
 
 #[derive(Default)]

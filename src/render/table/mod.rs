@@ -1,8 +1,8 @@
 //! Implements `--format table`.
 //!
 //! `Table` buffers the first rows to measure the columns, and then chooses a layout. On a terminal, `terminal.rs` fits
-//! the table to the available width. For a pipe or a file, `piped.rs` writes one line for each row and shortens
-//! nothing.
+//! the table to the available width by wrapping its cells, and `one_line.rs` by shortening them. For a pipe or a file,
+//! `piped.rs` writes one line for each row and shortens nothing.
 
 use std::borrow::Cow;
 use std::io::Write;
@@ -14,9 +14,13 @@ use super::{Cell, Style, Tone, io};
 use crate::error::Error;
 use crate::words::times::TimeStyle;
 
+mod one_line;
 mod piped;
 mod terminal;
 
+#[doc(hidden)]
+pub use one_line::Clip;
+use one_line::OneLineLayout;
 use terminal::TerminalLayout;
 
 /// Between two columns.
@@ -36,6 +40,7 @@ pub struct Heading {
 /// A heading, and the widths that the cells below it need.
 struct Column {
     heading: Heading,
+    clip: Option<Clip>,
     widest_cell: usize,
     /// The width of the column in a pipe.
     widest_aligned_cell: usize,
@@ -45,7 +50,7 @@ struct Column {
 impl Column {
     fn new(heading: Heading) -> Self {
         let width = heading.text.width();
-        Column { heading, widest_cell: width, widest_aligned_cell: width, widest_word: width }
+        Column { heading, clip: None, widest_cell: width, widest_aligned_cell: width, widest_word: width }
     }
 
     /// True if the cell reports an error in a column that a narrow terminal would leave out.
@@ -69,12 +74,16 @@ impl Column {
 #[derive(PartialEq, Eq)]
 enum TableLayout {
     Piped,
+    OneLine(OneLineLayout),
     Terminal(TerminalLayout),
 }
 
 pub struct Table<'w> {
     out: Box<dyn Write + 'w>,
     style: &'w Style,
+    /// The width of the terminal, or `None` for a pipe.
+    width: Option<usize>,
+    prefers_one_line: bool,
     columns: Vec<Column>,
     held: Vec<Vec<Cell>>,
     /// `None` while rows are held back.
@@ -86,7 +95,24 @@ pub struct Table<'w> {
 impl<'w> Table<'w> {
     pub fn new(style: &'w Style, headings: Vec<Heading>, out: Box<dyn Write + 'w>) -> Self {
         let columns = headings.into_iter().map(Column::new).collect();
-        Table { out, style, columns, held: Vec::new(), layout: None, day: None }
+        Table {
+            out,
+            style,
+            width: style.width,
+            prefers_one_line: false,
+            columns,
+            held: Vec::new(),
+            layout: None,
+            day: None,
+        }
+    }
+
+    pub(super) fn keep_on_one_line(&mut self, width: Option<usize>, clips: impl Iterator<Item = Option<Clip>>) {
+        self.width = width;
+        self.prefers_one_line = true;
+        for (column, clip) in self.columns.iter_mut().zip(clips) {
+            column.clip = clip;
+        }
     }
 
     pub fn row(&mut self, mut cells: Vec<Cell>) -> Result<(), Error> {
@@ -94,19 +120,24 @@ impl<'w> Table<'w> {
             if let Cow::Owned(escaped) = visible(&cell.text) {
                 cell.text = escaped;
             }
-            if self.style.width.is_some() {
+            if self.width.is_some() {
                 cell.text = match cell.time {
                     Some(time) => TimeStyle::Clock.of(time),
                     None => brief(&cell.text),
                 };
             }
         }
+        if self.prefers_one_line && self.columns.iter().zip(&cells).any(|(column, cell)| column.could_hide_error(cell))
+        {
+            // The whole text of an error matters more than the height of a row.
+            self.prefers_one_line = false;
+        }
         if self.layout.is_none() {
             self.columns.iter_mut().zip(&cells).for_each(|(column, cell)| column.measure(cell));
             self.held.push(cells);
             return if self.held.len() > HELD_BACK { self.release() } else { Ok(()) };
         }
-        if self.style.width.is_some() {
+        if self.width.is_some() {
             self.make_room(&cells)?;
         }
         self.write_row(&cells)
@@ -131,10 +162,12 @@ impl<'w> Table<'w> {
     }
 
     /// Changes the layout for a late row that has an error, or a longer number. A wrapped number would read as two.
+    /// A row that stays on one line needs room for any longer cell.
     fn make_room(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let mut grew = false;
         for (column, cell) in self.columns.iter_mut().zip(cells) {
-            if column.could_hide_error(cell) || (column.heading.is_number && cell.text.width() > column.widest_cell) {
+            let must_fit = column.heading.is_number || self.prefers_one_line;
+            if column.could_hide_error(cell) || (must_fit && cell.text.width() > column.widest_cell) {
                 column.measure(cell);
                 grew = true;
             }
@@ -142,12 +175,19 @@ impl<'w> Table<'w> {
         if grew { self.lay_out() } else { Ok(()) }
     }
 
+    fn best_layout(&self) -> TableLayout {
+        let Some(width) = self.width else { return TableLayout::Piped };
+        if self.prefers_one_line
+            && let Some(layout) = OneLineLayout::new(&self.columns, width)
+        {
+            return TableLayout::OneLine(layout);
+        }
+        TableLayout::Terminal(TerminalLayout::new(&self.columns, width))
+    }
+
     /// Chooses the layout, and writes the heading if the layout is new.
     fn lay_out(&mut self) -> Result<(), Error> {
-        let layout = Some(match self.style.width {
-            Some(width) => TableLayout::Terminal(TerminalLayout::new(&self.columns, width)),
-            None => TableLayout::Piped,
-        });
+        let layout = Some(self.best_layout());
         if layout == self.layout {
             return Ok(());
         }
@@ -158,16 +198,24 @@ impl<'w> Table<'w> {
     }
 
     fn write_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
-        let Some(TableLayout::Terminal(layout)) = &self.layout else {
-            return io(piped::write_row(&mut self.out, &self.columns, cells, self.style.color));
-        };
+        if self.width.is_some() {
+            self.write_new_day(cells)?;
+        }
+        io(match &self.layout {
+            Some(TableLayout::Terminal(layout)) => layout.write_row(&mut self.out, cells, self.style.color),
+            Some(TableLayout::OneLine(layout)) => layout.write_row(&mut self.out, cells, self.style.color),
+            Some(TableLayout::Piped) | None => piped::write_row(&mut self.out, &self.columns, cells, self.style.color),
+        })
+    }
+
+    fn write_new_day(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let day = cells.iter().find_map(|cell| cell.time);
         let day = day.map(|time| format!("{} {}", TimeStyle::Date.of(time), TimeStyle::Zone.of(time)));
         if let Some(day) = day.filter(|day| self.day.as_ref() != Some(day)) {
             io(writeln!(self.out, "{}", painted(&day, Tone::Dim, self.style.color)))?;
             self.day = Some(day);
         }
-        io(layout.write_row(&mut self.out, cells, self.style.color))
+        Ok(())
     }
 }
 

@@ -286,11 +286,16 @@ fn each_error_keeps_its_headline_on_a_small_screen() {
 
 #[test]
 #[ignore = "needs script from util-linux"]
-fn logs_keep_the_term_the_index_and_the_status_at_80_columns() {
+fn logs_keep_the_term_the_index_the_status_and_the_counts_at_80_columns() {
     let text = plain(&shown(80, 24, &[], &["logs", "--filter", "parent=horizontal_hey", &fixture("horizontal_hey")]));
     let row = text.lines().find(|line| line.contains(" 1609 ")).unwrap();
-    let cells: Vec<&str> = row.split_whitespace().skip(1).take(5).collect();
-    assert_eq!(cells, ["3", "1609", "JobRegister", "horizontal_hey/", "\"running\""]);
+    let cells: Vec<&str> = row.split_whitespace().collect();
+    assert_eq!(cells[..3], ["3", "1609", "JobRegister"]);
+    assert!(cells[3].ends_with("-1610940918"), "{row}");
+    assert_eq!(cells[4..], ["\"running\"", "1", "-1", "12", "✗"]);
+    let table = Vec::from_iter(text.lines().filter(|line| !line.starts_with("note: ")));
+    assert_eq!(table.len(), 2 + 146, "the heading, the day, and one line for each entry");
+    assert!(table.iter().all(|line| line.width() <= 80 && !line.contains("horizontal_hey")), "{text}");
 }
 
 #[test]

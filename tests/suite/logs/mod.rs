@@ -2,4 +2,5 @@
 
 mod bodies;
 mod command;
+mod counts;
 mod job_filters;

@@ -10,7 +10,7 @@ use raftscope::render::Format;
 use raftscope::types::Index;
 
 use super::replayed::Listing;
-use super::{LogsCommand, Pass, row};
+use super::{LogsCommand, Pass, columns};
 use crate::cli::commands::follow::{self, Following};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -25,7 +25,7 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
     let mut following =
         command.replay_flags().follow(path, FollowPlan { whole_log: command.needs_replay(), ..plan }, reporter)?;
     let reporter = &reporter.immediate();
-    let mut pass = Pass::new(&command, Index(0), command.output.rows(row::FIELDS), reporter);
+    let mut pass = Pass::new(&command, Index(0), command.output.rows(columns::ENTRIES), reporter);
     if command.needs_replay() {
         follow_replay(&mut following, &mut pass)?;
     } else {
@@ -67,6 +67,9 @@ fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), E
             StartCause::Reinterpreted => {}
         }
         pass.last = replay.last();
+        if let Some(counts) = &mut pass.counts {
+            counts.forget_from(next);
+        }
         let mut listing = Listing::new(pass, &replay, next.max(since))?;
         while following.advance(&mut replay, &mut [&mut listing])? {
             listing.finish(&replay, replay.range.1)?;
@@ -92,6 +95,6 @@ fn flush(pass: &mut Pass<'_>) -> Result<(), Error> {
     if pass.printed > 0 {
         pass.out.finish()?;
     }
-    pass.unattributed.report(pass.reporter);
+    pass.report();
     Ok(())
 }

@@ -1,25 +1,29 @@
 //! The `logs` command prints the decoded entries of the log.
 //!
-//! This file selects the entries, and `row.rs` turns each one into a row. `replayed.rs` lists entries along a replay,
-//! which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
+//! This file selects the entries, `row.rs` turns each one into a row, and `columns.rs` shows it. `replayed.rs` lists
+//! entries along a replay, which `--resolve` and filters by job need, and `counts.rs` follows the counts of parents in
+//! that replay. `follow.rs` and `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
 
 use clap::Args;
 use raftscope::error::Error;
 use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
+use raftscope::filter::attribution::roster::{JobRoster, can_select_parents, selects_parent};
 use raftscope::filter::attribution::{AttributedEntry, Attribution};
 use raftscope::filter::{Facts, carried};
 use raftscope::render::{Format, RowWriter};
-use raftscope::replay::Replayed;
 use raftscope::replay::rules::RulesName;
+use raftscope::replay::{Replay, Replayed};
 use raftscope::types::Index;
 
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::output::exit::Exit;
-use crate::cli::output::terminal::Reporter;
+use crate::cli::output::terminal::{self, Reporter};
 
+mod columns;
+mod counts;
 mod follow;
 mod replayed;
 mod row;
@@ -34,6 +38,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::format::Output;
+use counts::ParentCounts;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;
@@ -42,18 +47,25 @@ const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `sh
                         directory or a copy of its log; \
                         it defaults to the current directory";
 
+const STATUS_NOTE: &str = "the filter on status matches only the status that an entry carries for a job, and not a \
+                           change such as running → dead; `raftscope timeline` filters by the status after each entry";
+
 /// Print the decoded entries of the log.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope logs [OPTIONS] [JOB] [PATH]",
     mut_arg("operands", |operands| operands.help(OPERANDS)),
     before_help = "Examples:
+  # List the entries of web's children, with the counts of web after each.
+  raftscope logs --filter parent=web server/raft
   # List the registrations of the job web and its children.
   raftscope logs --filter type=JobRegister web server/raft
   # Print five minutes of entries with their bodies.
   raftscope logs --since 14:05 --until 14:10 --format ndjson server/raft
   # Print the ID of each job that was registered.
-  raftscope logs --filter type=JobRegister --jq '.[].Body.Job.ID' server/raft"
+  raftscope logs --filter type=JobRegister --jq '.[].Body.Job.ID' server/raft",
+    after_help = "With `--filter parent=JOB`, or with a JOB that has children, the table shows the parent's counts after \
+each entry that changes them. ✗ marks the first negative count."
 )]
 pub struct LogsCommand {
     #[command(flatten)]
@@ -92,15 +104,18 @@ impl LogsCommand {
         let flags = ReplayFlags { committed_only: false, ..self.replay_flags() };
         let request = SourceRequest::new(line, &flags, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
-        self.look_up_job(&source, reporter)?;
+        if self.follow || self.salvage {
+            self.look_up_job(&source, reporter)?;
+        }
         if self.follow {
             return follow::print(self, source.path(), reporter);
         }
         if self.salvage {
             return salvage::print(&self, &source, reporter);
         }
-        let mut out = self.output.rows(row::FIELDS);
-        let evidence = self.open(&source, reporter)?;
+        let mut out = self.output.rows(columns::ENTRIES);
+        let mut listed = ListedLog::new(&self, self.open(&source, reporter)?, reporter)?;
+        let evidence = listed.evidence.clone();
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
             evidence::check_empty(log, &evidence.window.path)?;
@@ -113,15 +128,16 @@ impl LogsCommand {
         let missing = self.selection.range.until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
         let (from, to) = self.selection.filter.index_bounds(from, to);
         let mut pass = Pass::new(&self, last, out, reporter);
-        let mut listed = ListedLog::new(&self, evidence, reporter)?;
         listed.list(&mut pass, from, to)?;
-        pass.look_behind(&*listed.evidence.log, to)?;
+        pass.look_behind(log, to)?;
         if let Some(gap) = missing.filter(|_| !pass.is_done()) {
             pass.damage(&gap);
         }
         pass.end()
     }
 
+    /// Looks up JOB in a replay of its own. `--follow` opens the log later, and `--salvage` must also find a job that
+    /// only carved entries name.
     fn look_up_job(&self, source: &Source, reporter: &Reporter) -> Result<(), Error> {
         if self.selection.name.is_none() {
             return Ok(());
@@ -152,7 +168,6 @@ impl LogsCommand {
             backups: self.backups.clone(),
             rules: self.rules.clone(),
             committed_only: self.committed_only,
-
             ..ReplayFlags::default()
         }
     }
@@ -181,6 +196,10 @@ struct Pass<'p> {
     decoder: RowDecoder,
     out: RowWriter<'p, LogRow>,
     printed: usize,
+    first_printed: Option<Index>,
+    /// This is `None` unless the table shows the counts of parents.
+    counts: Option<ParentCounts<'p>>,
+    terminal_width: Option<usize>,
     /// Entries that were left out but might have matched, had they been readable to the end.
     unsure: Vec<Index>,
     /// `None` if the jobs that an entry names are enough.
@@ -194,6 +213,9 @@ struct Pass<'p> {
 impl<'p> Pass<'p> {
     fn new(command: &'p LogsCommand, last: Index, out: RowWriter<'p, LogRow>, reporter: &'p Reporter) -> Self {
         command.output.suggest_json(reporter);
+        if command.selection.filter.needs_status() {
+            reporter.note(STATUS_NOTE);
+        }
         let decoder = RowDecoder::new(command.output.redactor(), command.output.style.format == Format::Table);
         Pass {
             command,
@@ -202,12 +224,42 @@ impl<'p> Pass<'p> {
             decoder,
             out,
             printed: 0,
+            first_printed: None,
+            counts: None,
+            terminal_width: terminal::width(),
             unsure: Vec::new(),
             attribution: None,
             unattributed: Unattributed::default(),
             damaged: false,
             has_enterprise: false,
             failed: None,
+        }
+    }
+
+    /// Gives the table columns of counts if the filter selects parents. The replay must be at its base.
+    fn add_count_columns(&mut self, replay: &Replay) -> Result<(), Error> {
+        let filter = &self.command.selection.filter;
+        // Carved entries have no counts, and their origin needs the room.
+        if self.command.output.style.format != Format::Table || self.command.salvage || !can_select_parents(filter) {
+            return Ok(());
+        }
+        let mut parents = JobRoster::of(replay)?.parents;
+        parents.retain(|parent| selects_parent(filter, parent));
+        let (fields, only_parent) = match parents.len() {
+            0 => return Ok(()),
+            1 => (columns::ONE_PARENT, parents.pop_first()),
+            _ => (columns::SEVERAL_PARENTS, None),
+        };
+        self.out = self.command.output.rows(fields).on_one_line(self.terminal_width);
+        self.counts = Some(ParentCounts::new(filter, only_parent));
+        Ok(())
+    }
+
+    /// Prints the notes about the entries that were listed since the last call.
+    fn report(&mut self) {
+        self.unattributed.report(self.reporter);
+        if let Some(counts) = &mut self.counts {
+            counts.report(self.reporter);
         }
     }
 
@@ -254,13 +306,19 @@ impl<'p> Pass<'p> {
                 return;
             }
         }
-        let row = self.decoder.row(record, types, facts, replayed, salvaged);
+        let counts = self.counts.as_ref().zip(facts.as_mut()).map(|(counts, facts)| counts.for_row(&mut facts.jobs));
+        let mut row = self.decoder.row(record, types, facts, replayed, salvaged);
+        row.counts = counts.unwrap_or_default();
+        if self.terminal_width.is_some() {
+            row.omit_parent();
+        }
         self.damaged |= row.error.is_some();
         if row.is_enterprise && !std::mem::replace(&mut self.has_enterprise, true) {
             self.reporter
                 .note(format!("entry {} is from Nomad Enterprise, whose types have only numbers", record.index));
         }
         self.printed += 1;
+        self.first_printed.get_or_insert(record.index);
         self.failed = self.out.row(&row).err();
     }
 
@@ -271,6 +329,9 @@ impl<'p> Pass<'p> {
             Some(attribution) => attribution.attribute(record, replayed),
             None => AttributedEntry::of_carried(record),
         };
+        if filter.needs_sender() {
+            facts.sender = filter.sender_of_entry(record);
+        }
         let is_match = filter.matches(&facts, self.last);
         if error.is_some() && !is_match {
             self.unsure.push(record.index);
@@ -286,6 +347,9 @@ impl<'p> Pass<'p> {
         }
         // The table labels an entry with its first job.
         if let Some(entry) = replayed {
+            if self.counts.is_some() {
+                status::lead_with_counted(&mut facts.jobs, entry);
+            }
             status::lead_with_subtracted(&mut facts.jobs, entry);
         }
         facts.jobs.sort_by_key(|job| !filter.asks_for(job));
@@ -308,11 +372,11 @@ impl<'p> Pass<'p> {
 
     /// Writes what is due, warns of what was left out, and decides the exit code.
     fn end(mut self) -> Result<Exit, Error> {
-        if let Some(error) = self.failed {
+        if let Some(error) = self.failed.take() {
             return Err(error);
         }
         self.out.finish()?;
-        self.unattributed.report(self.reporter);
+        self.report();
         if let Some(first) = self.unsure.first() {
             self.reporter.warn(format!(
                 "{} entries that cannot be decoded are left out, though they might match the filter: index {first}{}; \

@@ -6,9 +6,10 @@ use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::filter::attribution::Attribution;
 use raftscope::replay::range::Range;
-use raftscope::replay::{Purpose, Replay, ReplaySource, Replayed, Subscriber};
+use raftscope::replay::{Purpose, Rebased, Replay, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
 
+use super::counts::{self, RowFate};
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
@@ -20,8 +21,15 @@ pub(super) struct ListedLog {
 }
 
 impl ListedLog {
+    /// Also looks up JOB, unless that was done before.
     pub fn new(command: &LogsCommand, evidence: Evidence, reporter: &Reporter) -> Result<Self, Error> {
-        if !command.needs_replay() || evidence.log.bounds().is_none() {
+        let selection = &command.selection;
+        let has_entries = evidence.log.bounds().is_some();
+        // A backup has no entry to list, but it shows whether JOB is a typo.
+        let can_have_jobs = has_entries || !evidence.snapshots.is_empty();
+        let needs_lookup = selection.name.is_some() && selection.filter.subject().is_none() && can_have_jobs;
+        let needs_replay = needs_lookup || (command.needs_replay() && has_entries);
+        if !needs_replay {
             return Ok(ListedLog { evidence: Arc::new(evidence), replay: None });
         }
         let path = evidence.window.path.clone();
@@ -29,10 +37,13 @@ impl ListedLog {
             .replay_flags()
             .plan(&Selection::within(Range::default(), &command.selection.types), Purpose::History)?;
         let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
-        match source.replay_whole_log(&plan, &command.replay_reporter(reporter))? {
-            Some(replay) => Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay) }),
-            None => Err(Error::OutOfEvidence(format!("{path}: the log has no entry to replay"))),
+        let Some(mut replay) = source.replay_whole_log(&plan, &command.replay_reporter(reporter))? else {
+            return Err(Error::OutOfEvidence(format!("{path}: the log has no entry to replay")));
+        };
+        if needs_lookup {
+            selection.look_up_name(&mut replay)?;
         }
+        Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay) })
     }
 
     /// Prints the entries from `from` to `to`, also those that the replay cannot reach.
@@ -40,14 +51,23 @@ impl ListedLog {
         let Some(replay) = &mut self.replay else { return pass.scan(&self.evidence, from, to) };
         let reporter = pass.reporter;
         let base = replay.base.index();
-        let replay_reporter = pass.command.replay_reporter(reporter);
+        let is_replay_asked_for = pass.command.resolve;
         let mut listing = Listing::new(pass, replay, from)?;
+        let has_counts = listing.pass.counts.is_some();
         listing.catch_up(to.min(base))?;
         if listing.next <= to && !listing.is_done() {
             let mut progress = reporter.progress("replaying", base.next(), to);
             replay.run_to(to, &mut [&mut progress, &mut listing])?;
             drop(progress);
-            replay.warn_of_mismatches(&replay_reporter);
+            if has_counts && !is_replay_asked_for {
+                counts::note_version(replay, reporter);
+            }
+            if has_counts || is_replay_asked_for {
+                replay.warn_of_mismatches(reporter);
+            }
+        }
+        if has_counts {
+            counts::note_limits(replay, listing.pass.first_printed, reporter);
         }
         listing.finish(replay, to)
     }
@@ -77,6 +97,13 @@ impl<'l, 'p> Listing<'l, 'p> {
     /// The replay must be at its base.
     pub fn new(pass: &'l mut Pass<'p>, replay: &Replay, next: Index) -> Result<Self, Error> {
         pass.attribution = Some(Attribution::of_whole_log(replay)?);
+        // A followed log can start over, and its table keeps the columns that it began with.
+        if pass.counts.is_none() && pass.printed == 0 {
+            pass.add_count_columns(replay)?;
+        }
+        if let Some(counts) = &mut pass.counts {
+            counts.start(replay);
+        }
         Ok(Listing { pass, evidence: replay.evidence.clone(), next })
     }
 
@@ -109,9 +136,27 @@ impl Subscriber for Listing<'_, '_> {
         if let Some(attribution) = &mut self.pass.attribution {
             attribution.remember_deleted(&entry);
         }
+        if self.pass.is_done() {
+            return;
+        }
+        if let Some(counts) = &mut self.pass.counts {
+            counts.begin_entry(&entry);
+        }
+        let mut fate = RowFate::BeforeRange;
         if index == self.next {
+            let printed_before = self.pass.printed;
             self.pass.entry(entry.record, Some(&entry), None);
             self.next = index.next();
+            fate = if self.pass.printed > printed_before { RowFate::Printed } else { RowFate::Filtered };
+        }
+        if let Some(counts) = &mut self.pass.counts {
+            counts.end_entry(&entry, fate);
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        if let Some(counts) = &mut self.pass.counts {
+            counts.continue_from_snapshot(rebased.state, rebased.index);
         }
     }
 

@@ -1,71 +1,55 @@
 //! One entry as a row of `logs`.
 
 use jiff::Timestamp;
+use raftscope::audit::words::job_name;
 use raftscope::entry::json::{check_body, write_body};
 use raftscope::entry::json_text::Object;
-use raftscope::entry::message_type::{MessageTypes, short};
+use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::Redactor;
 use raftscope::evidence::salvage::{Carved, CarvedFrom};
 use raftscope::evidence::{Log, LogType, Record};
 use raftscope::filter::{Facts, JobFact, carried};
-use raftscope::questions::info::{is_enterprise_entry, type_label};
-use raftscope::render::{Cell, Field, JsonRow, Tone};
+use raftscope::questions::info::is_enterprise_entry;
+use raftscope::render::JsonRow;
 use raftscope::replay::Replayed;
 use raftscope::replay::clock::EntryTime;
 use raftscope::types::{Index, Term};
 use serde::Serialize;
 
-const ALL: &[Field<LogRow>] = &[
-    Field::text("Time", "").shown(|row| Cell::time(row.time)),
-    Field::hidden("LogType"),
-    Field::number("Term", "Term").shown(|row| row.term.into()),
-    Field::number("Index", "Index").shown(|row| row.index.into()),
-    Field::text("Command", "CommandType").shown(|row| match &row.command_type {
-        Some(name) => type_label(short(name), row.is_enterprise).into(),
-        None => row.log_type.name().into(),
-    }),
-    Field::hidden("IgnoreUnknownTypeFlag"),
-    Field::text("Job", "").shown(|row| (&row.job).into()),
-    Field::text("Status", "").shown(|row| (&row.status).into()),
-    Field::number("Bytes", "").spare().shown(|row| row.size.into()),
-    Field::hidden("AppendedAt"),
-    Field::hidden("Body"),
-    Field::hidden("Error"),
-    Field::text("Carries", "").spare().shown(|row| match &row.error {
-        Some(error) => Cell::toned(error, Tone::Bad),
-        None => Cell::toned(&row.carries, Tone::Dim),
-    }),
-    Field::text("Salvaged", "Salvaged").shown(|row| {
-        let origin = row.salvaged.as_ref().map(|mark| mark.words(row.term));
-        Cell::toned(origin.unwrap_or_default(), Tone::Doubtful)
-    }),
-];
-
-pub static FIELDS: &[Field<LogRow>] = ALL.split_at(13).0;
-
-/// With the origin of carved entries.
-pub static SALVAGE_FIELDS: &[Field<LogRow>] = ALL;
+use super::counts::RowCounts;
 
 #[derive(Debug)]
-pub struct LogRow {
-    log_type: LogType,
-    term: Term,
-    index: Index,
+pub(super) struct LogRow {
+    pub log_type: LogType,
+    pub term: Term,
+    pub index: Index,
     /// The name of the message type of a command.
-    command_type: Option<String>,
+    pub command_type: Option<String>,
     pub is_enterprise: bool,
     ignore_unknown_type: bool,
     appended_at: Option<Timestamp>,
     /// As JSON; empty for an entry without a body.
     body: Vec<u8>,
     pub error: Option<String>,
-    size: usize,
+    pub size: usize,
     /// Its time, the first job, its status and what else the entry names; only for tables.
-    time: Option<Timestamp>,
-    job: String,
-    status: String,
-    carries: String,
-    salvaged: Option<SalvageMark>,
+    pub time: Option<Timestamp>,
+    pub job: String,
+    pub status: String,
+    pub carries: String,
+    pub salvaged: Option<SalvageMark>,
+    pub counts: RowCounts,
+}
+
+impl LogRow {
+    /// Shortens the name of a child to the part that follows the name of the row's parent.
+    pub fn omit_parent(&mut self) {
+        if let Some(parent) = &self.counts.parent
+            && let Some(own) = self.job.strip_prefix(&format!("{}/", job_name(parent)))
+        {
+            self.job = own.to_owned();
+        }
+    }
 }
 
 /// Where a carved entry comes from, and what the log holds in its place.
@@ -85,7 +69,7 @@ impl SalvageMark {
         SalvageMark { origin: carved.origin.clone(), offset: carved.offset, live_term: carved.live_term }
     }
 
-    fn words(&self, term: Term) -> String {
+    pub fn words(&self, term: Term) -> String {
         let origin = match &self.origin {
             CarvedFrom::Page(page) => format!("page {page}"),
             CarvedFrom::Segment(path) => format!("segment {}", path.rsplit(['/', '\\']).next().unwrap_or(path)),
@@ -100,7 +84,7 @@ impl SalvageMark {
 
 /// Decodes entries, one after the other, with the same numbering of secrets.
 #[derive(Debug)]
-pub struct RowDecoder {
+pub(super) struct RowDecoder {
     redactor: Redactor,
     /// The rows go into a table.
     for_table: bool,
@@ -175,6 +159,7 @@ impl RowDecoder {
             status: status.unwrap_or_default(),
             carries: facts.as_ref().map(carried_ids).unwrap_or_default(),
             salvaged,
+            counts: RowCounts::default(),
         }
     }
 }

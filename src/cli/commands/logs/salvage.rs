@@ -8,8 +8,8 @@ use raftscope::evidence::{self, Evidence, Log};
 use raftscope::types::{Index, IndexSpan};
 
 use super::replayed::ListedLog;
-use super::row::{self, SalvageMark};
-use super::{LogsCommand, Pass};
+use super::row::SalvageMark;
+use super::{LogsCommand, Pass, columns};
 use crate::cli::args::source::Source;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -21,7 +21,7 @@ pub(super) fn print(command: &LogsCommand, source: &Source, reporter: &Reporter)
     let evidence = listed.evidence.clone();
     let log = &*evidence.log;
     let last = log.bounds().map_or(Index(u64::MAX), |(_, last)| last);
-    let mut pass = Pass::new(command, last, command.output.rows(row::SALVAGE_FIELDS), reporter);
+    let mut pass = Pass::new(command, last, command.output.rows(columns::WITH_CARVED), reporter);
     let filter = &command.selection.filter;
     if let Some((from, to)) = live {
         let (from, to) = filter.index_bounds(from, to);

@@ -19,6 +19,12 @@ pub(super) fn change(job: &JobFact<'_>, entry: &Replayed<'_>) -> Option<String> 
     (before != after).then(|| format!("{before} → {after}"))
 }
 
+/// Puts first the children that the entry moved from one count of their parent to another.
+pub(super) fn lead_with_counted(jobs: &mut [JobFact<'_>], entry: &Replayed<'_>) {
+    let counted = BTreeSet::from_iter(entry.step.moves.iter().map(|step| &*step.child.id));
+    jobs.sort_by_key(|job| !counted.contains(job.job.as_deref().unwrap_or_default()));
+}
+
 /// Puts first the children whose subtraction left a counter below zero, in order of their IDs.
 pub(super) fn lead_with_subtracted(jobs: &mut [JobFact<'_>], entry: &Replayed<'_>) {
     let subtracted = entry.step.moves.iter().filter(|step| step.is_below_zero());

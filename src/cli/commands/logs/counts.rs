@@ -1,0 +1,253 @@
+//! Follows the counts of the selected parents along a replay, for the table of `logs`.
+//!
+//! It sees every replayed entry, also those that the range or the filter leaves out. So the first negative count does
+//! not depend on which rows are printed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
+
+use raftscope::audit::words::job_name;
+use raftscope::filter::attribution::roster::{selected_parent, selects_parent};
+use raftscope::filter::{Filter, JobFact};
+use raftscope::fsm::row::Children;
+use raftscope::fsm::state::State;
+use raftscope::replay::base::Base;
+use raftscope::replay::{Replay, Replayed};
+use raftscope::types::{Index, JobKey};
+use raftscope::words::{counted, first_of};
+
+use crate::cli::output::terminal::Reporter;
+
+/// This sign marks the first negative count of a parent.
+pub(super) const MARK: &str = "✗";
+
+/// The notes name at most this many parents, and this many entries.
+const LISTED: usize = 5;
+
+/// The counts of one parent after an entry that changed them.
+#[derive(Clone, Debug)]
+pub(super) struct CountChange {
+    pub parent: JobKey,
+    /// This is `None` if the entry removed the counts, as a purge does.
+    pub children: Option<Children>,
+    pub is_first_negative: bool,
+}
+
+/// The part of a row that is about parents.
+#[derive(Debug, Default)]
+pub(super) struct RowCounts {
+    /// The parent that the columns of counts are about.
+    pub parent: Option<JobKey>,
+    pub own: Option<CountChange>,
+    /// One entry can change the counts of several parents.
+    pub others: Vec<CountChange>,
+}
+
+pub(super) struct ParentCounts<'f> {
+    filter: &'f Filter,
+    /// This is set if the table is about one parent, and so has no column that names it.
+    only_parent: Option<JobKey>,
+    /// The parents whose counts were known at some time.
+    seen: BTreeSet<JobKey>,
+    /// The index of the entry or the snapshot that first showed a negative count of each parent.
+    negative_since: BTreeMap<JobKey, Index>,
+    /// False while the replay has no real state to count from.
+    has_state: bool,
+    /// True if the replay has applied every entry since the first one.
+    is_whole: bool,
+    /// The changes of the entry that is being listed.
+    changes: Vec<CountChange>,
+    /// The unlisted entries that set counts without any change of a child, as a purge of the parent does.
+    unlisted_resets: Vec<Index>,
+    notes: Vec<String>,
+}
+
+fn is_negative(children: Option<Children>) -> bool {
+    children.is_some_and(|children| children.as_array().iter().any(|count| *count < 0))
+}
+
+impl<'f> ParentCounts<'f> {
+    pub fn new(filter: &'f Filter, only_parent: Option<JobKey>) -> Self {
+        ParentCounts {
+            filter,
+            only_parent,
+            seen: BTreeSet::new(),
+            negative_since: BTreeMap::new(),
+            has_state: false,
+            is_whole: false,
+            changes: Vec::new(),
+            unlisted_resets: Vec::new(),
+            notes: Vec::new(),
+        }
+    }
+
+    /// The replay must be at its base.
+    pub fn start(&mut self, replay: &Replay) {
+        self.has_state = !matches!(replay.base, Base::Nothing(_));
+        self.is_whole = replay.base.index() == Index(0);
+        self.read_state(replay.state(), replay.base.index());
+    }
+
+    /// Forgets the entries that a followed log is going to list again.
+    pub fn forget_from(&mut self, first: Index) {
+        self.negative_since.retain(|_, since| *since < first);
+    }
+
+    pub fn continue_from_snapshot(&mut self, state: &State, index: Index) {
+        self.has_state = true;
+        self.is_whole = false;
+        self.read_state(state, index);
+    }
+
+    fn read_state(&mut self, state: &State, index: Index) {
+        for (parent, summary) in state.summaries() {
+            if !selects_parent(self.filter, parent) {
+                continue;
+            }
+            if state.job(parent).is_some_and(|job| job.is_parent()) {
+                self.seen.insert(parent.clone());
+            }
+            if is_negative(summary.children) {
+                self.add_inherited_negative(parent, index);
+            }
+        }
+    }
+
+    /// Returns true if no negative count of this parent was known.
+    fn add_negative(&mut self, parent: &JobKey, index: Index) -> bool {
+        let is_first = !self.negative_since.contains_key(parent);
+        if is_first {
+            self.negative_since.insert(parent.clone(), index);
+        }
+        is_first
+    }
+
+    fn add_inherited_negative(&mut self, parent: &JobKey, index: Index) {
+        if self.add_negative(parent, index) {
+            let name = job_name(parent);
+            self.notes.push(format!("a count of {name} was already negative at index {index}, so no entry is marked"));
+        }
+    }
+
+    /// Finds the changes of a replayed entry, before its row is made.
+    pub fn begin_entry(&mut self, entry: &Replayed<'_>) {
+        if !self.has_state {
+            return;
+        }
+        for row in &entry.net.summaries {
+            let before = row.before.and_then(|summary| summary.children);
+            let children = row.after.and_then(|summary| summary.children);
+            if before == children || !selects_parent(self.filter, row.key) {
+                continue;
+            }
+            // Other jobs have counts too, which are all zero, and a wildcard selects those jobs as well.
+            let is_parent = self.seen.contains(row.key)
+                || entry.state.job(row.key).is_some_and(|job| job.is_parent())
+                || before.iter().chain(&children).any(|counts| counts.as_array() != [0; 3]);
+            if !is_parent {
+                continue;
+            }
+            // An upgrade can change the state between two entries.
+            if is_negative(before) {
+                self.add_inherited_negative(row.key, entry.record.index.prev());
+            }
+            let is_first_negative = is_negative(children) && self.add_negative(row.key, entry.record.index);
+            self.changes.push(CountChange { parent: row.key.clone(), children, is_first_negative });
+        }
+        self.changes.sort_by(|a, b| a.parent.cmp(&b.parent));
+    }
+
+    /// Chooses the parent for the row of the current entry, and puts the jobs of that parent first.
+    pub fn for_row(&self, jobs: &mut [JobFact<'_>]) -> RowCounts {
+        let of_first_job = jobs.first().and_then(|job| selected_parent(self.filter, job));
+        let leading = self
+            .changes
+            .iter()
+            .min_by_key(|change| (!change.is_first_negative, Some(&change.parent) != of_first_job.as_ref()));
+        let parent = match (&self.only_parent, leading) {
+            (Some(only), _) => Some(only.clone()),
+            (None, Some(change)) => Some(change.parent.clone()),
+            (None, None) => of_first_job,
+        };
+        jobs.sort_by_cached_key(|job| (!self.filter.asks_for(job), selected_parent(self.filter, job) != parent));
+        let (mut own, others): (Vec<_>, Vec<_>) =
+            self.changes.iter().cloned().partition(|change| Some(&change.parent) == parent.as_ref());
+        RowCounts { parent, own: own.pop(), others }
+    }
+
+    /// Prepares the notes about an entry, once it is known whether the table has its row.
+    pub fn end_entry(&mut self, entry: &Replayed<'_>, fate: RowFate) {
+        let (index, term) = (entry.record.index, entry.record.term);
+        let mut is_reset = false;
+        for change in take(&mut self.changes) {
+            if change.is_first_negative {
+                let name = job_name(&change.parent);
+                let first = if self.is_whole { "first" } else { "first known" };
+                self.notes.push(match fate {
+                    RowFate::Printed => format!("{MARK} marks the {first} negative count of {name}, at entry {index}"),
+                    RowFate::Filtered | RowFate::BeforeRange => {
+                        format!("a count of {name} went negative at entry {index} (term {term}), which is not listed")
+                    }
+                });
+            }
+            is_reset |= !self.seen.insert(change.parent) && entry.step.moves.is_empty();
+        }
+        if is_reset && fate == RowFate::Filtered {
+            self.unlisted_resets.push(index);
+        }
+    }
+
+    /// Prints the notes that were added since the last call.
+    pub fn report(&mut self, reporter: &Reporter) {
+        let resets = Vec::from_iter(take(&mut self.unlisted_resets).iter().map(Index::to_string));
+        if !resets.is_empty() {
+            reporter.note(format!(
+                "the counts were also reset at index {}, which the filter leaves out; `raftscope timeline` lists \
+                 every change",
+                first_of(&resets, LISTED)
+            ));
+        }
+        let notes = take(&mut self.notes);
+        notes.iter().take(LISTED).for_each(|note| reporter.note(note));
+        if notes.len() > LISTED {
+            let more = counted(notes.len() - LISTED, "more parent");
+            reporter.note(format!("{more} had a negative count; see `raftscope audit --all`"));
+        }
+    }
+}
+
+/// Says whether the table has a row for a replayed entry.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RowFate {
+    Printed,
+    Filtered,
+    BeforeRange,
+}
+
+/// Says so if the counts depend on a version that was only inferred.
+pub(super) fn note_version(replay: &Replay, reporter: &Reporter) {
+    let mut replayed = replay.chosen.stretches.iter().filter(|stretch| stretch.first_index <= replay.reached.index);
+    let Some(stretch) = replayed.find(|stretch| stretch.rivals_in_words().is_some()) else { return };
+    if reporter.is_verbose() {
+        reporter.note(format!("{}, which needs --resolve", replay.chosen));
+    } else {
+        reporter.note(format!("replaying as Nomad {}; other versions that fit may differ (see -v)", stretch.version));
+    }
+}
+
+/// Says which counts the replay could not know. The listing itself warns of missing entries.
+pub(super) fn note_limits(replay: &Replay, first_printed: Option<Index>, reporter: &Reporter) {
+    let base = replay.base.index();
+    if matches!(replay.base, Base::Nothing(_)) {
+        reporter.note("the counts are unknown, because there is no state to start from; give one with --backup FILE");
+    } else if first_printed.is_some_and(|first| first <= base) {
+        reporter.note(format!("the counts are unknown up to the snapshot at index {base}"));
+    }
+    let reached = &replay.reached;
+    if let Some(first) = reached.undecodable.iter().chain(&reached.unknown_type).min() {
+        reporter.note(format!("entry {first} cannot be replayed, so later counts may be wrong"));
+    }
+    if reached.stopped_by.is_some() {
+        reporter.note(format!("the counts are unknown after index {}, because entries are missing", reached.index));
+    }
+}

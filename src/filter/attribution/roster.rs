@@ -1,0 +1,95 @@
+//! Lists the jobs of a log without replaying it, and decides which parents a filter asks about.
+
+use std::collections::BTreeSet;
+
+use super::owners::key_in;
+use super::survey::JOB_REGISTER;
+use crate::acts::{Subject, decode};
+use crate::entry::message::Message;
+use crate::evidence::{EvidenceError, Record};
+use crate::filter::{Filter, JobFact, Key, carried, launcher};
+use crate::fsm::state::State;
+use crate::replay::Replay;
+use crate::types::{Index, JobKey};
+
+/// The jobs that exist at some time in a log.
+#[derive(Default)]
+pub struct JobRoster {
+    /// The jobs that have children, or can have them.
+    pub parents: BTreeSet<JobKey>,
+    /// The jobs that are not children.
+    pub submitted: BTreeSet<JobKey>,
+}
+
+impl JobRoster {
+    /// The replay must be at its base.
+    pub fn of(replay: &Replay) -> Result<Self, EvidenceError> {
+        let mut roster = JobRoster::default();
+        roster.add_state(replay.state());
+        if !replay.holdings.holes.is_empty() {
+            for snapshot in replay.holdings.snapshots.iter().filter(|snapshot| **snapshot > replay.base.index()) {
+                roster.add_state(replay.again(Some(*snapshot))?.0.state());
+            }
+        }
+        replay.evidence.log.entries(Index(1)..=replay.last(), &mut |record| roster.add_entry(&record))?;
+        Ok(roster)
+    }
+
+    fn add_state(&mut self, state: &State) {
+        for job in state.jobs() {
+            self.add(job.key.clone(), &job.parent_id, job.is_parent());
+        }
+    }
+
+    fn add_entry(&mut self, record: &Record<'_>) {
+        if carried::entry_type(record) == JOB_REGISTER
+            && let Some(Message::JobRegister(request)) = decode(record)
+            && let Some(job) = &request.job
+        {
+            let is_parent = job.periodic.is_some() || (job.parameterized.0.is_some() && !job.dispatched);
+            self.add(key_in(&job.namespace, &job.id), &job.parent_id, is_parent);
+        }
+    }
+
+    fn add(&mut self, job: JobKey, parent: &str, is_parent: bool) {
+        if is_parent {
+            self.parents.insert(job.clone());
+        }
+        if parent.is_empty() {
+            self.submitted.insert(job);
+        } else {
+            self.parents.insert(key_in(&job.namespace, parent));
+        }
+    }
+}
+
+/// True if the filter has a JOB or `parent=`.
+pub fn can_select_parents(filter: &Filter) -> bool {
+    matches!(filter.subject(), Some(Subject::Job(_))) || has_parent_key(filter)
+}
+
+fn has_parent_key(filter: &Filter) -> bool {
+    filter.conditions.iter().any(|condition| condition.key == Key::Parent && !condition.negated)
+}
+
+/// True if the filter asks for the children of this job, with JOB or with `parent=`.
+pub fn selects_parent(filter: &Filter, parent: &JobKey) -> bool {
+    let is_named = match filter.subject() {
+        Some(Subject::Job(job)) if job == parent => true,
+        Some(Subject::Job(job)) => {
+            has_parent_key(filter) && job.namespace == parent.namespace && launcher(&job.id) == Some(&parent.id)
+        }
+        _ => has_parent_key(filter),
+    };
+    let child = JobFact { job: None, parent: Some((*parent.id).into()), ..JobFact::of(parent) };
+    let mut deciding =
+        filter.conditions.iter().filter(|condition| matches!(condition.key, Key::Parent | Key::Namespace));
+    is_named && deciding.all(|condition| condition.holds_for(&child) != condition.negated)
+}
+
+/// Returns the selected parent that a job belongs to, or that it is.
+pub fn selected_parent(filter: &Filter, job: &JobFact<'_>) -> Option<JobKey> {
+    let namespace = job.namespace.as_deref().unwrap_or_default();
+    let ids = [Key::Parent.of_job(job), job.job.as_deref()].into_iter().flatten().filter(|id| !id.is_empty());
+    ids.map(|id| key_in(namespace, id)).find(|parent| selects_parent(filter, parent))
+}

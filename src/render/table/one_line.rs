@@ -1,0 +1,113 @@
+//! A table for a terminal in which each row takes one line, so that a reader can follow a number down its column.
+
+use std::io::{self, Write};
+
+use unicode_width::UnicodeWidthStr;
+
+use super::{Column, GAP, painted};
+use crate::render::Cell;
+
+/// A shortened cell keeps at least this width, which holds a short ID and the count after it.
+const NARROWEST: usize = 12;
+
+/// The part of a long cell that an ellipsis replaces.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Clip {
+    Start,
+    Middle,
+    End,
+}
+
+impl Clip {
+    fn apply(self, text: &str, width: usize) -> String {
+        if text.width() <= width {
+            return text.to_owned();
+        }
+        let room = width.saturating_sub(1);
+        let head_room = match self {
+            Clip::Start => 0,
+            Clip::Middle => room / 2,
+            Clip::End => room,
+        };
+        let cuts = text.char_indices().filter_map(|(at, _)| text.split_at_checked(at));
+        let head = cuts.clone().map(|(head, _)| head).take_while(|head| head.width() <= head_room).last();
+        let tail = cuts.rev().map(|(_, tail)| tail).take_while(|tail| tail.width() <= room - head_room).last();
+        format!("{}…{}", head.unwrap_or_default(), tail.unwrap_or_default())
+    }
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct FittedColumn {
+    position: usize,
+    width: usize,
+    is_number: bool,
+    is_spare: bool,
+    clip: Option<Clip>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct OneLineLayout {
+    columns: Vec<FittedColumn>,
+    gap: &'static str,
+}
+
+impl OneLineLayout {
+    /// Takes these steps until a row fits: it drops spare columns from the right, narrows the gaps, shortens cells, and
+    /// drops the first and then the last column that may be shortened. Returns `None` if that is not enough.
+    pub(super) fn new(columns: &[Column], terminal_width: usize) -> Option<Self> {
+        let columns = columns.iter().enumerate().map(|(position, column)| FittedColumn {
+            position,
+            width: column.widest_cell,
+            is_number: column.heading.is_number,
+            is_spare: column.heading.is_spare,
+            clip: column.clip,
+        });
+        let mut layout = OneLineLayout { columns: columns.collect(), gap: GAP };
+        while layout.width() > terminal_width
+            && let Some(spare) = layout.columns.iter().rposition(|column| column.is_spare)
+        {
+            layout.columns.remove(spare);
+        }
+        if layout.width() > terminal_width {
+            layout.gap = " ";
+        }
+        if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
+            return Some(clipped);
+        }
+        layout.columns.remove(layout.columns.iter().position(|column| column.clip.is_some())?);
+        if let Some(clipped) = layout.clone().clipped_to(terminal_width) {
+            return Some(clipped);
+        }
+        layout.columns.remove(layout.columns.iter().rposition(|column| column.clip.is_some())?);
+        layout.clipped_to(terminal_width)
+    }
+
+    fn width(&self) -> usize {
+        let with_gaps: usize = self.columns.iter().map(|column| column.width + self.gap.len()).sum();
+        with_gaps.saturating_sub(self.gap.len())
+    }
+
+    fn clipped_to(mut self, terminal_width: usize) -> Option<Self> {
+        while self.width() > terminal_width {
+            let wide = self.columns.iter_mut().filter(|column| column.clip.is_some() && column.width > NARROWEST);
+            wide.max_by_key(|column| column.width)?.width -= 1;
+        }
+        Some(self)
+    }
+
+    pub(super) fn write_row(&self, out: &mut dyn Write, cells: &[Cell], color: bool) -> io::Result<()> {
+        let mut parts = Vec::new();
+        for column in &self.columns {
+            let Some(cell) = cells.get(column.position) else { continue };
+            let text = match column.clip {
+                Some(clip) => clip.apply(&cell.text, column.width),
+                None => cell.text.clone(),
+            };
+            let padding = " ".repeat(column.width.saturating_sub(text.width()));
+            let text = painted(&text, cell.tone, color);
+            parts.push(if column.is_number { padding + &text } else { text + &padding });
+        }
+        writeln!(out, "{}", parts.join(self.gap).trim_end_matches(' '))
+    }
+}

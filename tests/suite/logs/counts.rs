@@ -1,0 +1,114 @@
+//! The table of a parent's entries shows its counts, and marks the first negative one.
+
+use std::collections::BTreeMap;
+
+use crate::follow::recordings::Playback;
+use crate::support::commands::{fixture, run_to};
+use crate::support::run::Output;
+use crate::support::synth::server::{Backend, StandInServer};
+
+/// The parents etl and tick are purged and registered again while their children run. Entry 48 takes a count of etl
+/// below zero, and entry 49 one of tick.
+const PURGED: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
+
+/// The parent mail exists in two namespaces, and the log has a reconcile.
+const NAMESAKES: &str = "reports/job-filters/whole.tar.xz";
+
+fn run(line: &str, path: &str) -> Output {
+    run_to(0, &Vec::from_iter(line.split(' ').chain([path])))
+}
+
+/// Returns the numbers that each row has from the heading `first` to the heading `last`.
+fn numbers(table: &str, first: &str, last: &str) -> Vec<Vec<i64>> {
+    let (start, end) = (table.find(first).unwrap(), table.find(last).unwrap() + last.len());
+    let cells = table.lines().skip(1).map(|row| String::from_iter(row.chars().take(end).skip(start)));
+    cells.map(|cells| cells.split_whitespace().map(|cell| cell.parse().unwrap()).collect()).collect()
+}
+
+fn indexes(table: &str) -> Vec<i64> {
+    numbers(table, "Index", "Index").concat()
+}
+
+fn counts(table: &str) -> BTreeMap<i64, Vec<i64>> {
+    indexes(table).into_iter().zip(numbers(table, "Pending", "Dead")).filter(|(_, counts)| !counts.is_empty()).collect()
+}
+
+fn marked(table: &str) -> Vec<i64> {
+    let rows = indexes(table).into_iter().zip(table.lines().skip(1));
+    rows.filter(|(_, row)| row.contains('✗')).map(|(index, _)| index).collect()
+}
+
+#[test]
+fn the_counts_are_those_of_the_timeline() {
+    for (job, name) in [("etl", PURGED), ("shop/mail", NAMESAKES), ("invoice_mailer", "oracles/healed_by_reconcile")] {
+        let log = fixture(name);
+        let mut changes = Vec::from_iter(counts(&run(&format!("timeline --filter job={job}"), &log).stdout));
+        changes.dedup_by(|later, earlier| later.1 == earlier.1);
+        assert!(changes.len() > 2, "{name}");
+        assert_eq!(Vec::from_iter(counts(&run(&format!("logs {job}"), &log).stdout)), changes, "{name}");
+    }
+}
+
+#[test]
+fn each_parent_has_one_mark() {
+    let log = fixture(PURGED);
+    assert_eq!(marked(&run("logs --filter parent=*", &log).stdout), [48, 49]);
+    let children = run("logs --filter parent=etl", &log);
+    assert_eq!(marked(&children.stdout), [48]);
+    assert!(children.stderr.contains("reset at index 42, 44"), "{}", children.stderr);
+}
+
+#[test]
+fn a_narrower_selection_does_not_move_the_mark() {
+    for options in ["--since 49", "--filter index!=48", "--since 50 --limit 1"] {
+        let listed = run(&format!("logs --filter parent=etl {options}"), &fixture(PURGED));
+        assert_eq!(counts(&listed.stdout)[&50], [0, -3, 3]);
+        assert!(marked(&listed.stdout).is_empty(), "{options}");
+        assert!(listed.stderr.contains("went negative at entry 48 (term 2)"), "{}", listed.stderr);
+    }
+}
+
+#[test]
+fn a_negative_snapshot_leaves_no_mark_and_no_earlier_counts() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+    Playback::of(&["oracles/compacted_mismatch"]).play(usize::MAX, &mut server, 30);
+    let listed = run("logs --filter parent=stock_sync", dir.path().to_str().unwrap());
+    assert!(listed.stderr.contains("already negative at index 90"), "{}", listed.stderr);
+    assert!(marked(&listed.stdout).is_empty());
+    assert!(indexes(&listed.stdout)[0] < 90 && *counts(&listed.stdout).keys().next().unwrap() > 90);
+}
+
+#[test]
+fn following_shows_the_same_table() {
+    let log = fixture("oracles/healed_by_reconcile");
+    let line = "logs --filter parent=invoice_mailer --since 19 --limit 3";
+    let followed = run(&format!("{line} --follow"), &log).stdout;
+    assert_eq!(marked(&followed), [19]);
+    assert_eq!(followed, run(line, &log).stdout);
+}
+
+#[test]
+fn other_formats_and_other_jobs_have_no_counts() {
+    let log = fixture(NAMESAKES);
+    let heading = |line: &str| run(line, &log).stdout.lines().next().unwrap().to_owned();
+    assert_eq!(heading("logs --format csv shop/mail"), heading("logs --format csv --limit 1"));
+    assert!(!heading("logs shop/web").contains("Pending"));
+}
+
+#[test]
+fn a_namespace_chooses_between_namesakes() {
+    let table = |line: &str| run(line, &fixture(NAMESAKES)).stdout;
+    assert_eq!(table("logs --namespace shop mail"), table("logs shop/mail"));
+    assert_eq!(table("logs --namespace shop --filter parent=mail"), table("logs --filter parent=shop/mail"));
+    assert_eq!(table("logs --namespace shop"), table("logs --filter namespace=shop"));
+    assert_eq!(table("logs --namespace *"), table("logs"));
+}
+
+#[test]
+fn filters_on_the_status_and_the_sender_do_not_miss_a_row_silently() {
+    let log = fixture(PURGED);
+    assert!(run("logs --filter status=dead", &log).stderr.contains("only the status that an entry carries"));
+    assert!(indexes(&run("logs --filter by=client", &log).stdout).contains(&48));
+    assert!(!indexes(&run("logs --filter by!=client", &log).stdout).contains(&48));
+}
