@@ -185,7 +185,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             let result = result.map_err(|error| guess::correct_name(error, &args, &command));
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
-                _ => guess::suggest_cluster(error, &args, &command),
+                _ => guess::suggest_cluster(guess::files::correct_operand(error, &args, &command), &args, &command),
             });
             if result.is_ok() && suggests_commands {
                 target.explain_suggestions(&reporter);

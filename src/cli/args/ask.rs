@@ -3,18 +3,25 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftscope::audit::words::job_name;
 use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::evidence;
 use raftscope::filter::Filter;
+use raftscope::filter::attribution::roster::JobRoster;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Replay};
+use raftscope::types::{JobKey, suggest};
+use raftscope::words::first_of;
 
 use super::operands::Operands;
 use crate::cli::args::paths::one_path;
+
+/// In an error, these words come before the one name that was probably meant.
+pub(super) const DID_YOU_MEAN: &str = "; did you mean ";
 
 #[derive(Args, Debug, Default)]
 pub struct NamespaceFlag {
@@ -68,19 +75,58 @@ impl AskedName {
     }
 
     pub(super) fn find_in_log(&self, namespace: Option<&str>, replay: &Replay) -> Result<Subject, Error> {
-        self.confirm(if self.is_job {
+        let found = self.confirm(if self.is_job {
             subject::find_job(&self.text, namespace, Haystack::Log(replay)).map(Subject::Job)
         } else {
             subject::find(&self.text, namespace, Haystack::Log(replay))
-        })
+        });
+        match found {
+            Err(Error::Usage(mistake)) if self.can_be_mistyped_job() => {
+                Err(Error::Usage(mistake + &self.hint(namespace, &JobRoster::of(replay)?)))
+            }
+            found => found,
+        }
+    }
+
+    /// True if only the whole name of a job counts, and the text does not look like anything else.
+    fn can_be_mistyped_job(&self) -> bool {
+        let operand = Path::new(&self.text);
+        self.is_job && self.mistake.is_some() && !operand.exists() && !is_misplaced_option(operand)
+    }
+
+    /// Returns a clause that names the jobs with a similar name, or empty text.
+    fn hint(&self, namespace: Option<&str>, roster: &JobRoster) -> String {
+        const LISTED: usize = 5;
+        let is_in_scope = |job: &&JobKey| namespace.is_none_or(|wanted| wanted == "*" || *job.namespace == *wanted);
+        let jobs = roster.submitted.iter().filter(is_in_scope);
+        let is_begun = |job: &&JobKey| job.id.starts_with(&self.text) || job_name(job).starts_with(&self.text);
+        let mut similar = Vec::from_iter(jobs.clone().filter(is_begun));
+        if similar.is_empty() {
+            let nearest = suggest::nearest(&self.text, jobs.clone().map(|job| &*job.id));
+            similar.extend(jobs.filter(|job| Some(&*job.id) == nearest));
+        }
+        match similar[..] {
+            [] => String::new(),
+            [only] => format!("{DID_YOU_MEAN}`{}`?", job_name(only)),
+            _ => {
+                format!("; give one of {}", first_of(&Vec::from_iter(similar.iter().map(ToString::to_string)), LISTED))
+            }
+        }
     }
 
     pub(super) fn find_in_ledger(&self, namespace: Option<&str>, ledger: &LedgerFile) -> Result<Subject, Error> {
-        self.confirm(if self.is_job {
-            ledger.find_job(&self.text, namespace).map(Subject::Job)
-        } else {
-            ledger.find(&self.text, namespace)
-        })
+        if !self.is_job {
+            return self.confirm(ledger.find(&self.text, namespace));
+        }
+        let found = ledger.find_job(&self.text, namespace);
+        let hint = match &found {
+            Ok(job) => format!("{DID_YOU_MEAN}`{}`?", job_name(job)),
+            Err(error) => format!("; {error}"),
+        };
+        match self.confirm(found.map(Subject::Job)) {
+            Err(Error::Usage(mistake)) if self.can_be_mistyped_job() => Err(Error::Usage(mistake + &hint)),
+            found => found,
+        }
     }
 
     fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, Error> {

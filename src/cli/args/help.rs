@@ -8,10 +8,13 @@ use clap::builder::PossibleValue;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 
-const GROUPS: [(&str, &[&str]); 4] = [
-    ("Start with these commands", &["audit", "doctor", "history", "spec", "report"]),
-    ("Examine the state and the log", &["state", "logs", "ui"]),
-    ("More commands", &["why", "record", "at", "diff", "restarts", "timeline", "find", "info", "compare", "export"]),
+/// The first group fits on the first screen of a terminal of 80 by 24.
+const GROUPS: [(&str, &[&str]); 3] = [
+    ("Start with these commands", &["audit", "state", "logs", "doctor", "history", "spec"]),
+    (
+        "More commands",
+        &["report", "ui", "why", "record", "at", "diff", "restarts", "timeline", "find", "info", "compare", "export"],
+    ),
     ("Reference and setup", &["rules", "man", "completions"]),
 ];
 
@@ -28,7 +31,7 @@ const MAIN_OPTIONS: &[(&str, &str)] = &[
     (
         "audit",
         "all prove fail-on exit-zero allow-incomplete until rules follow live namespace baseline write-baseline \
-         db format quiet",
+         db format",
     ),
     ("why", "live namespace backup tz format"),
     ("record", "keep-specs retention metrics-listen backup"),

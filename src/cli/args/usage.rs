@@ -11,7 +11,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::shell::quote;
 use raftscope::types::suggest;
 
-use super::guess::words;
+use super::guess::{files, words};
 use crate::cli::args::source::live::BACKUP_ADVICE;
 
 /// The line for a usage error. `command` is the whole tree, and `typed` what the user typed.
@@ -165,6 +165,8 @@ fn no_such_option(
     let called = called(command, subcommand);
     if typed == "--live" {
         return format!("--live is an option of {others}, and {called} needs a log or a backup; {BACKUP_ADVICE}");
+    } else if let Some(advice) = files::correct_moment_option(typed, line, command) {
+        hint = format!("; {advice}");
     } else if let Some(working) = subcommand.and_then(|own| with_selection(typed, own, line)) {
         hint = format!("; run `{working}`");
     } else if !others.is_empty() {

@@ -2,6 +2,7 @@
 
 mod backups;
 mod bad_input;
+mod dead_ends;
 #[cfg(target_os = "linux")]
 mod guidance;
 #[cfg(unix)]

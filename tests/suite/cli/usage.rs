@@ -61,12 +61,13 @@ fn help_starts_with_what_it_is_and_with_examples() {
 }
 
 #[test]
-fn help_leads_with_audit_and_doctor() {
+fn the_first_screen_of_the_help_has_the_main_commands() {
     let help = run_to(0, &["--help"]).stdout;
     let (_, commands) = help.split_once("Start with these commands:").unwrap();
     let names = commands.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let first: Vec<_> = names.filter(|name| !name.is_empty()).take(8).collect();
-    assert_eq!(first, ["audit", "doctor", "history", "spec", "report", "state", "logs", "ui"]);
+    assert_eq!(first, ["audit", "state", "logs", "doctor", "history", "spec", "report", "ui"]);
+    assert!(help.lines().take(23).any(|line| line.starts_with("  spec ")), "{help}");
 }
 
 #[test]

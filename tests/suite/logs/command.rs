@@ -155,7 +155,7 @@ fn mistakes_are_told_what_to_type_instead() {
     refused(&["logs", "--jq", ".[] | lenght", &hey], &["column 7", "`length`"]);
     refused(&["logs", "-r", &hey], &["--jq"]);
     refused(&["logs", &hey, &hey], &["one PATH"]);
-    refused(&["logs", "1609", &hey], &["--until 1609"]);
+    refused(&["logs", "1609", &hey], &["--filter index=1609"]);
     refused(&["logs", "--last-index", &hey, &hey], &["a file, not an index"]);
     refused(&["logs", "--since", "tomorrow", &hey], &["tomorrow", "15:30"]);
     refused(&["logs", "--json", "--format", "csv", &hey], &["--json", "--format"]);

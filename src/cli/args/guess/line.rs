@@ -2,13 +2,16 @@
 
 use std::ffi::OsString;
 
-use clap::{Arg, Command};
+use clap::{Arg, Command, FromArgMatches};
 use raftscope::replay::range::LogMoment;
 use raftscope::types::suggest;
 
 use super::words::{self, counterpart};
+use crate::cli::Cli;
 use crate::cli::args::source::live::{self, is_url};
+use crate::cli::args::source::options;
 
+#[derive(Clone)]
 pub struct TypedOption {
     /// The name without its dashes.
     pub name: String,
@@ -32,7 +35,7 @@ impl TypedOption {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct TypedLine {
     /// This is `None` unless the first word that is not an option is a command of raftscope.
     pub command: Option<String>,
@@ -92,7 +95,6 @@ impl TypedLine {
 
     /// Returns true for `why 1609`, which only a log can answer. Eight digits can also be a short ID.
     pub fn asks_about_entry(&self) -> bool {
-        let is_short_id = |what: &str| what.len() == 8 && what.bytes().all(|byte| byte.is_ascii_hexdigit());
         self.command.as_deref() == Some("why")
             && self.operands.first().is_some_and(|what| what.parse::<LogMoment>().is_ok() && !is_short_id(what))
     }
@@ -116,10 +118,21 @@ impl TypedLine {
             return known.get_action().takes_values();
         }
         words::SELECTORS.contains(&name)
+            || words::MOMENT_OPTIONS.contains(&name)
             || words::WITH_VALUE.contains(&name)
             || (counterpart(&words::TLS_SETTINGS, name).is_some() && name != "tls-skip-verify")
             || own.and_then(|command| misspelt(command, name)).is_some_and(|meant| meant.get_action().takes_values())
     }
+}
+
+pub fn is_short_id(word: &str) -> bool {
+    word.len() == 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Returns true if raftscope can parse these words, of which the first is its own name.
+pub fn is_accepted(words: &[String], program: &Command) -> bool {
+    let matches = program.clone().try_get_matches_from(words).and_then(options::check_line);
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).is_ok()
 }
 
 /// The characters that people put between the name of a credential and its value.

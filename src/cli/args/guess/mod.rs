@@ -4,7 +4,9 @@
 //! with the command that works. That command is never run unasked, because only `--live` allows a request.
 //!
 //! `line.rs` splits a command line that clap refuses, `rules.rs` corrects it, and `words.rs` has the other tools' words.
+//! `files.rs` corrects the guesses that are about a log or a backup.
 
+pub mod files;
 mod line;
 mod rules;
 pub mod words;
@@ -60,10 +62,12 @@ pub fn refuse_credentials(args: &[OsString], program: &Command) -> Result<(), Er
     )))
 }
 
-/// Returns the error for a command line that cannot be parsed, if the line is about a running cluster and a
-/// correction is known.
+/// Returns the error for a command line that cannot be parsed, if a correction is known.
 pub fn correct_usage(args: &[OsString], program: &Command) -> Option<Error> {
     let line = TypedLine::split(args, program);
+    if let Some(complaint) = files::correct_command(&line, program) {
+        return Some(Error::Usage(complaint));
+    }
     let has_only_cluster = || has_address() && !crate::cli::args::source::is_log_or_ledger(Path::new("."));
     let is_about_cluster = line.has("live") || (!line.has_path() && (line.names_cluster() || has_only_cluster()));
     if !is_about_cluster || (line.has_invalid_time() && !line.has("live")) {

@@ -3,12 +3,11 @@
 use std::mem::take;
 use std::path::Path;
 
-use clap::{Arg, Command, FromArgMatches};
+use clap::{Arg, Command};
 use raftscope::shell::quote;
 
-use super::line::{TypedLine, TypedOption, declared, misspelt};
+use super::line::{TypedLine, TypedOption, declared, is_accepted, misspelt};
 use super::words::{self, counterpart};
-use crate::cli::Cli;
 use crate::cli::args::ask;
 use crate::cli::args::source::{SourceKind, live, options};
 
@@ -46,11 +45,7 @@ impl CorrectedLine {
             return None;
         }
         correction.complete(command);
-        let is_accepted = |words: &Vec<String>| {
-            let matches = program.clone().try_get_matches_from(words).and_then(options::check_line);
-            matches.and_then(|matches| Cli::from_arg_matches(&matches)).is_ok()
-        };
-        correction.commands().iter().all(is_accepted).then_some(correction)
+        correction.commands().iter().all(|words| is_accepted(words, program)).then_some(correction)
     }
 
     /// Returns a clause such as ``run `raftscope doctor --live web` ``.

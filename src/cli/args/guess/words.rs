@@ -80,6 +80,18 @@ pub const SWITCHES: [&str; 9] = ["short", "evals", "allocs", "all-allocs", "stat
 /// Nomad's options with a value for which raftscope needs no counterpart.
 pub const WITH_VALUE: [&str; 4] = ["task", "group", "t", "c"];
 
+/// People guess these options for one moment of a log.
+pub const MOMENT_OPTIONS: [&str; 4] = ["index", "entry", "at", "last-index"];
+
+/// The commands of `nomad operator` that read files, each with the command that replaces it.
+pub const OPERATOR_COMMANDS: [(&str, &str); 5] = [
+    ("raft state", "state"),
+    ("raft logs", "logs"),
+    ("raft info", "info"),
+    ("snapshot state", "state"),
+    ("snapshot inspect", "info"),
+];
+
 pub fn counterpart(pairs: &[(&str, &'static str)], word: &str) -> Option<&'static str> {
     pairs.iter().find(|(known, _)| *known == word).map(|(_, counterpart)| *counterpart)
 }

@@ -1,0 +1,186 @@
+//! Turns a guessed command line about a log or a backup into one that works.
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use clap::Command;
+use raftscope::error::Error;
+use raftscope::replay::range::LogMoment;
+use raftscope::shell::quote;
+
+use super::line::{TypedLine, TypedOption, declared, is_accepted, is_short_id};
+use super::{can_be_name, words};
+use crate::cli::args::ask::{DID_YOU_MEAN, is_misplaced_option};
+use crate::cli::args::source::is_log_or_ledger;
+use crate::cli::args::source::live::is_url;
+use crate::cli::output::exit::Exit;
+
+/// These commands list what happened at each entry. The others answer for the moment at which their range ends.
+const LISTING_COMMANDS: [&str; 3] = ["logs", "timeline", "history"];
+
+/// The first operands of these commands are moments or expressions, and not names.
+const COMMANDS_WITH_OWN_OPERANDS: [&str; 5] = ["why", "at", "diff", "find", "blame"];
+
+/// Returns the error for a command of `nomad` that raftscope or nomad-restart replaces.
+pub(super) fn correct_command(line: &TypedLine, program: &Command) -> Option<String> {
+    if line.command.is_some() {
+        return None;
+    }
+    let start = line.operands.iter().position(|word| !["nomad", "operator", "job"].contains(&word.as_str()))?;
+    let (word_count, command) = match line.operands.get(start..)? {
+        [verb, ..] if verb == "restart" => (1, "restarts"),
+        // Old releases of Nomad hid these commands behind an underscore.
+        [noun, verb, ..] => {
+            (2, words::counterpart(&words::OPERATOR_COMMANDS, &format!("{noun} {}", verb.trim_start_matches('_')))?)
+        }
+        _ => return None,
+    };
+    let (typed, operands) = line.operands.split_at_checked(start + word_count)?;
+    let mut meant = TypedLine { command: Some(command.to_owned()), operands: operands.to_vec(), ..line.clone() };
+    meant.options.clear();
+    for option in &line.options {
+        meant.options.push(option.clone());
+        if !is_accepted(&words_of(&meant), program) {
+            meant.options.pop();
+        }
+    }
+    let complaint = format!("there is no command `{}`", typed.join(" "));
+    let has_lost_options = meant.options.len() < line.options.len();
+    if has_lost_options {
+        // The value of an unknown option looks like a name, and can be a secret.
+        meant.operands.retain(|operand| !can_be_name(operand));
+    }
+    let advice = advice(&meant, program)?;
+    if command != "restarts" {
+        return Some(format!("{complaint}; {advice}"));
+    }
+    // Without its namespace or its options, the command could restart another job.
+    let job = match meant.operands.first() {
+        Some(job) if line.options.is_empty() && can_be_name(job) && !job.contains(['/', '@']) => quote(job),
+        _ => "JOB".into(),
+    };
+    Some(format!("{complaint}; to restart a job, use `nomad-restart {job}`; to list past restarts, {advice}"))
+}
+
+/// Returns the advice for an option such as `--index 1609`, which the typed command lacks.
+pub fn correct_moment_option(option: &str, args: &[OsString], program: &Command) -> Option<String> {
+    let name = option.strip_prefix("--").filter(|name| words::MOMENT_OPTIONS.contains(name))?;
+    let mut line = TypedLine::split(args, program);
+    let command = program.find_subcommand(line.command.as_ref()?)?;
+    let typed = line.options.remove(line.options.iter().position(|option| option.name == name)?);
+    let mut moment = typed.value.unwrap_or_default();
+    if name == "last-index"
+        && let Ok(back @ ..=0) = moment.parse::<i64>()
+    {
+        // Nomad calls the last entry 0, and --until calls it -1.
+        moment = back.saturating_sub(1).to_string();
+    }
+    if moment.parse::<LogMoment>().is_err() {
+        let is_about_one_moment = !LISTING_COMMANDS.contains(&command.get_name());
+        return (is_about_one_moment && declared(command, "until").is_some()).then(|| "use `--until INDEX`".to_owned());
+    }
+    match command.get_name() {
+        "why" if !line.operands.iter().any(|operand| can_be_name(operand)) => line.operands.insert(0, moment),
+        name if COMMANDS_WITH_OWN_OPERANDS.contains(&name) => return None,
+        name => line.options.push(option_for_moment(name, &moment)),
+    }
+    advice(&line, program)
+}
+
+fn option_for_moment(command: &str, moment: &str) -> TypedOption {
+    if !LISTING_COMMANDS.contains(&command) {
+        return TypedOption::new("until", Some(moment));
+    }
+    match moment.parse() {
+        Ok(LogMoment::At(index)) => TypedOption::new("filter", Some(&format!("index={index}"))),
+        _ => TypedOption::new("since", Some(moment)),
+    }
+}
+
+/// Adds the command that works to an error about an operand that is a moment, a filter or a part of a job's name.
+pub fn correct_operand(error: Error, args: &[OsString], program: &Command) -> Error {
+    let line = TypedLine::split(args, program);
+    if Exit::from(&error) != Exit::Failure || line.has("live") {
+        return error;
+    }
+    let text = error.to_string();
+    let corrected = match text.rsplit_once(DID_YOU_MEAN) {
+        Some((_, meant)) => with_whole_name(&text, meant, line, program),
+        None => with_options(&text, line, program),
+    };
+    corrected.map_or(error, Error::Usage)
+}
+
+fn is_about_missing(complaint: &str, operand: &str) -> bool {
+    complaint.starts_with(&format!("{operand}: no such file"))
+}
+
+fn with_whole_name(complaint: &str, meant: &str, mut line: TypedLine, program: &Command) -> Option<String> {
+    let operand = line.operands.iter_mut().find(|operand| is_about_missing(complaint, operand))?;
+    meant.strip_prefix('`')?.strip_suffix("`?")?.clone_into(operand);
+    Some(format!("{complaint} If so, {}", advice(&line, program)?))
+}
+
+fn with_options(complaint: &str, mut line: TypedLine, program: &Command) -> Option<String> {
+    let command = line.command.clone().filter(|command| !COMMANDS_WITH_OWN_OPERANDS.contains(&command.as_str()))?;
+    let is_misplaced = |operand: &mut String| can_be_name(operand) && is_misplaced_option(Path::new(operand));
+    let misplaced = Vec::from_iter(line.operands.extract_if(.., is_misplaced));
+    let is_cause = |operand: &String| is_about_missing(complaint, operand);
+    if misplaced.is_empty() || !(misplaced.iter().any(is_cause) || complaint.starts_with(&format!("{command} takes ")))
+    {
+        return None;
+    }
+    // Without a log, eight digits are more likely the ID of an object in a running cluster.
+    if misplaced.iter().any(|operand| is_short_id(operand)) && lacks_evidence(&line) {
+        return None;
+    }
+    let (filters, moments): (Vec<_>, Vec<_>) = misplaced.iter().partition(|operand| operand.contains('='));
+    line.options.extend(filters.iter().map(|filter| TypedOption::new("filter", Some(filter))));
+    match moments[..] {
+        [] => {}
+        [moment] => line.options.push(option_for_moment(&command, moment)),
+        [since, until] => {
+            line.options.extend([TypedOption::new("since", Some(since)), TypedOption::new("until", Some(until))]);
+        }
+        _ => return None,
+    }
+    let purpose = if moments.is_empty() { "to filter" } else { "for that part of the log" };
+    Some(format!("{}; {purpose}, {}", complaint.split("; ").next()?, advice(&line, program)?))
+}
+
+fn lacks_evidence(line: &TypedLine) -> bool {
+    !line.has_path() && !line.has("live") && !is_log_or_ledger(Path::new("."))
+}
+
+fn words_of(line: &TypedLine) -> Vec<String> {
+    let mut words = vec!["raftscope".to_owned()];
+    words.extend(line.command.clone());
+    words.extend(line.options.iter().flat_map(TypedOption::words));
+    let has_name = line.operands.len() > 1 || line.operands.iter().any(|operand| can_be_name(operand));
+    if line.command.as_deref() == Some("spec") && !has_name && !line.has("all") {
+        words.push("JOB".to_owned());
+    }
+    words.extend(line.operands.iter().cloned());
+    words
+}
+
+/// Returns a clause such as ``run `raftscope state --until 1609 raft` ``, or `None` if raftscope would refuse the line.
+fn advice(line: &TypedLine, program: &Command) -> Option<String> {
+    let mut words = words_of(line);
+    // An address is never repeated, because it can have a password.
+    if words.iter().any(|word| is_url(word)) || line.has("address") || !is_accepted(&words, program) {
+        return None;
+    }
+    if lacks_evidence(line) {
+        words.push("PATH".to_owned());
+    }
+    Some(format!("run `{}`", Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ")))
+}
+
+/// Quotes a word for a shell, but leaves a plain `KEY=VALUE` as people type it.
+fn quoted(word: &str) -> String {
+    match word.split_once('=') {
+        Some((key, value)) => format!("{}={}", quote(key), quote(value)),
+        None => quote(word).into_owned(),
+    }
+}
