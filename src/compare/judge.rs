@@ -13,6 +13,7 @@ use super::{
 use crate::evidence::configuration::Server;
 use crate::evidence::window::StoreKind;
 use crate::types::{Index, Term};
+use crate::words::counted;
 
 pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
     let parts = clusters(&tally);
@@ -80,10 +81,12 @@ impl Configuration {
     /// Returns the configuration if `logs` logs can be counted as its servers to find a majority. Otherwise returns the
     /// reason why they cannot.
     pub(super) fn voting(known: Option<Self>, logs: usize) -> Result<Self, String> {
-        let known = known.filter(|known| known.voters > 0).ok_or("the evidence does not tell who the voters are")?;
+        let known =
+            known.filter(|known| known.voters > 0).ok_or("the evidence does not show which servers are voters")?;
         match known.servers.len() {
             all if logs > all => Err(format!(
-                "{logs} servers are given and the configuration names {all}: some are copies or of another time"
+                "you gave {logs} logs for {}, so some are copies or come from another time",
+                counted(all, "server")
             )),
             _ => Ok(known),
         }
@@ -165,7 +168,8 @@ fn committed(tally: &ComparisonTally<'_>) -> (CommitSummary, Option<HeldEntry>) 
 fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
     let Configuration { voters, majority, servers, .. } = tally.voters.as_ref().map_err(String::clone)?;
     let Some(HeldEntry { index, term, .. }) = &tally.held else {
-        return Err(format!("no entry is seen on {majority} of the {voters} voters, which a proof needs"));
+        let voters = counted(voters, "voter");
+        return Err(format!("the logs show no entry on a majority, which is {majority} of {voters}"));
     };
     // Whoever was elected later had the vote of one of any majority, which remembers that term.
     let seen = |n: &usize| tally.servers.get(*n).and_then(|server| server.given.evidence.window.stable.current_term);
@@ -173,7 +177,7 @@ fn proof(tally: &ComparisonTally<'_>) -> Result<HeldEntry, String> {
     let all_here = tally.servers.iter().filter(|server| server.votes).count() == servers.len();
     let rival = match all_here {
         true => "a server without it has a later term and may win an election",
-        false => "a server that is not given may have been elected later",
+        false => "a server whose log you did not give may have been elected later",
     };
     let proof = tally.safe.clone().filter(|held| all_here || nobody_later(held));
     proof.ok_or_else(|| format!("a majority holds entry {index} of term {term}, but {rival}"))

@@ -409,8 +409,8 @@ fn difference(
             Some(entry) => {
                 first_index = entry.index;
                 detail += &format!(
-                    ". An upgrade came in between: {a} will replay entry {} ({}) as Nomad {}, and the snapshot of {b} at \
-                     entry {} holds what Nomad {} made of it",
+                    ". An upgrade explains this: {a} will replay entry {} ({}) as Nomad {}, and the snapshot of {b} at \
+                     entry {} holds its result under Nomad {}",
                     entry.index,
                     short(&entry.entry),
                     rules.version,
@@ -420,7 +420,7 @@ fn difference(
             }
             None => {
                 detail += &format!(
-                    ". An upgrade came in between: the snapshot of {b} holds what Nomad {} made of the log",
+                    ". An upgrade explains this: the snapshot of {b} holds the state that Nomad {} built from the log",
                     why.from
                 );
             }

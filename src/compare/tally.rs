@@ -160,14 +160,14 @@ impl<'g> ComparisonTally<'g> {
         }
         if is_parting {
             let terms: Vec<String> = groups.iter().map(|g| format!("term {} on {}", g.term, self.list(g))).collect();
-            let detail = format!("they part at index {index}: {}", terms.join("; "));
+            let detail = format!("the logs diverge at index {index}: {}", terms.join("; "));
             self.add(DifferenceKind::Divergence, index, groups, detail);
         }
         if !meeting.is_empty() {
             let together: Vec<Same<'_>> =
                 groups.iter().filter(|g| g.members.iter().any(|m| meeting.contains(m))).cloned().collect();
             let detail = format!(
-                "index {index} has the same term again after the logs had parted, which raft rules out within one \
+                "index {index} has the same term again after the logs diverged, which raft rules out within one \
                  cluster: either an earlier entry was altered, or the servers ran as separate clusters"
             );
             self.add(DifferenceKind::LogMatching, index, &together, detail);
@@ -188,7 +188,7 @@ impl<'g> ComparisonTally<'g> {
                 same.content.is_some_and(|c| matches!(c.kind, LogType::Configuration | LogType::AddPeerDeprecated))
             };
             if index == Index(1) && same_term.iter().all(is_configuration) {
-                let detail = "entry 1, the bootstrap configuration, is written by each server itself and may differ";
+                let detail = "each server writes its own entry 1, the bootstrap configuration, so it may differ";
                 self.add(DifferenceKind::Bootstrap, index, &same_term, detail.into());
             } else {
                 let who: Vec<String> = same_term.iter().map(|g| self.list(g)).collect();
@@ -202,8 +202,7 @@ impl<'g> ComparisonTally<'g> {
                          separate clusters"
                     }
                 };
-                let detail =
-                    format!("entry {index} of term {term} is not the same on {}, {reason}", who.join(" as on "));
+                let detail = format!("entry {index} of term {term} differs between {}, {reason}", who.join(" and "));
                 self.add(DifferenceKind::Corruption, index, &same_term, detail);
             }
         }

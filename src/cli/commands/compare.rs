@@ -1,15 +1,17 @@
-//! `compare`: do the servers of one cluster hold the same log and load the same state, and where do they part.
+//! The `compare` command checks whether the servers of a cluster hold the same log and would load the same state.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::compare::{
     self, CommitProof, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
-    ServerSummary, Standing, Why,
+    ServerSummary, Shared, Standing, Why,
 };
 use raftscope::error::Error;
 use raftscope::render::Format;
 use raftscope::replay::rules::RulesName;
+use raftscope::types::Index;
+use raftscope::words::counted;
 
 use crate::cli::args::paths::all_different;
 use crate::cli::args::source::Source;
@@ -90,20 +92,23 @@ impl CompareCommand {
                 reporter.warn(format!("{path}: {damage}"));
             }
             for hole in server.missing.iter().filter(|m| m.why == Why::Hole) {
-                let (first, last) = (hole.first_index, hole.last_index);
-                reporter.warn(format!("{path}: entries {first} to {last} are missing and no snapshot stands for them"));
+                let lost = entries(hole.first_index, hole.last_index);
+                reporter.warn(format!("{path}: the log is missing {lost}, and no snapshot covers the gap"));
             }
         }
         if let Some(more) = comparison.differences_left_out {
-            reporter.note(format!("{more} more differences are not listed"));
+            reporter.note(format!("the list leaves out {}", counted(more, "more difference")));
         }
         if !comparison.complete {
             let alone = comparison.servers.iter().filter(|server| server.shared_entries == 0);
             let alone: Vec<&str> = alone.map(|server| &*server.path).collect();
             let what = if alone.is_empty() {
-                "the evidence is incomplete: a difference could hide where it cannot be read".to_owned()
+                "the evidence is incomplete: the parts that cannot be read may differ".to_owned()
             } else {
-                format!("no other log overlaps with that of {}; give one that reaches into it", alone.join(", "))
+                format!(
+                    "no other log overlaps with that of {}; give logs that have entries in common",
+                    alone.join(", ")
+                )
             };
             let allowed = if self.allow_incomplete { "" } else { " (--allow-incomplete accepts that)" };
             reporter.warn(format!("{what}{allowed}"));
@@ -132,7 +137,7 @@ fn text(comparison: &Comparison) -> String {
         lines.push(String::new());
         lines.push(format!("{}: {}", word(difference.kind), difference.detail));
         if difference.last_index > difference.first_index && difference.kind == DifferenceKind::Divergence {
-            lines.push(format!("  apart from {} to {}", difference.first_index, difference.last_index));
+            lines.push(format!("  The logs differ in {}.", entries(difference.first_index, difference.last_index)));
         }
         if difference.kind != DifferenceKind::State && !is_separation(difference) {
             lines.extend(difference.groups.iter().map(group));
@@ -140,28 +145,42 @@ fn text(comparison: &Comparison) -> String {
     }
     if let Some(more) = comparison.differences.len().checked_sub(SHOWN).filter(|more| *more > 0) {
         lines.push(String::new());
-        lines.push(format!("And {more} more, which --format ndjson lists."));
+        lines.push(format!("Use --format ndjson to see {}.", counted(more, "more difference")));
     }
     lines.push(String::new());
     lines.extend(comparison.servers.iter().map(server));
     lines.push(String::new());
-    match &comparison.shared {
-        Some(shared) => lines.push(format!(
-            "Shared: {} to {}; {} entries on at least two servers, {} of them equal, {} on all.",
-            shared.first_index, shared.last_index, shared.entries, shared.equal, shared.on_all
-        )),
-        None => lines.push("Shared: nothing.".into()),
-    }
+    lines.push(comparison.shared.as_ref().map_or("The logs share no entry.".to_owned(), overlap));
     if let Some(newest) = &comparison.most_up_to_date {
         let who = newest.servers.join(", ");
         lines.push(format!("Most up to date: {who} (term {}, index {}).", newest.last_term, newest.last_index));
     }
     if let Some(Configuration { index, voters, majority, .. }) = &comparison.configuration {
-        lines.push(format!("Voters: {voters}, of entry {index}; {majority} are a majority."));
+        let source = if *index == Index(0) { String::new() } else { format!(" in entry {index}") };
+        lines.push(format!(
+            "The configuration{source} has {}, so a majority needs {majority}.",
+            counted(voters, "voter")
+        ));
     }
     lines.push(committed(comparison));
     lines.push(String::new());
     lines.join("\n")
+}
+
+fn entries(first: Index, last: Index) -> String {
+    if first == last { format!("entry {first}") } else { format!("entries {first} to {last}") }
+}
+
+fn overlap(shared: &Shared) -> String {
+    let verb = |count: u64| if count == 1 { "is" } else { "are" };
+    let Shared { first_index, last_index, entries: total, equal, on_all } = *shared;
+    format!(
+        "The logs overlap in {}: {total} {} on at least two servers, {equal} {} equal, and {on_all} {} on every server.",
+        entries(first_index, last_index),
+        verb(total),
+        verb(equal),
+        verb(on_all)
+    )
 }
 
 fn word(kind: DifferenceKind) -> &'static str {
@@ -181,15 +200,15 @@ fn group(group: &Holders) -> String {
         text.push_str(&format!(", {kind}"));
     }
     if let Some(bytes) = group.bytes {
-        text.push_str(&format!(", {bytes} bytes"));
+        text.push_str(&format!(", {}", counted(bytes, "byte")));
     }
     if let Some(sum) = group.sha256.as_ref().and_then(|sum| sum.get(..12)) {
         text.push_str(&format!(", SHA-256 {sum}…"));
     }
     text.push_str(match group.standing {
-        Some(Standing::Proven) => "; proven: committed",
-        Some(Standing::Refuted) => "; refuted: never committed",
-        Some(Standing::Unknown) => "; not known which is committed",
+        Some(Standing::Proven) => "; this entry was committed",
+        Some(Standing::Refuted) => "; this entry was never committed",
+        Some(Standing::Unknown) => "; it is unknown whether this entry was committed",
         None => "",
     });
     text
@@ -197,7 +216,7 @@ fn group(group: &Holders) -> String {
 
 fn server(server: &ServerSummary) -> String {
     let mut text = match (server.first_index, server.last_index) {
-        (Some(first), Some(last)) => format!("{}: {first} to {last}", server.path),
+        (Some(first), Some(last)) => format!("{}: {}", server.path, entries(first, last)),
         _ => format!("{}: no log", server.path),
     };
     if let Some(term) = server.last_term {
@@ -209,7 +228,7 @@ fn server(server: &ServerSummary) -> String {
     for missing in &server.missing {
         let why = match missing.why {
             Why::Compacted => "compacted",
-            Why::Behind => "behind",
+            Why::Behind => "not yet received",
             Why::Snapshot => "covered by a snapshot",
             Why::Hole => "missing",
         };
@@ -222,13 +241,17 @@ fn server(server: &ServerSummary) -> String {
 
 fn committed(comparison: &Comparison) -> String {
     let committed = &comparison.committed;
-    let mut text = match committed.by {
-        Some(CommitProof::Majority) => format!("Committed: proven up to {}, by a majority.", committed.proven_to),
-        Some(CommitProof::Snapshot) => format!("Committed: proven up to {}, by a snapshot.", committed.proven_to),
-        None => "Committed: nothing is proven.".to_owned(),
+    let proof = match committed.by {
+        Some(CommitProof::Majority) => "A majority",
+        Some(CommitProof::Snapshot) => "A snapshot",
+        None => {
+            let reason = committed.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
+            return format!("No entry is proven to be committed{reason}.");
+        }
     };
+    let mut text = format!("{proof} proves that the log is committed up to entry {}.", committed.proven_to);
     if let Some(detail) = &committed.detail {
-        text.push_str(&format!(" No more, since {}.", detail));
+        text.push_str(&format!(" No later entry is proven: {detail}."));
     }
     text
 }

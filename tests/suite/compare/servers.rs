@@ -214,7 +214,7 @@ fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_a
     let difference = document["differences"].as_array().unwrap().iter().find(|d| d["kind"] == "state").unwrap();
     let detail = difference["detail"].as_str().unwrap();
     for words in
-        ["job default/stock_sync: Children.Pending is", "An upgrade came in between", "what Nomad 1.0.3 made of it"]
+        ["job default/stock_sync: Children.Pending is", "An upgrade explains this", "its result under Nomad 1.0.3"]
     {
         assert!(detail.contains(words), "{detail}");
     }
@@ -264,7 +264,7 @@ fn an_upgrade_that_refuses_an_old_scaling_entry_is_named_with_the_entry() {
         "job default/shop: ",
         "Version is 1 on",
         "will replay entry 3 (JobRegister) as Nomad 2.0.5",
-        "at entry 3 holds what Nomad 2.0.0 made of it",
+        "at entry 3 holds its result under Nomad 2.0.0",
     ] {
         assert!(detail.contains(words), "{detail}");
     }
