@@ -135,7 +135,9 @@ fn wrong_arguments_are_refused_before_any_request() {
 #[test]
 fn a_replaced_submission_fails_with_the_diagnosis() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, r#"{"EvalCreateIndex":47,"JobModifyIndex":47}"#).unwrap();
+    // Windows PowerShell redirects output as UTF-16.
+    let receipt = concat!("\u{feff}", r#"{"EvalCreateIndex":47,"JobModifyIndex":47}"#, "\r\n");
+    std::fs::write(&file, Vec::from_iter(receipt.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
     let line = format!("doctor --wait 10m --submitted {} shop/api", file.path().display());
     let printed = PlayedCluster::new(Token::Recommended).run(1, &line).stdout;
     assert!(printed.contains("with version 0: version 1 replaced it") && printed.contains("exit code 1"), "{printed}");
