@@ -2,8 +2,10 @@
 //!
 //! `Recorder` holds the subscribers that fill the ledger. The function `audit` runs an audit to its report, with a
 //! recorder if a ledger was requested. `subscribers` connects an audit and a recorder for callers that run the replay
-//! themselves.
+//! themselves. `continuous.rs` has the loop that follows a running server.
 
+#[doc(hidden)]
+pub mod continuous;
 mod pacing;
 mod recorder;
 

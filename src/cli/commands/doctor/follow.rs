@@ -7,12 +7,13 @@ use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
 use raftscope::error::Error;
 use raftscope::feed::ProblemFeed;
 use raftscope::metrics::Observation;
+use raftscope::record::continuous::{GrowingLog, Turn};
 use raftscope::render::Format;
 use raftscope::types::Index;
 
 use super::text::ProblemText;
 use super::{COLUMNS, DoctorCommand};
-use crate::cli::commands::follow::{Turn, check_format};
+use crate::cli::commands::follow::check_format;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use raftscope::error::Error;
 use raftscope::feed::overwritten;
 use raftscope::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
+use raftscope::record::continuous::{GrowingLog, Turn};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Reached, Replay, Subscriber};
@@ -35,16 +36,6 @@ const INTERVAL: Duration = Duration::from_millis(200);
 
 /// While no entry comes, time alone can change a diagnosis. It is made again this often.
 const QUIET_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The result of [`Following::advance_or_wait`].
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Turn {
-    Grew,
-    /// The server has written nothing.
-    Quiet,
-    /// It may have written entries that cannot be read, or that are held back.
-    Unknown,
-}
 
 /// `rows` is what the command prints, in the plural.
 pub fn check_format(output: &Output, rows: &str) -> Result<(), Error> {
@@ -178,50 +169,6 @@ impl Following {
         Ok(false)
     }
 
-    /// Replays the next entries, or returns after a second without any. Returns `None` when the replay has to start
-    /// over, and after a signal.
-    pub fn advance_or_wait(
-        &mut self,
-        replay: &mut Replay,
-        subscribers: &mut [&mut dyn Subscriber],
-    ) -> Result<Option<Turn>, Error> {
-        let began = Instant::now();
-        while self.await_turn() {
-            let step = self.follower.advance(replay, subscribers, &self.reporter)?;
-            if step != FollowStep::StartOver {
-                replay.warn_of_mismatches(&self.reporter);
-            }
-            match step {
-                FollowStep::Idle if began.elapsed() < QUIET_INTERVAL => {}
-                FollowStep::Idle => {
-                    return Ok(Some(if self.follower.is_at_end() { Turn::Quiet } else { Turn::Unknown }));
-                }
-                FollowStep::Grew => {
-                    self.warn_of_news(&replay.reached);
-                    return Ok(Some(Turn::Grew));
-                }
-                FollowStep::StartOver => {
-                    if let StartCause::Overwritten(first) = self.cause() {
-                        self.reporter.warn(overwritten(first));
-                    }
-                    (self.is_behind, self.is_over) = (true, false);
-                    break;
-                }
-            }
-        }
-        Ok(None)
-    }
-
-    /// How long [`Following::advance_or_wait`] waits at most.
-    pub fn longest_turn(&self) -> Duration {
-        let reads = QUIET_INTERVAL.as_millis().div_ceil(self.interval.as_millis().max(1));
-        self.interval.saturating_mul(reads as u32).max(QUIET_INTERVAL)
-    }
-
-    pub fn failed_reads(&self) -> u64 {
-        self.follower.failed_reads()
-    }
-
     /// The next entries, without a replay. `None` after a signal.
     pub fn entries(&mut self) -> Result<Option<NewEntries>, Error> {
         while self.await_turn() {
@@ -260,5 +207,62 @@ impl Following {
         let reasons = firsts.reasons();
         reasons.iter().filter(|reason| !self.warned.contains(*reason)).for_each(|reason| self.reporter.warn(reason));
         self.warned = reasons.into_iter().collect();
+    }
+}
+
+impl GrowingLog for Following {
+    fn bodies(&self) -> FollowedBodies {
+        Following::bodies(self)
+    }
+
+    fn start(&mut self) -> Result<Option<Replay>, Error> {
+        Following::start(self)
+    }
+
+    fn cause(&self) -> StartCause {
+        Following::cause(self)
+    }
+
+    /// Replays the next entries, or returns after a second without any. Returns `None` when the replay has to start
+    /// over, and after a signal.
+    fn advance_or_wait(
+        &mut self,
+        replay: &mut Replay,
+        subscribers: &mut [&mut dyn Subscriber],
+    ) -> Result<Option<Turn>, Error> {
+        let began = Instant::now();
+        while self.await_turn() {
+            let step = self.follower.advance(replay, subscribers, &self.reporter)?;
+            if step != FollowStep::StartOver {
+                replay.warn_of_mismatches(&self.reporter);
+            }
+            match step {
+                FollowStep::Idle if began.elapsed() < QUIET_INTERVAL => {}
+                FollowStep::Idle => {
+                    return Ok(Some(if self.follower.is_at_end() { Turn::Quiet } else { Turn::Unknown }));
+                }
+                FollowStep::Grew => {
+                    self.warn_of_news(&replay.reached);
+                    return Ok(Some(Turn::Grew));
+                }
+                FollowStep::StartOver => {
+                    if let StartCause::Overwritten(first) = self.cause() {
+                        self.reporter.warn(overwritten(first));
+                    }
+                    (self.is_behind, self.is_over) = (true, false);
+                    break;
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn longest_turn(&self) -> Duration {
+        let reads = QUIET_INTERVAL.as_millis().div_ceil(self.interval.as_millis().max(1));
+        self.interval.saturating_mul(reads as u32).max(QUIET_INTERVAL)
+    }
+
+    fn failed_reads(&self) -> u64 {
+        self.follower.failed_reads()
     }
 }

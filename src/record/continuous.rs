@@ -1,0 +1,169 @@
+//! The recorder's loop audits a log while it grows, and commits to the ledger after each read.
+//!
+//! One replay continues for as long as it can, and a new one takes over the ledger when the log starts over. Each turn
+//! replays the new entries, commits them, publishes the metrics, flushes the ledger if that is due, and then reports the
+//! new findings. The caller decides how to wait and when to stop, and prints the findings.
+
+use std::collections::HashSet;
+use std::path::Path;
+use std::time::Duration;
+
+use super::{AuditOptions, Recorder, subscribers};
+use crate::audit::negative::NegativeTracker;
+use crate::audit::report::{AuditPlan, AuditReport, FailOn};
+use crate::audit::{Audit, Audited};
+use crate::doctor::IncidentWatch;
+use crate::error::Error;
+use crate::filter::Filter;
+use crate::follow::{FollowedBodies, StartCause};
+use crate::ledger::Ledger;
+use crate::metrics::{MetricsServer, Observation};
+use crate::replay::notes::Notes;
+use crate::replay::{Replay, Subscriber};
+
+/// The result of [`GrowingLog::advance_or_wait`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Turn {
+    Grew,
+    /// The server has written nothing.
+    Quiet,
+    /// The server may have written entries that cannot be read, or that are held back.
+    Unknown,
+}
+
+/// A running server's log, whose calls wait for entries until the caller wants to stop.
+pub trait GrowingLog {
+    fn bodies(&self) -> FollowedBodies;
+
+    /// Returns a replay at its base, or `None` if it is time to stop.
+    fn start(&mut self) -> Result<Option<Replay>, Error>;
+
+    /// Says why the latest replay began.
+    fn cause(&self) -> StartCause;
+
+    /// Replays the next entries, or returns after a while without any. Returns `None` if the replay cannot continue.
+    fn advance_or_wait(
+        &mut self,
+        replay: &mut Replay,
+        subscribers: &mut [&mut dyn Subscriber],
+    ) -> Result<Option<Turn>, Error>;
+
+    /// Returns how long [`GrowingLog::advance_or_wait`] waits at most.
+    fn longest_turn(&self) -> Duration;
+
+    fn failed_reads(&self) -> u64;
+}
+
+pub trait FindingListener {
+    /// A new replay begins, and can repeat the findings of the previous one.
+    fn start_over(&mut self, cause: StartCause);
+
+    /// Marks the findings that the reader already knows, such as those of a baseline.
+    fn mark_known(&self, report: &mut AuditReport);
+
+    /// Receives a report that has a new finding among the earlier ones.
+    fn found(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error>;
+}
+
+pub struct ContinuousAudit<'a> {
+    /// The path of the log, for the commands that the metrics suggest.
+    pub path: &'a Path,
+    pub plan: AuditPlan<'a>,
+    pub options: AuditOptions<'a>,
+    /// The server gets metrics only if the options name a ledger.
+    pub metrics: Option<&'a MetricsServer>,
+}
+
+impl ContinuousAudit<'_> {
+    /// Runs until the log says to stop. Returns the last report, or `None` if no replay ever began.
+    pub fn run(
+        &self,
+        log: &mut impl GrowingLog,
+        listener: &mut impl FindingListener,
+        mut notes: impl Notes,
+    ) -> Result<Option<AuditReport>, Error> {
+        let bodies = log.bodies();
+        let mut watch = IncidentWatch::new(self.path.to_owned());
+        let mut ledger = self.options.db.map(Ledger::open_to_record).transpose()?;
+        let mut summary = None;
+        while let Some(mut replay) = log.start()? {
+            if summary.is_none() {
+                self.plan.filter.check(&replay.evidence)?;
+            }
+            listener.start_over(log.cause());
+            watch.start_over(log.cause(), &replay);
+            let mut audit = Audit::of_log(&replay, &bodies, self.plan.types.clone(), self.options.min_running);
+            let mut recorder = None;
+            if let Some(ledger) = ledger.take() {
+                let new = Recorder::new(ledger, &replay, &bodies, self.plan.types, self.options.ledger)?;
+                recorder = Some(new.deferring_flushes(log.longest_turn()));
+            }
+            let mut revision = None;
+            let mut reported = HashSet::new();
+            loop {
+                // A finding is reported in the turn that replays its entry.
+                let mut negatives = NegativeTracker::default();
+                let mut subscribers = subscribers(&mut audit, recorder.as_mut());
+                subscribers.push(&mut negatives);
+                let Some(turn) = log.advance_or_wait(&mut replay, &mut subscribers)? else { break };
+                audit.proven = audit.proven.max(replay.proven);
+                let has_changed = turn == Turn::Grew && revision.replace(audit.revision()) != Some(audit.revision());
+                let mut audited = has_changed.then(|| audit.so_far(replay.state()));
+                if let Some(recorder) = &mut recorder {
+                    if turn == Turn::Grew {
+                        if self.plan.fail_on == FailOn::New
+                            && let Some(audited) = &mut audited
+                        {
+                            recorder.mark_known(audited);
+                        }
+                        recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, &mut notes)?;
+                    }
+                    if let Some(server) = self.metrics {
+                        let is_due = turn != Turn::Unknown && server.wants_observation();
+                        let observation = is_due.then(|| observe(recorder, &mut watch, &replay));
+                        server.publish(observation.transpose()?, log.failed_reads());
+                    }
+                    recorder.flush_if_due(&replay)?;
+                }
+                let Some(audited) = audited else { continue };
+                // A report tries the remedy on a copy of the state, so only a new finding is worth one.
+                let found: HashSet<_> = audited.all_findings().iter().map(|f| (f.kind, f.at.index)).collect();
+                if !found.is_subset(&reported) {
+                    let report = self.report_so_far(&audit, audited, &mut replay, listener)?;
+                    listener.found(&report, &negatives)?;
+                }
+                reported = found;
+                audit.forget_settled(replay.state());
+            }
+            ledger = recorder.map(|recorder| recorder.stop(replay.state())).transpose()?;
+            // The files can be gone if the replay starts over; the next one then brings the summary.
+            summary = Some(self.report_so_far(&audit, audit.so_far(replay.state()), &mut replay, listener));
+        }
+        summary.transpose()
+    }
+
+    fn report_so_far(
+        &self,
+        audit: &Audit<'_>,
+        audited: Audited,
+        replay: &mut Replay,
+        listener: &impl FindingListener,
+    ) -> Result<AuditReport, Error> {
+        // This learns of new tokens. A name that the log has since lost is no mistake.
+        let _ = self.plan.filter.check(&replay.evidence);
+        let mut report = self.plan.report(audited, replay, ())?;
+        listener.mark_known(&mut report);
+        report.complete &= !audit.forgotten().has_damage;
+        if self.plan.filter.is_empty() && replay.since().is_none() {
+            report.healed += audit.forgotten().healed;
+        }
+        Ok(report)
+    }
+}
+
+/// Like the ledger, the metrics cover the whole cluster.
+fn observe(recorder: &mut Recorder<'_>, watch: &mut IncidentWatch, replay: &Replay) -> Result<Observation, Error> {
+    let report = recorder.diagnose(watch, replay)?;
+    let observation = Observation::of_replay(report, recorder.doctor(), replay, &Filter::default());
+    Ok(observation.with_ledger(&recorder.ledger_summary()?))
+}
