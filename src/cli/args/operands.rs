@@ -60,7 +60,7 @@ impl OperandForm {
     pub(super) fn name_in_cluster(self, command: &str, given: &[PathBuf]) -> Result<Option<AskedName>, Error> {
         let name = given.first().map(|name| AskedName::new(command, name)).transpose()?;
         let mistake = match (self, name) {
-            (OperandForm::Path, Some(name)) => format!("these options cover every job; leave out `{}`", name.text),
+            (OperandForm::Path, Some(_)) => "these options cover every job; leave out JOB".into(),
             (OperandForm::RequiredJob, None) => format!("JOB is missing; write `raftscope {command} --live JOB`"),
             (OperandForm::RequiredText, None) => {
                 "WHAT is missing; give a job or an ID, or run `raftscope doctor --live` for the whole cluster".into()

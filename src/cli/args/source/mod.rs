@@ -17,6 +17,7 @@ pub mod salvage;
 
 use std::cell::Cell;
 use std::fmt;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -166,7 +167,8 @@ impl Source {
                     )));
                 }
                 Ok(Some(ledger)) => content = Content::Ledger(ledger),
-                Err(error) if takes_ledger => return Err(error.into()),
+                // The reader of logs gives better advice about a file that cannot be opened at all.
+                Err(error) if takes_ledger && File::open(path).is_ok() => return Err(error.into()),
                 Ok(None) | Err(_) => {}
             }
         }
