@@ -21,7 +21,6 @@ fn the_operand_selects_what_a_filter_by_job_selects() {
         &["state"][..],
         &["logs"],
         &["timeline"],
-        &["find", "--changes", ".Jobs[].Status"],
         &["diff", "1", "-1"],
         &["diff", "--rules", "1.0.3", "--rules", "2.0.5"],
     ] {

@@ -4,6 +4,7 @@ mod backups;
 mod commands;
 mod diff;
 mod pasted;
+mod selection;
 mod spec;
 mod spec_production;
 mod timeline;

@@ -1,0 +1,118 @@
+//! JOB, a filter, a range and a limit narrow the answers of `find`, `diff`, `state` and `why`, and keep them true.
+
+use serde_json::Value;
+
+use crate::support::commands::{Output, fixture};
+use crate::support::run::raftscope;
+
+/// Entry 17 registers a child of `etl`, 31 places it, 42 purges `etl`, and a client reports the child's end at 48.
+const LOG: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
+
+fn ask_of(path: &str, line: &str) -> Output {
+    raftscope(shlex::split(line).unwrap().into_iter().chain([fixture(path)]))
+}
+
+fn ask(line: &str) -> Output {
+    ask_of(LOG, line)
+}
+
+fn column(line: &str, key: &str) -> Vec<Value> {
+    ask(&format!("{line} --format ndjson")).ndjson().iter().map(|row| row[key].clone()).collect()
+}
+
+#[track_caller]
+fn has(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in:\n{text}");
+}
+
+#[track_caller]
+fn lacks(text: &str, part: &str) {
+    assert!(!text.contains(part), "{part:?} is in:\n{text}");
+}
+
+#[test]
+fn find_hides_other_jobs_but_keeps_the_tables_without_a_job() {
+    ask("find '.Allocs | length > 3'").expect_code(0);
+    ask("find '.Allocs | length > 3' etl").expect_code(1);
+    let first_node = column("find '.Nodes | length > 0'", "index");
+    assert_eq!(first_node.len(), 1);
+    assert_eq!(column("find '.Nodes | length > 0' etl", "index"), first_node);
+}
+
+#[test]
+fn find_remembers_what_unselected_entries_changed() {
+    for expression in [".JobSummaries[] | .Children.Running > 0", "any(.JobSummaries[]; .Children.Running > 0)"] {
+        assert_eq!(column(&format!("find --filter index=20 --filter index=34 '{expression}'"), "index"), [34]);
+    }
+}
+
+#[test]
+fn find_tries_the_snapshot_in_every_selection_that_includes_it() {
+    for selection in ["nightly_rollup", "--since 1", "--since 61", "--filter job=nightly_rollup"] {
+        let line = format!("find --json '.JobSummaries[] | .Children.Pending >= 10' {selection}");
+        assert_eq!(ask_of("oracles/snapshot_already_drifted", &line).json()[0]["index"], 61, "{selection}");
+    }
+}
+
+#[test]
+fn find_has_its_exit_code_without_any_row() {
+    assert_eq!(ask("find --limit 0 --format ndjson '.Jobs[]'").expect_code(0).stdout, "");
+}
+
+#[test]
+fn by_selects_the_entries_of_clients() {
+    let senders = |filter: &str| column(&format!("find --changes --filter {filter} '.JobSummaries[].Children'"), "by");
+    assert!(senders("by=client").contains(&"client".into()));
+    assert!(!senders("by!=client").contains(&"client".into()));
+    for (command, key) in [("logs", "Index"), ("timeline", "index")] {
+        assert!(column(&format!("{command} --filter by=client"), key).contains(&48.into()));
+        assert!(!column(&format!("{command} --filter by!=client"), key).contains(&48.into()));
+        assert!(column(&format!("{command} --filter by=server"), key).contains(&31.into()));
+    }
+}
+
+#[test]
+fn diff_does_not_call_a_row_created_that_only_begins_to_match() {
+    for status in ["dead", "running"] {
+        let table = ask(&format!("diff 40 50 --tables Jobs --filter parent=etl --filter status={status}"));
+        let table = table.expect_code(1).stdout;
+        has(&table, "c0c9ab41");
+        lacks(&table, "created");
+        lacks(&table, "deleted");
+    }
+    assert!(column("diff 40 50 --tables Jobs --filter status=dead", "op").contains(&"add".into()));
+}
+
+#[test]
+fn diff_does_not_say_that_rules_agree_because_of_a_selection() {
+    let text = ask("diff --rules 1.0.3 --rules 1.0.4 --until 25 tick").expect_code(1).stdout;
+    lacks(&text, "together again");
+    has(&text, "the selection leaves out");
+}
+
+#[test]
+fn state_says_what_a_limit_or_a_list_of_tables_hides() {
+    let limited = ask("state --limit 2 --jq '.JobSummaries | length'");
+    assert_eq!(limited.stdout, "2\n");
+    has(&limited.stderr, "--limit hides 4 rows");
+    has(&ask("state --limit 2 --tables JobSummaries --format table").stdout, "JobSummaries (2 of 6)");
+    has(&ask("state --tables Jobs --jq '.Allocs | length'").stderr, "--tables leaves it out");
+}
+
+#[test]
+fn why_blames_a_status_only_in_a_registration() {
+    lacks(&ask("why 31").expect_code(0).stdout, "already set");
+    lacks(&ask_of("horizontal_hey", "why 1505").expect_code(0).stdout, "already set");
+    has(&ask_of("horizontal_hey", "why 1609").stdout, "already set");
+}
+
+#[test]
+fn a_skipped_entry_is_not_an_election() {
+    has(&ask("why --skip 42 42").stdout, "--skip has left this entry out");
+    lacks(&ask("history --skip 42 --since 42").expect_code(0).stdout, "elected");
+}
+
+#[test]
+fn why_says_that_a_filter_has_emptied_its_answer() {
+    has(&ask("why --filter type=NodeRegister etl").stderr, "--filter or --by leaves out every event");
+}
