@@ -15,6 +15,8 @@ mod follow;
 #[path = "../../fuzz/src/lib.rs"]
 mod fuzz_targets;
 mod history;
+#[cfg(unix)]
+mod laws;
 mod ledger;
 #[cfg(feature = "live")]
 mod live_cluster;

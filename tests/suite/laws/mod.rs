@@ -1,0 +1,35 @@
+//! The laws by which the commands agree with each other. `docs/internals/judges.md` lists them with their exceptions.
+//!
+//! `RAFTSCOPE_FULL=1` tries every small recording, and `RAFTSCOPE_RECORDINGS=DIR` every recording in a folder.
+//! `RAFTSCOPE_CASE=TEXT,TEXT` keeps the recordings whose path has one of the texts, and `RAFTSCOPE_PROGRAM=PATH` judges
+//! another build.
+
+/// Declares the tests of a law. `$check` tries the law on one recording.
+macro_rules! law {
+    ($check:ident) => {
+        #[test]
+        fn holds() {
+            super::support::trial::try_law(super::support::recording::first_choice(), $check);
+        }
+
+        #[test]
+        #[ignore = "slow"]
+        fn holds_on_more_recordings() {
+            if !super::support::recording::is_exhaustive() {
+                super::support::trial::try_law(super::support::recording::second_choice(), $check);
+            }
+        }
+    };
+}
+
+mod counts;
+mod entries;
+mod filters;
+mod find;
+mod formats;
+mod halves;
+mod narrowing;
+#[cfg(all(target_os = "linux", feature = "live", feature = "parquet"))]
+mod options;
+mod sentences;
+mod support;

@@ -1,0 +1,129 @@
+//! An answer for a JOB, a filter or a range is the whole answer without the other rows. A range that includes the
+//! snapshot has its rows. `filters.rs` tries each key of a filter by itself.
+
+use serde_json::{Value, json};
+
+use super::support::answer::{Rows, index, job_operand, quoted, text};
+use super::support::listing::{Belongs, Listing, WholeList, require_part};
+use super::support::trial::Trial;
+
+law!(check);
+
+enum Narrowing {
+    Job(String),
+    Namespace(String),
+    Since(u64),
+    Range(u64, u64),
+    /// A job together with a filter by index.
+    JobWithin(String, u64, u64),
+}
+
+fn check(trial: &mut Trial<'_>) {
+    for listing in Listing::all(trial) {
+        let whole = listing.whole(trial);
+        if whole.rows.values.is_empty() {
+            continue;
+        }
+        let narrowings = narrowings(trial, listing);
+        for narrowing in trial.some(2, narrowings) {
+            check_narrowing(trial, &whole, &narrowing);
+        }
+    }
+    check_diff(trial);
+}
+
+fn narrowings(trial: &mut Trial<'_>, listing: Listing) -> Vec<Narrowing> {
+    let jobs = trial.jobs();
+    let mut all = Vec::from_iter(jobs.iter().cloned().map(Narrowing::Job));
+    if !matches!(listing, Listing::Find | Listing::Timeline) {
+        all.push(Narrowing::Namespace(namespace(&jobs[0]).to_owned()));
+    }
+    // The rows of the other commands describe the end of the range, and not one entry.
+    if matches!(listing, Listing::Audit | Listing::Find | Listing::History | Listing::Logs | Listing::Timeline) {
+        let (from, to) = trial.span();
+        let first = index(&trial.recording.timeline.values[0]);
+        all.extend([Narrowing::Since(first), Narrowing::Since(to), Narrowing::Range(from, to)]);
+        all.push(Narrowing::JobWithin(jobs[0].clone(), from, to));
+    }
+    all
+}
+
+fn namespace(job: &str) -> &str {
+    job.split_once('/').unwrap().0
+}
+
+fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowing) {
+    let recording = trial.recording;
+    let listing = whole.listing;
+    match narrowing {
+        Narrowing::Job(asked) => {
+            let part = whole.narrowed(trial, &job_operand(asked));
+            let belongs =
+                |row: &Value| Belongs::when_any(&listing.jobs(row), |job| recording.is_job_or_child(job, asked));
+            require_part(trial, &part, &whole.rows, &belongs);
+        }
+        Narrowing::Namespace(asked) => {
+            let part = whole.narrowed(trial, &format!("--namespace {}", quoted(asked)));
+            let belongs = |row: &Value| Belongs::when_any(&listing.jobs(row), |job| namespace(job) == asked);
+            require_part(trial, &part, &whole.rows, &belongs);
+        }
+        Narrowing::Since(from) => {
+            let part = whole.narrowed(trial, &format!("--since {from}"));
+            require_part(trial, &part, &whole.rows, &|row| in_range(listing, row, *from, u64::MAX));
+        }
+        Narrowing::Range(from, to) => {
+            let part = whole.narrowed(trial, &format!("--since {from} --until {to}"));
+            let belongs = |row: &Value| in_range(listing, row, *from, *to);
+            require_part(trial, &known_at(*to, listing, &part), &known_at(*to, listing, &whole.rows), &belongs);
+        }
+        Narrowing::JobWithin(job, from, to) => {
+            let of_job = whole.narrowed(trial, &job_operand(job));
+            let part = whole.narrowed(trial, &format!("--filter index={from}..{to} {}", job_operand(job)));
+            let belongs = |row: &Value| Belongs::when(row["kind"] == "gap" || (*from..=*to).contains(&index(row)));
+            require_part(trial, &part, &of_job, &belongs);
+        }
+    }
+}
+
+fn in_range(listing: Listing, row: &Value, from: u64, to: u64) -> Belongs {
+    let lasts = listing == Listing::Audit && row["until"].as_u64().unwrap_or(u64::MAX) >= from;
+    if lasts && index(row) < from { Belongs::Unknown } else { Belongs::when((from..=to).contains(&index(row))) }
+}
+
+/// `--until` ends the evidence, so this removes the values that entries after `to` can decide: how a finding goes on, and
+/// whether an act becomes part of an operation.
+fn known_at(to: u64, listing: Listing, rows: &Rows) -> Rows {
+    const START_OF_FINDING: [&str; 10] =
+        ["kind", "namespace", "parent", "job", "group", "counter", "value", "index", "term", "entry"];
+    let mut values = rows.values.clone();
+    for row in values.iter_mut().filter_map(Value::as_object_mut) {
+        row.retain(|key, value| match (listing, key.as_str()) {
+            (Listing::Audit, "until") => value.as_u64().is_some_and(|until| until <= to),
+            (Listing::Audit, other) => START_OF_FINDING.contains(&other),
+            (_, other) => other != "operation",
+        });
+    }
+    Rows { values, line: rows.line.clone(), refusal: rows.refusal.clone() }
+}
+
+fn check_diff(trial: &mut Trial<'_>) {
+    let recording = trial.recording;
+    let (from, to) = trial.span();
+    if from == to {
+        return;
+    }
+    let line = format!("diff {from} {to} --tables Jobs,JobSummaries --unsafe-show-secrets");
+    let whole = without_positions(trial.rows(&line));
+    for job in trial.jobs() {
+        let part = without_positions(trial.rows(&format!("{line} {}", job_operand(&job))));
+        require_part(trial, &part, &whole, &|step| Belongs::when(recording.is_job_or_child(text(&step["row"]), &job)));
+    }
+}
+
+/// A patch applies to the filtered state, in which a row has another position.
+fn without_positions(mut patch: Rows) -> Rows {
+    for step in &mut patch.values {
+        step["path"] = json!(text(&step["path"]).splitn(4, '/').nth(3));
+    }
+    patch
+}

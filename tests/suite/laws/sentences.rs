@@ -1,0 +1,129 @@
+//! A filter or a limit makes no sentence false, and a limit changes no verdict.
+//!
+//! A test cannot judge every sentence. This one checks the verdicts, the words "created" and "deleted" in `diff`, and the
+//! sentences that deny something.
+
+use serde_json::{Value, json};
+
+use super::support::answer::{document, job_operand, quoted};
+use super::support::listing::Listing;
+use super::support::trial::Trial;
+use crate::support::run::Output;
+
+law!(check);
+
+const DENIALS: [&str; 5] = ["no", "none", "nothing", "never", "nobody"];
+/// With one of these words, a sentence speaks only of the selected rows.
+const RESERVATIONS: [&str; 6] = ["filter", "limit", "match", "select", "listed", "such"];
+
+fn check(trial: &mut Trial<'_>) {
+    let (from, to) = trial.span();
+    let mut lines = Vec::from_iter(Listing::all(trial).iter().map(|listing| listing.command().to_owned()));
+    if from < to {
+        lines.push(format!("diff {from} {to} --unsafe-show-secrets"));
+        check_diff(trial, from, to);
+    }
+    // `history` and `why` have no limit.
+    for line in trial.some(1, lines.iter().filter(|line| !line.starts_with("history"))) {
+        check_limit(trial, line);
+    }
+    lines.push(format!("why {}", job_operand(&trial.jobs()[0])));
+    for line in trial.some(2, lines) {
+        let whole = trial.ask(&format!("{line} --format table"));
+        let part = trial.ask(&format!("{line} --format table --filter index=1"));
+        check_denials(trial, &part, &whole);
+    }
+    let baseline = quoted(&trial.file("baseline.json"));
+    let known = job_operand(&trial.jobs()[0]);
+    trial.rows(&format!("audit --write-baseline {baseline} {known}"));
+    let verdicts = [format!("audit --baseline {baseline}"), "audit --fail-on ever".to_owned(), "doctor".to_owned()];
+    for line in trial.some(1, verdicts) {
+        check_verdict(trial, &line);
+    }
+}
+
+fn check_limit(trial: &mut Trial<'_>, line: &str) {
+    let whole = trial.ask(&format!("{line} --format ndjson"));
+    let all = whole.ndjson();
+    for limit in [0, 2] {
+        let part = trial.ask(&format!("{line} --format ndjson --limit {limit}"));
+        let rows = part.ndjson();
+        let lines = [part.line.as_str(), whole.line.as_str()];
+        trial.tally.require_equal("the exit code", &json!(part.code), &json!(whole.code), &lines);
+        trial.tally.require_equal("the number of rows", &json!(rows.len()), &json!(all.len().min(limit)), &lines);
+        trial.tally.require_within("rows are new", &rows, &all, &lines);
+    }
+    let whole = trial.ask(&format!("{line} --format table"));
+    let part = trial.ask(&format!("{line} --format table --limit 0"));
+    check_denials(trial, &part, &whole);
+}
+
+fn check_verdict(trial: &mut Trial<'_>, line: &str) {
+    let formats: &[&str] = if line == "doctor" { &["table", "json"] } else { &["table", "json", "junit"] };
+    for format in formats {
+        let whole = trial.ask(&format!("{line} --format {format}"));
+        for limit in trial.some(1, [0, 1]) {
+            let part = trial.ask(&format!("{line} --format {format} --limit {limit}"));
+            trial.tally.require_equal(
+                "the verdict",
+                &verdict(&part, format),
+                &verdict(&whole, format),
+                &[&part.line, &whole.line],
+            );
+        }
+    }
+}
+
+fn verdict(output: &Output, format: &str) -> Value {
+    let said = match format {
+        "json" => {
+            let answer = document(output);
+            Value::from_iter(["verdict", "complete", "wrong_now", "healed"].map(|key| answer[key].clone()))
+        }
+        "junit" => json!({"fails": output.stdout.contains("<failure")}),
+        _ => {
+            let last_paragraph = output.stdout.trim_end().rsplit("\n\n").next().unwrap().replace('\n', " ");
+            json!(last_paragraph.split(". ").next().unwrap().trim_end_matches('.'))
+        }
+    };
+    json!([output.code, said])
+}
+
+/// A denial that only the narrowed answer has must say that rows are hidden.
+fn check_denials(trial: &mut Trial<'_>, part: &Output, whole: &Output) {
+    let known = format!("{}{}", whole.stdout, whole.stderr);
+    // A line with two spaces in a row belongs to a table or to the details of a row.
+    for line in part.stdout.lines().chain(part.stderr.lines()).filter(|line| !line.contains("  ")) {
+        let is_reserved = RESERVATIONS.iter().any(|word| line.contains(word));
+        let denies = line.split(". ").any(|sentence| is_denial(sentence) && !known.contains(sentence));
+        let complaint = format!("this denies what is only hidden: {line}");
+        trial.tally.require(is_reserved || !denies, &complaint, &[&part.line, &whole.line]);
+    }
+}
+
+fn is_denial(sentence: &str) -> bool {
+    sentence.to_lowercase().split([' ', ',', '.']).any(|word| DENIALS.contains(&word))
+}
+
+fn check_diff(trial: &mut Trial<'_>, from: u64, to: u64) {
+    let line = format!("diff {from} {to} --tables Jobs,JobSummaries,Allocs --format table");
+    let whole = trial.ask(&line);
+    let conditions =
+        ["status=running".to_owned(), "status=dead".to_owned(), format!("index={to}"), format!("index={from}")];
+    for condition in trial.some(2, conditions) {
+        let part = trial.ask(&format!("{line} --filter {condition}"));
+        let claims = created_and_deleted(&part);
+        trial.tally.require_within(
+            "changes are invented",
+            &claims,
+            &created_and_deleted(&whole),
+            &[&part.line, &whole.line],
+        );
+    }
+}
+
+fn created_and_deleted(table: &Output) -> Vec<Value> {
+    let rows = table.stdout.lines().filter_map(|line| line.split_once("  "));
+    let changes = rows.map(|(row, rest)| (row, rest.split_whitespace().next()));
+    changes.filter(|(_, change)| matches!(change, Some("created" | "deleted"))).map(|pair| json!(pair)).collect()
+}

@@ -1,0 +1,183 @@
+//! Chooses the recordings that a run tries, and keeps the facts about each that all laws need.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::answer::{Rows, ask, document, index, items, job_name, text};
+use crate::support::cases::{fixture, fixtures};
+use crate::support::dice::{Dice, seed};
+use crate::support::full;
+use crate::support::memo::Memo;
+use crate::support::recordings::logs;
+
+/// A recording is small if its archive has at most this many bytes.
+const SMALL: u64 = 32 << 10;
+/// An unpacked log is about this many times larger than its archive.
+const COMPRESSION: u64 = 12;
+
+/// Every sample has a log with a reconcile and two namespaces, a compacted log, and a log and a backup with wrong counts.
+const ALWAYS_TRIED: [&str; 4] = [
+    "reports/job-filters/whole.tar.xz",
+    "reports/job-filters/compacted.tar.xz",
+    "reports/status-behind-a-negative-count/raft.tar.xz",
+    "reports/purged-parents/backup.snap",
+];
+const MORE_RECORDINGS: usize = 6;
+
+/// True if the run asks many questions about all recordings that it finds.
+pub fn is_exhaustive() -> bool {
+    full() || ["RAFTSCOPE_RECORDINGS", "RAFTSCOPE_CASE"].iter().any(|name| std::env::var_os(name).is_some())
+}
+
+/// True unless `RAFTSCOPE_CASE` leaves out the case with this name.
+pub fn is_wanted(name: &str) -> bool {
+    std::env::var("RAFTSCOPE_CASE").ok().is_none_or(|texts| texts.split(',').any(|text| name.contains(text)))
+}
+
+pub fn first_choice() -> Vec<PathBuf> {
+    if is_exhaustive() { candidates() } else { ALWAYS_TRIED.map(fixture).into() }
+}
+
+/// Each path has its own dice, so a new fixture displaces at most one recording of the sample.
+pub fn second_choice() -> Vec<PathBuf> {
+    let mut paths = candidates();
+    paths.retain(|path| !ALWAYS_TRIED.iter().any(|name| path.ends_with(name)));
+    paths.sort_by_cached_key(|path| dice_for(path).below(1 << 30));
+    paths.into_iter().filter(|path| Recording::open(path).is_some()).take(MORE_RECORDINGS).collect()
+}
+
+/// Returns dice that depend only on the seed and on the last two parts of the path.
+pub fn dice_for(path: &Path) -> Dice {
+    let bytes = path.iter().rev().take(2).flat_map(|part| part.as_encoded_bytes());
+    Dice(bytes.fold(seed(10_145), |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)) | 1)
+}
+
+fn candidates() -> Vec<PathBuf> {
+    let chosen = std::env::var_os("RAFTSCOPE_RECORDINGS").map(PathBuf::from);
+    let folder = chosen.clone().unwrap_or_else(fixtures);
+    let mut paths = logs(&folder);
+    paths.extend(files_below(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "snap")));
+    paths.retain(|path| is_wanted(path.to_str().unwrap()) && (chosen.is_some() || packed_size(path) <= SMALL));
+    paths.sort();
+    paths
+}
+
+pub fn files_below(path: &Path) -> Vec<PathBuf> {
+    if !path.is_dir() {
+        return vec![path.to_owned()];
+    }
+    fs::read_dir(path).unwrap().flat_map(|entry| files_below(&entry.unwrap().path())).collect()
+}
+
+fn packed_size(path: &Path) -> u64 {
+    let bytes: u64 = files_below(path).iter().map(|file| fs::metadata(file).unwrap().len()).sum();
+    if path.is_dir() { bytes / COMPRESSION } else { bytes }
+}
+
+/// A log or a backup that can be replayed to its end, and that has jobs.
+pub struct Recording {
+    pub path: String,
+    pub has_entries: bool,
+    pub timeline: Rows,
+    /// The indexes that have a state.
+    states: Vec<RangeInclusive<u64>>,
+    /// Maps each child to its parent.
+    parents: BTreeMap<String, String>,
+    /// The jobs that at some time had no `ParentID`.
+    parentless: BTreeSet<String>,
+}
+
+impl Recording {
+    pub fn open(path: &Path) -> Option<Arc<Self>> {
+        static OPENED: Memo<Option<Arc<Recording>>> = Memo::new();
+        let path = path.to_str().unwrap();
+        OPENED.get(path, || Recording::read(path).map(Arc::new))
+    }
+
+    fn read(path: &str) -> Option<Self> {
+        let info = document(&ask("info --json", path));
+        let timeline = Rows::ask("timeline", path);
+        if info["complete"] != true || timeline.values.is_empty() {
+            return None;
+        }
+        let spans = items(&info["window"]["states"]).iter();
+        let mut recording = Recording {
+            path: path.to_owned(),
+            has_entries: info["entries"] != 0,
+            timeline,
+            states: spans.map(|span| span["first"].as_u64().unwrap()..=span["last"].as_u64().unwrap()).collect(),
+            parents: BTreeMap::new(),
+            parentless: BTreeSet::new(),
+        };
+        for change in Rows::ask("find --changes '.Jobs[] | {Namespace, ParentID}'", path).values {
+            recording.learn_parent(text(&change["row"]), &change["value"]);
+        }
+        Some(recording)
+    }
+
+    fn learn_parent(&mut self, name: &str, job: &Value) {
+        if job["ParentID"] == "" {
+            self.parentless.insert(name.to_owned());
+        } else if !job.is_null() {
+            self.parents.insert(name.to_owned(), job_name(&job["Namespace"], &job["ParentID"]));
+        }
+    }
+
+    /// Returns the parent that a job has had, or else the one that its ID names.
+    pub fn parent<'r>(&'r self, job: &'r str) -> Option<&'r str> {
+        if let Some(parent) = self.parents.get(job) {
+            return Some(parent);
+        }
+        let end = job.rfind("/periodic-").max(job.rfind("/dispatch-"))?;
+        Some(&job[..end]).filter(|parent| parent.contains('/'))
+    }
+
+    /// True for a child that was submitted again without its parent.
+    pub fn is_detached(&self, job: &str) -> bool {
+        self.parent(job).is_some() && self.parentless.contains(job)
+    }
+
+    pub fn is_job_or_child(&self, job: &str, asked: &str) -> bool {
+        job == asked || self.parent(job) == Some(asked)
+    }
+
+    pub fn jobs(&self) -> BTreeSet<String> {
+        self.timeline.values.iter().map(timeline_job).collect()
+    }
+
+    pub fn jobs_with_children(&self) -> BTreeSet<String> {
+        self.jobs().into_iter().filter(|job| self.parents.values().any(|parent| parent == job)).collect()
+    }
+
+    pub fn has_state(&self, at: u64) -> bool {
+        self.states.iter().any(|span| span.contains(&at))
+    }
+
+    /// Returns the indexes at which a job changed, including those of snapshots.
+    pub fn moments(&self) -> BTreeSet<u64> {
+        self.timeline.values.iter().map(index).collect()
+    }
+
+    pub fn is_snapshot(&self, at: u64) -> bool {
+        self.timeline.values.iter().any(|row| index(row) == at && row["entry"] == "snapshot")
+    }
+
+    /// Returns the latest row in the timeline of each job that exists after an entry.
+    pub fn jobs_at(&self, at: u64) -> BTreeMap<String, &Value> {
+        let mut jobs = BTreeMap::new();
+        for row in self.timeline.values.iter().filter(|row| index(row) <= at) {
+            jobs.insert(timeline_job(row), row);
+        }
+        jobs.retain(|_, row| row["deleted"] != true);
+        jobs
+    }
+}
+
+pub fn timeline_job(row: &Value) -> String {
+    job_name(&row["namespace"], &row["job"])
+}
