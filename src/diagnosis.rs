@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::acts::Subject;
 use crate::acts::revealed_values::SecretValues;
+use crate::audit::Audit;
 use crate::audit::report::{AuditPlan, AuditReport};
 use crate::doctor::{
     Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, Verdict, page_id,
@@ -16,11 +17,11 @@ use crate::fsm::table::TableName;
 use crate::history::subject::{self, Haystack};
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::metrics::Observation;
-use crate::record::{self, AuditOptions};
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::rows::{self, LogBodies};
 use crate::types::{Index, JobKey};
+use crate::words::counted;
 
 /// Runs a replay with the given subscribers, and with any of the caller's own.
 pub type ReplayRunner<'r> = dyn FnMut(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error> + 'r;
@@ -94,14 +95,21 @@ pub fn diagnose(
             if let Some(subject) = &subject {
                 doctor.watch(subject);
             }
-            let with_doctor = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
-                let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-                all.push(&mut doctor);
-                run(replay, &mut all)
+            let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), None);
+            run(replay, &mut [&mut audit, &mut doctor])?;
+            let mut audited = audit.finish(replay.state());
+            if prove {
+                audited.prove(replay)?;
+            }
+            // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
+            let whole_audit = if plan.filter.is_empty() {
+                None
+            } else {
+                Some(AuditPlan { filter: &Filter::default(), ..*plan }.report(audited.clone(), replay, ())?)
             };
-            let audit = record::audit(plan, replay, AuditOptions { prove, ..Default::default() }, with_doctor, notes)?;
+            let audit = plan.report(audited, replay, notes)?;
             let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
-            let mut report = doctor.report(replay, &audit, asked, question.path);
+            let mut report = doctor.report(replay, whole_audit.as_ref().unwrap_or(&audit), asked, question.path);
             doctor.forget_resolved();
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
@@ -132,6 +140,16 @@ pub fn diagnose(
             let metrics = question.wants_metrics.then(observe).transpose()?;
             Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
         }
+    }
+}
+
+/// Counts the problems that an answer leaves out, as in `2 open problems and 1 that ended`.
+pub fn open_and_ended(open: usize, ended: usize) -> Option<String> {
+    match (open, ended) {
+        (0, 0) => None,
+        (_, 0) => Some(counted(open, "open problem")),
+        (0, _) => Some(format!("{} that ended", counted(ended, "problem"))),
+        _ => Some(format!("{} and {ended} that ended", counted(open, "open problem"))),
     }
 }
 

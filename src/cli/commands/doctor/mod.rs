@@ -3,8 +3,10 @@
 //! The library makes the diagnosis, from a log or a ledger. `text.rs` writes its incidents as text, and `follow.rs`
 //! implements `--follow`.
 
+pub(super) mod filter_keys;
 mod follow;
 mod node_tables;
+pub(super) mod tally;
 pub(super) mod text;
 
 use std::path::{Path, PathBuf};
@@ -20,6 +22,7 @@ use raftscope::metrics::{self, Observation};
 use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::types::Index;
+use raftscope::words::counted;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
@@ -33,6 +36,7 @@ use crate::cli::args::source::{Source, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
+use tally::ProblemTally;
 use text::ProblemText;
 
 /// The columns of a problem in CSV.
@@ -118,12 +122,14 @@ impl DoctorCommand {
         } else {
             request.or_cluster(&self.live, LiveNeed::Diagnosis).resolve(&mut self.selection, reporter)?
         };
+        self.warn_of_unused_options(&source, reporter);
         let path = source.path();
         if self.follow {
             source.look_up_name(&self.selection, reporter)?;
             return self.follow_log(path, reporter);
         }
         if let Some(ledger) = source.ledger() {
+            filter_keys::warn_for_ledger(line, reporter);
             let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
             return self.print(diagnose(stored, &self.question(&source), reporter)?, reporter);
@@ -131,6 +137,7 @@ impl DoctorCommand {
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
             return self.print(self.without_evidence(path), reporter);
         };
+        filter_keys::warn_for_replay(line, &replay, reporter);
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.selection.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
         let mut diagnosis = diagnose(
@@ -157,6 +164,18 @@ impl DoctorCommand {
         // To free a large state takes a while, and the program ends now.
         std::mem::forget(replay);
         exit
+    }
+
+    fn warn_of_unused_options(&self, source: &Source, reporter: &Reporter) {
+        let line = source.line();
+        if self.output.wants_metrics {
+            line.warn_of_unused(&["all", "task-logs"], "with --format prometheus", reporter);
+        }
+        if !self.output.wants_metrics && !line.has("metrics-listen") {
+            line.warn_of_unused(&["metrics-limit"], "without --format prometheus or --metrics-listen", reporter);
+        } else if source.ledger().is_none() {
+            line.warn_of_unused(&["unsafe-show-secrets"], "with metrics, which never hold a secret", reporter);
+        }
     }
 
     fn without_evidence(&self, path: &Path) -> ClusterDiagnosis {
@@ -247,8 +266,7 @@ impl ProblemListing {
         if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
             reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));
         }
-        let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
-        let (all_open, is_table) = (unlisted + open(&report), output.style.format == Format::Table);
+        let is_table = output.style.format == Format::Table;
         let verdict = match &report.gate {
             Some(gate) => verdict_of(gate),
             None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
@@ -269,7 +287,12 @@ impl ProblemListing {
         }
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
-        report.problems.truncate(self.limit.unwrap_or(usize::MAX));
+        let limit = self.limit.unwrap_or(usize::MAX);
+        let tally = ProblemTally::new(&report, unlisted, limit, self.all);
+        if !is_table && report.problems.len() > limit {
+            reporter.note(format!("--limit leaves out {}", counted(report.problems.len() - limit, "problem")));
+        }
+        report.problems.truncate(limit);
         if reporter.is_verbose() {
             report.problems.iter_mut().for_each(Problem::add_reasoning);
         }
@@ -301,7 +324,7 @@ impl ProblemListing {
                     words.last_lines();
                     words.reasoning(self.all);
                 }
-                words.totals(all_open - open(&report), self.all);
+                words.totals(&tally);
                 output.ready_text(&words.text)?;
             }
             Format::Json => output.document(&report)?,

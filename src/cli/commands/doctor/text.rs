@@ -9,6 +9,7 @@ use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::{self, counted};
 
+use super::tally::ProblemTally;
 use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
@@ -402,16 +403,15 @@ impl<'t> ProblemText<'t> {
         self.text.push('\n');
     }
 
-    /// `unlisted` open problems do not match the filter or exceed the limit.
-    pub fn totals(&mut self, unlisted: usize, all: bool) {
-        let (at, mut words) = (self.report.at, self.report.outcome_words(unlisted));
-        let moment = ViewClock { today: None, ..self.clock }.moment(Mark { or_earlier: false, ..at });
+    pub fn totals(&mut self, tally: &ProblemTally) {
+        let mut words = tally.outcome.clone();
+        let moment = ViewClock { today: None, ..self.clock }.moment(Mark { or_earlier: false, ..self.report.at });
         words.extend(moment.map(|moment| format!(" at {moment}")));
         words.push('.');
-        if unlisted > 0 {
-            words += &format!(" Not listed: {}.", counted(unlisted, "open problem"));
+        if let Some(unlisted) = &tally.unlisted {
+            words += &format!(" Not listed: {unlisted}.");
         }
-        if let Some(ended) = self.report.totals().ended_words().filter(|_| !all) {
+        if let Some(ended) = &tally.ended {
             words += &format!(" {ended}; see --all.");
         }
         let doubt = match &self.report.coverage {

@@ -1,8 +1,9 @@
 //! Prints the front page, which `raftscope PATH` shows when no command is given.
 //!
 //! The page says what the path holds, what is wrong now, what people changed last, and where to look next.
-//! `front/ledger.rs` prints the page for a ledger.
+//! `front/ledger.rs` prints the page for a ledger, and `front/changes.rs` the last changes.
 
+mod changes;
 mod ledger;
 
 use std::path::PathBuf;
@@ -19,12 +20,12 @@ use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
-use raftscope::words::times;
+use raftscope::words::{counted, times};
 use serde::Serialize;
 
 use super::audit::{self, text};
+use super::doctor::filter_keys;
 use super::doctor::text::ProblemText;
-use super::history::print_last;
 use crate::cli::args::flags::MessageFlags;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::paths::PathArg;
@@ -72,9 +73,15 @@ impl FrontPage {
         let path = self.path()?;
         let request = SourceRequest::new(line, &self.replay, std::slice::from_ref(&path), OperandForm::Path);
         let source = request.resolve(&mut self.selection, reporter)?;
+        line.warn_of_unused(&["limit"], "without a command; `raftscope doctor` takes it", reporter);
+        if self.output.style.format == Format::Csv {
+            reporter.warn("--format csv prints JSON without a command; `raftscope doctor` prints CSV");
+        }
         if let Some(ledger) = source.ledger() {
+            filter_keys::warn_for_ledger(line, reporter);
             return self.of_ledger(ledger, &path, reporter);
         }
+        line.warn_of_unused(&["unsafe-show-secrets"], "without a command; `raftscope history` takes it", reporter);
         let shown = pipe::heading(&path);
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, &reporter.quieter())? else {
             let document = AuditDocument::from(audit::of_nothing(&path)?);
@@ -86,6 +93,8 @@ impl FrontPage {
             }
             return Ok(self.replay.exit(document.report.verdict));
         };
+        filter_keys::warn_for_counts(line, reporter);
+        filter_keys::warn_for_replay(line, &replay, reporter);
         let (fail_on, rows) = (FailOn::default(), &self.selection);
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
         let evidence = replay.evidence.clone();
@@ -125,7 +134,10 @@ impl FrontPage {
                 text::overview(&report, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
             self.output
                 .ready_text(&(words.text + &overview + &text::limits(found.coverage.as_ref(), &self.output.style)))?;
-            print_last(history, &self.output)?;
+            if diagnosis.unlisted > 0 {
+                self.output.text(&format!("Not listed: {}.", counted(diagnosis.unlisted, "open problem")))?;
+            }
+            self.print_changes_of_log(history, &replay)?;
             let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
             let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();

@@ -1,0 +1,28 @@
+//! Counts the problems of a diagnosis before `--limit` shortens their list.
+
+use raftscope::diagnosis::open_and_ended;
+use raftscope::doctor::DoctorReport;
+
+/// The phrases of the last line of a diagnosis.
+pub struct ProblemTally {
+    /// Says what is open, including the problems beyond the limit.
+    pub outcome: String,
+    /// Counts the problems that the filter or the limit leaves out.
+    pub unlisted: Option<String>,
+    /// Counts the problems that ended, unless they were asked for.
+    pub ended: Option<String>,
+}
+
+impl ProblemTally {
+    /// The filter has removed `filtered` open problems from the report, and the limit has not been applied yet.
+    pub fn new(report: &DoctorReport, filtered: usize, limit: usize, lists_ended: bool) -> Self {
+        let cut = report.problems.get(limit..).unwrap_or_default();
+        let cut_open = cut.iter().filter(|problem| problem.open).count();
+        let cut_ended = if lists_ended { cut.len() - cut_open } else { 0 };
+        ProblemTally {
+            outcome: report.outcome_words(filtered),
+            unlisted: open_and_ended(filtered + cut_open, cut_ended),
+            ended: if lists_ended { None } else { report.totals().ended_words() },
+        }
+    }
+}
