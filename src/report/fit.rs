@@ -9,6 +9,7 @@ use crate::audit::finding::Finding;
 use crate::audit::report::AuditReport;
 use crate::evidence::window::TermSpan;
 use crate::types::Index;
+use crate::words::counted;
 
 pub(super) const SIMPLIFIED: &str = "Charts with more changes, elections or marks than fit are simplified; the lowest and \
                                      highest counts are always drawn. `raftscope timeline` prints every change.";
@@ -59,6 +60,23 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     };
     let report = AuditReport { faults: faults.to_vec(), findings: findings.to_vec(), ..full.report.clone() };
     ReportPage { report, totals: full.totals.clone(), log, left_out, ..*full }
+}
+
+/// Keeps the first `limit` faults with their charts, and as many findings. The page says what it leaves out.
+pub(super) fn limited(mut page: ReportPage, limit: usize) -> ReportPage {
+    let report = &mut page.report;
+    for (count, noun) in [(report.faults.len(), "fault"), (report.findings.len(), "finding")] {
+        if count > limit {
+            page.left_out
+                .push(format!("{} beyond `--limit`; see `raftscope audit --all`.", counted(count - limit, noun)));
+        }
+    }
+    report.findings.truncate(limit);
+    if report.faults.len() > limit {
+        report.faults.truncate(limit);
+        page.log.found.retain(|chart| report.faults.iter().any(|fault| chart.parent == Some(fault.key())));
+    }
+    page
 }
 
 /// How many more items of one kind the page has room for.

@@ -40,6 +40,8 @@ pub(super) struct JobImpact<'p> {
     stops: &'p [JobStop],
     clock: ReportClock,
     basis: ReportBasis,
+    /// The table has only the jobs of the incidents up to this number. The totals cover every job.
+    pub last_listed_incident: usize,
 }
 
 impl<'p> JobImpact<'p> {
@@ -67,7 +69,7 @@ impl<'p> JobImpact<'p> {
             let nanos = lowest.map_or_else(|| job.length(now), |lowest| job.length_at(lowest, now)).nanos;
             (job.incidents.first().copied(), !job.was_down(), lowest.is_none(), Reverse(nanos))
         });
-        JobImpact { jobs, stops, clock, basis }
+        JobImpact { jobs, stops, clock, basis, last_listed_incident: incidents.len() }
     }
 
     pub fn job_count(&self) -> usize {
@@ -103,12 +105,14 @@ impl<'p> JobImpact<'p> {
 
     /// `None` if no job was affected.
     pub fn table(&self, parts: usize) -> Option<ImpactTable> {
-        if self.jobs.is_empty() && self.stops.is_empty() {
+        let is_listed = |job: &AffectedJob<'_>| job.incidents.iter().any(|number| *number <= self.last_listed_incident);
+        let listed = Vec::from_iter(self.jobs.iter().filter(|(_, job)| is_listed(job)));
+        if listed.is_empty() && self.stops.is_empty() {
             return None;
         }
         let mut rows = Vec::new();
-        for jobs in self.jobs.chunk_by(|(_, a), (_, b)| a.serious_incident == b.serious_incident) {
-            let is_folded = self.jobs.len() > FEW_JOBS && jobs.len() > WORST_JOBS + 1;
+        for jobs in listed.chunk_by(|(_, a), (_, b)| a.serious_incident == b.serious_incident) {
+            let is_folded = listed.len() > FEW_JOBS && jobs.len() > WORST_JOBS + 1;
             let (own, folded) = jobs.split_at(if is_folded { WORST_JOBS } else { jobs.len() });
             rows.extend(own.iter().map(|(name, job)| job.row(name, self.clock)));
             rows.extend(is_folded.then(|| self.shared_row(&Vec::from_iter(folded.iter().map(|(_, job)| job)))));

@@ -1,7 +1,8 @@
 //! Views of an audit for others: an HTML page, Markdown, SARIF and JUnit.
 //!
-//! The audit and the doctor decide what is wrong; this room only shows it. For the page, [`postmortem`] joins problems and
-//! acts, [`track`] follows the counters along a replay, [`fit`] shortens what is too long, and [`html`] draws it.
+//! The audit and the doctor decide what is wrong, and this module only shows it. `assembly/` gathers the data of a report
+//! from the evidence. [`postmortem`] joins problems and acts, [`track`] follows the counters along a replay, [`fit`]
+//! shortens what is too long, and [`html`] draws the page.
 
 use jiff::Timestamp;
 
@@ -14,6 +15,8 @@ use crate::words::times::TimeStyle;
 
 #[doc(hidden)]
 pub mod acts;
+#[doc(hidden)]
+pub mod assembly;
 mod axis;
 mod basis;
 pub mod fit;

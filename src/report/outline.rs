@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 
 use super::impact::JobImpact;
-use super::postmortem::PostMortem;
+use super::postmortem::{PostMortem, ReportSubject};
+use super::title;
+use crate::diagnosis::open_and_ended;
 use crate::doctor::{EndingView, Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
 use crate::words::{first_of, times};
 
@@ -13,7 +15,11 @@ const FEW_INCIDENTS: usize = 8;
 const FEW_NAMES: usize = 4;
 
 pub(super) struct ReportOutline<'p> {
+    /// The title also covers the incidents beyond the limit.
+    pub title: String,
     pub incidents: Vec<NumberedIncident<'p>>,
+    /// The limit leaves out these incidents.
+    pub beyond_limit: Vec<NumberedIncident<'p>>,
     /// The drains that ended without harm. They get no number.
     pub routine_drains: Vec<Incident<'p>>,
     pub impact: JobImpact<'p>,
@@ -63,12 +69,37 @@ impl<'p> ReportOutline<'p> {
         let incidents = numbered(others, mortem);
         let clock = ReportClock { today: mortem.doctor.at };
         let impact = JobImpact::of(&incidents, &mortem.doctor.stops, clock, mortem.basis());
-        ReportOutline { incidents, routine_drains, impact, clock, is_filtered }
+        let mut outline = ReportOutline {
+            title: String::new(),
+            incidents,
+            beyond_limit: Vec::new(),
+            routine_drains,
+            impact,
+            clock,
+            is_filtered,
+        };
+        outline.title = title::of(mortem, &outline);
+        outline.beyond_limit = outline.incidents.split_off(mortem.limit.min(outline.incidents.len()));
+        outline.impact.last_listed_incident = outline.incidents.len();
+        outline
+    }
+
+    /// Returns the sentence about the problems that a reader of this report could miss.
+    pub fn omission(&self, mortem: &PostMortem) -> Option<String> {
+        let cut = Vec::from_iter(self.beyond_limit.iter().flat_map(|one| &one.incident.problems));
+        let ended = cut.iter().filter(|problem| !problem.open).count();
+        let filtered = if mortem.subject == ReportSubject::Cluster { mortem.unlisted } else { 0 };
+        let problems = open_and_ended(filtered + cut.len() - ended, ended)?;
+        Some(format!("The filter or limit leaves out {problems}."))
+    }
+
+    pub fn lists_problems(&self) -> bool {
+        !self.incidents.is_empty() || !self.routine_drains.is_empty()
     }
 
     /// If this is true, the details of the incident come first, and no summary repeats them.
     pub fn has_one_incident(&self) -> bool {
-        self.incidents.len() == 1
+        self.incidents.len() == 1 && self.beyond_limit.is_empty()
     }
 
     /// Returns at most `most` of the leading incidents, or of the rest if there are no others.

@@ -14,14 +14,16 @@ use crate::acts::{Act, Subject, Target, TargetKind};
 use crate::doctor::{DoctorReport, LiveChecks, Mark, Problem, ProblemObject};
 use crate::filter::Filter;
 use crate::types::{Index, JobKey};
+use crate::words::Event;
 use crate::words::times::{self, TimeStyle};
-use crate::words::{Event, counted};
 
 #[derive(Debug)]
 pub struct PostMortem {
     pub(super) doctor: DoctorReport,
-    /// Open problems that a filter or a limit left out.
+    /// Open problems that a filter left out.
     pub(super) unlisted: usize,
+    /// The report describes at most this many incidents, and as many wrong counts.
+    pub(super) limit: usize,
     pub(super) subject: ReportSubject,
     /// In order of index.
     pub(super) acts: Vec<PersonAct>,
@@ -38,7 +40,7 @@ pub struct PostMortem {
 /// What the reader asked about.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ReportSubject {
-    /// The report is about the cluster, or about whatever a filter and a limit leave of it.
+    /// The report is about the cluster, or about whatever a filter leaves of it.
     Cluster,
     Job(JobKey),
     Sender(String),
@@ -169,6 +171,7 @@ impl PostMortem {
         PostMortem {
             doctor,
             unlisted,
+            limit: usize::MAX,
             subject: ReportSubject::Cluster,
             acts,
             operations_of_causes,
@@ -194,12 +197,12 @@ impl PostMortem {
         ReportBasis::of(&self.doctor)
     }
 
-    /// Makes the report one about the job or the sender that `filter` names, unless a limit has cut its problems.
+    /// Makes the report one about the job or the sender that `filter` names, and sets its limit.
     #[doc(hidden)]
     #[must_use]
     pub fn about(mut self, filter: &Filter, limit: Option<usize>) -> Self {
+        self.limit = limit.unwrap_or(usize::MAX);
         self.subject = match (filter.subject(), filter.only_sender()) {
-            _ if limit.is_some() => ReportSubject::Cluster,
             (Some(Subject::Job(job)), _) if filter.has_only_names() => ReportSubject::Job(job.clone()),
             (_, Some(sender)) => ReportSubject::Sender(sender.to_owned()),
             _ => ReportSubject::Cluster,
@@ -215,12 +218,6 @@ impl PostMortem {
             _ => stop.act.at.index >= first && asked.contains(&stop.act.at.index),
         });
         self
-    }
-
-    /// Returns the sentence about the open problems that a reader of this report could miss.
-    pub(super) fn omission(&self) -> Option<String> {
-        (self.unlisted > 0 && self.subject == ReportSubject::Cluster)
-            .then(|| format!("The filter or limit leaves out {}.", counted(self.unlisted, "open problem")))
     }
 
     pub fn diagnosis(&self) -> &DoctorReport {

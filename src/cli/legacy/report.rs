@@ -1,9 +1,7 @@
 //! `report --job` and `--all`.
 
 use clap::Args;
-use raftscope::error::Error;
-use raftscope::report::track::Tracks;
-use raftscope::types::JobKey;
+use raftscope::report::assembly::ChartChoice;
 
 #[derive(Args, Debug)]
 pub struct ChartFlags {
@@ -16,21 +14,7 @@ pub struct ChartFlags {
 }
 
 impl ChartFlags {
-    pub fn names(&self, parent: &JobKey) -> bool {
-        self.job.iter().any(|job| **job == *parent.id)
-    }
-
-    pub fn wants(&self, parent: &JobKey) -> bool {
-        self.all || self.names(parent)
-    }
-
-    pub fn check(&self, tracks: &Tracks) -> Result<(), Error> {
-        match self.job.iter().find(|job| !tracks.parents.keys().any(|parent| *parent.id == ***job)) {
-            Some(job) => Err(Error::Usage(format!(
-                "--job {job}: this log has no such periodic or parameterized job; for a report on one job, leave out \
-                 --job, and give the name before PATH"
-            ))),
-            None => Ok(()),
-        }
+    pub fn choice(&self) -> ChartChoice<'_> {
+        ChartChoice { jobs: &self.job, all: self.all }
     }
 }

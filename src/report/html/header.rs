@@ -6,6 +6,7 @@ use super::text::{folding, visible};
 use crate::audit::finding::Finding;
 use crate::audit::words;
 use crate::report::ReportPage;
+use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::types::Index;
 use crate::words::times;
@@ -33,19 +34,21 @@ pub fn of_audit(page: &ReportPage) -> Markup {
     html! { (head(page, outlook, &words::answer(report, words::ALL_RIGHT), &more)) (filter_warning(page)) }
 }
 
-pub fn of_problems(page: &ReportPage, mortem: &PostMortem, title: &str) -> Markup {
+pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'_>) -> Markup {
     let (report, doctor) = (&page.report, &mortem.doctor);
+    // A filter can select a wrong count as a problem, but not as a fault of the audit.
+    let is_about_counts = mortem.is_about_counts() && report.wrong_now > 0;
     let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
     html! {
         @if let Some(caution) = mortem.basis().caution() { p.warn { (caution) } }
-        @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem, title)) }
+        @if is_unchecked || is_about_counts { (of_audit(page)) } @else { (diagnosis(page, mortem, &outline.title)) }
         @if let Some(checks) = &mortem.checks_read { p { (visible(checks)) } }
         @if let Some(limits) = doctor.coverage.as_ref().filter(|limits| !limits.short_text.is_empty()) {
             p.warn { (visible(&limits.short_text)) }
         } @else if report.complete && !doctor.complete {
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }
-        @if let Some(omission) = mortem.omission() { p.warn { (omission) } }
+        @if let Some(omission) = outline.omission(mortem) { p.warn { (omission) } }
         @if report.evidence.base.index > Index(0) && !doctor.is_live() {
             p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed." }
         }

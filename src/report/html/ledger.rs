@@ -7,7 +7,7 @@ use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries,
 use crate::ledger::LedgerGap;
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::PostMortem;
-use crate::report::{LogView, ReportPage, title};
+use crate::report::{LogView, ReportPage};
 
 /// What the page says about the ledger itself.
 pub struct LedgerEvidence<'e> {
@@ -28,21 +28,22 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
     let page = ReportPage { is_filtered: evidence.is_filtered, ..ReportPage::new(report, LogView::default()) };
     let moments = text::Moments { explained: &text::EntrySet::default(), today: mortem.doctor.at.time };
     let outline = ReportOutline::of(mortem, evidence.is_filtered);
-    let title = title::of(mortem, &outline);
+    let title = &outline.title;
     let review_title =
         if mortem.begins_with_review() { mortem.days().map(|days| format!("Review of {days}")) } else { None };
     let header = html! {
         @match &review_title {
-            Some(review_title) => (header::of_review(&page, mortem, review_title, &title)),
-            None => (header::diagnosis(&page, mortem, &title)),
+            Some(review_title) => (header::of_review(&page, mortem, review_title, title)),
+            None => (header::diagnosis(&page, mortem, title)),
         }
+        @if !outline.beyond_limit.is_empty() { p.warn { (outline.omission(mortem).unwrap_or_default()) } }
         @for gap in evidence.gaps { p.warn { "The ledger lacks " (gap) ". A problem could hide there." } }
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
     };
     let main = html! {
-        (story(&page, mortem, &outline, &title, &moments, parts))
+        (story(&page, mortem, &outline, &moments, parts))
         h2 { "About this page" }
         p { "This page was made from a ledger. A report on a server's log also explains single entries, and draws Nomad's counts." }
     };
-    frame(&page, review_title.as_ref().unwrap_or(&title), header, main)
+    frame(&page, review_title.as_ref().unwrap_or(title), header, main)
 }

@@ -9,11 +9,10 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
 use crate::report::ReportPage;
-use crate::report::fit::fitted;
+use crate::report::fit::{fitted, limited};
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::report::sections::ReportSection;
-use crate::report::title;
 
 mod appendix;
 mod chart;
@@ -56,25 +55,26 @@ pub fn page(page: &ReportPage) -> String {
 
 /// Problems and their timeline above the audit, in the room of a page divided by `parts`.
 pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> String {
-    let page = &fitted(full, parts);
+    let outline = ReportOutline::of(mortem, full.is_filtered);
+    let page = fitted(full, parts);
+    let header = header::of_problems(&page, mortem, &outline);
+    let page = &limited(page, mortem.limit);
     let explained = explained(page);
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
     let counts = counts::faults(page, &explained);
-    let outline = ReportOutline::of(mortem, full.is_filtered);
-    let title = title::of(mortem, &outline);
-    let problems = story(full, mortem, &outline, &title, &moments, parts);
+    let problems = story(full, mortem, &outline, &moments, parts);
     let findings = html! {
         @if mortem.is_about_counts() { (counts) (problems) } @else {
             (problems)
             @if page.report.nothing_checked.is_none() {
-                h2 { @if page.report.faults.is_empty() { "Nomad's counts" } @else { "Wrong counts" } }
+                h2 { @if full.report.faults.is_empty() { "Nomad's counts" } @else { "Wrong counts" } }
                 p { "The counts in Nomad's job summaries were compared with the jobs and allocations that exist. " (page.totals) }
             }
             (counts)
         }
         @if mortem.subject == ReportSubject::Cluster { (cluster::section(&page.log)) }
     };
-    document(page, &title, header::of_problems(page, mortem, &title), findings, &explained)
+    document(page, &outline.title, header, findings, &explained)
 }
 
 /// The sections that the pages of a log and of a ledger share.
@@ -82,16 +82,16 @@ fn story(
     page: &ReportPage,
     mortem: &PostMortem,
     outline: &ReportOutline<'_>,
-    title: &str,
     moments: &text::Moments<'_>,
     parts: usize,
 ) -> Markup {
     let is_told = outline.has_one_incident() && !mortem.is_about_counts() && !mortem.begins_with_review();
+    let told = is_told.then_some(outline.title.as_str());
     let mut sections = vec![
         (ReportSection::Summary, overview::section(page, mortem, outline)),
         (ReportSection::Impact, impact::section(&outline.impact, parts)),
         (ReportSection::Review, review::section(mortem, parts)),
-        (ReportSection::Incidents, problems::section(mortem, outline, is_told.then_some(title), moments, parts)),
+        (ReportSection::Incidents, problems::section(mortem, outline, told, moments, parts)),
         (ReportSection::Timeline, timeline::section(page, mortem, outline, moments, parts)),
     ];
     sections.retain(|(_, markup)| !markup.0.is_empty());

@@ -44,7 +44,7 @@ pub fn section(
     moments: &Moments<'_>,
     parts: usize,
 ) -> Markup {
-    if mortem.doctor.problems.is_empty() {
+    if !outline.lists_problems() {
         return html! {};
     }
     let (shown, rest) = outline.incidents.split_at(outline.shown_first(INCIDENTS).len());

@@ -55,7 +55,7 @@ pub fn section(
 ) -> Markup {
     let table =
         outline.is_filtered.then(|| TimelineTable::of(mortem, outline, parts)).filter(|table| !table.rows.is_empty());
-    let has_lanes = !mortem.doctor.problems.is_empty() && !matches!(mortem.subject, ReportSubject::Job(_));
+    let has_lanes = outline.lists_problems() && !matches!(mortem.subject, ReportSubject::Job(_));
     html! {
         @if table.is_some() || has_lanes {
             section #timeline {

@@ -23,8 +23,8 @@ const HINTS: usize = 2;
 
 /// The only incident of a report does not repeat its headline if that is the `report_title`.
 pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, parts: usize) -> String {
-    let &ReportOutline { ref incidents, routine_drains: ref drains, clock, .. } = outline;
-    if incidents.is_empty() && drains.is_empty() {
+    let &ReportOutline { routine_drains: ref drains, clock, .. } = outline;
+    if !outline.lists_problems() {
         return String::new();
     }
     let (major, minor) = outline.split();

@@ -11,7 +11,6 @@ use super::impact::JobImpact;
 use super::outline::ReportOutline;
 use super::postmortem::PostMortem;
 use super::sections::ReportSection;
-use super::title;
 use text::{cell, plain, table};
 
 /// The first bytes of every report. Only files that begin like this may be overwritten.
@@ -29,18 +28,18 @@ pub struct ReportSource {
 
 pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
     let outline = ReportOutline::of(mortem, source.is_filtered);
-    let title = title::of(mortem, &outline);
+    let title = &outline.title;
     let days = mortem.days().unwrap_or_else(|| "a Nomad cluster".to_owned());
     let write = |parts: usize| {
         let mut sections = vec![
             (ReportSection::Summary, summary::section(mortem, &outline)),
             (ReportSection::Impact, impact_section(&outline.impact, parts)),
             (ReportSection::Review, review::section(mortem.review.as_ref(), parts)),
-            (ReportSection::Incidents, incidents::section(&outline, &title, parts)),
+            (ReportSection::Incidents, incidents::section(&outline, title, parts)),
             (ReportSection::Timeline, timeline::section(mortem, &outline, parts)),
         ];
         sections.sort_by_key(|(section, _)| section.place(mortem, &outline));
-        let mut texts = vec![format!("{MARK}{days}: {}\n", plain(&title))];
+        let mut texts = vec![format!("{MARK}{days}: {}\n", plain(title))];
         texts.extend(mortem.basis().caution().map(|caution| format!("{caution}\n")));
         texts.extend(sections.into_iter().map(|(_, text)| text).filter(|text| !text.is_empty()));
         texts.push(unknown::section(mortem, source, &outline.incidents));

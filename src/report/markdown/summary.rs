@@ -63,14 +63,14 @@ fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
         Some(problems) if totals.incidents == 1 => format!("**1 incident is open**, with {problems}."),
         Some(problems) => format!("**{} incidents are open**, with {problems}.", totals.incidents),
     };
+    let omission = outline.omission(mortem).map(|omission| format!(" {omission}")).unwrap_or_default();
     if matches!(mortem.subject, ReportSubject::Job(_)) {
-        return answer;
+        return answer + &omission;
     }
     if let Some(ended) = totals.ended_words() {
         answer += &format!(" {ended}.");
     }
-    answer.extend(mortem.omission().map(|omission| format!(" {omission}")));
-    answer + &outline.impact.totals()
+    answer + &omission + &outline.impact.totals()
 }
 
 fn item(one: &NumberedIncident<'_>, clock: ReportClock) -> String {

@@ -101,7 +101,7 @@ impl PeriodReview {
         Ok(logs)
     }
 
-    /// The problems are read anew, because a limit or a filter can have removed some from the rest of the report.
+    /// The problems are read anew, because a filter can have removed some from the rest of the report.
     fn read_problems(&mut self, ledger: &LedgerFile, logs: &mut BTreeMap<JobKey, PhaseLog>) -> Result<(), LedgerError> {
         for problem in ledger.problems(self.period.last.index)? {
             let is_earlier = problem.until.is_some_and(|until| until.index < self.period.first.index);

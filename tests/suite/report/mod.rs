@@ -5,4 +5,5 @@ mod basis;
 mod browser;
 pub mod markdown;
 pub mod page;
+mod selection;
 mod subjects;

@@ -1,0 +1,37 @@
+//! Lists the reasons why problems can be missing from a Markdown report, or be wrong.
+
+use crate::audit::report::AuditReport;
+use crate::audit::words;
+use crate::doctor::DoctorReport;
+use crate::error::Error;
+use crate::ledger::{LedgerFile, LedgerSpan};
+use crate::replay::Replay;
+use crate::types::Index;
+
+pub(super) fn of_replay(replay: &Replay, audit: &AuditReport, diagnosis: &DoctorReport) -> Vec<String> {
+    let mut doubts = Vec::new();
+    if !audit.evidence.altered.is_empty() {
+        doubts.push(format!("this is not what happened: the log was altered ({})", audit.evidence.altered.join("; ")));
+    }
+    doubts.extend(audit.findings.iter().filter(|finding| finding.is_about_evidence()).map(words::finding));
+    if let Some(limits) = diagnosis.coverage.as_ref().filter(|limits| !limits.short_text.is_empty()) {
+        doubts.push(limits.short_text.clone());
+    } else if !diagnosis.is_answered() {
+        doubts.push("a problem could hide in the part of the evidence that is missing or unreadable".to_owned());
+    }
+    doubts.extend(not_listed_before(replay.base.index(), replay.since().unwrap_or_default()));
+    doubts
+}
+
+/// `unrecorded` says what the ledger lacks apart from its gaps.
+pub(super) fn of_ledger(ledger: &LedgerFile, span: &LedgerSpan, unrecorded: Vec<String>) -> Result<Vec<String>, Error> {
+    let (first, _) = span.entries.unwrap_or_default();
+    let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));
+    Ok(gaps.chain(unrecorded).chain(not_listed_before(ledger.first_examined()?.index, first)).collect())
+}
+
+/// `base` is the first entry with a state, and `first` is where the report begins.
+fn not_listed_before(base: Index, first: Index) -> Option<String> {
+    (base > Index(0) && base >= first.prev())
+        .then(|| format!("which problems had ended by entry {base}: the evidence has no older state"))
+}

@@ -1,0 +1,235 @@
+//! Assembles a report from a log, a state or a ledger.
+//!
+//! Each kind of evidence supplies a diagnosis and the acts of people. They become one [`PostMortem`], which is laid out
+//! as Markdown or as HTML. Only the HTML page of a log needs a second replay: `charts.rs` follows the counts, and
+//! `entries.rs` explains the entries that the page links to.
+
+mod charts;
+mod doubts;
+mod entries;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::acts::{PersonActReader, PersonActs};
+use super::html::{self, LedgerEvidence};
+use super::markdown::{self, ReportSource};
+use super::postmortem::{PostMortem, start_at};
+use super::review::PeriodReview;
+use super::{LogView, ReportPage};
+use crate::audit::Audited;
+use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
+use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
+use crate::doctor::{DoctorReport, LiveChecks, Mark};
+use crate::entry::message_type::MessageTypes;
+use crate::error::Error;
+use crate::filter::Filter;
+use crate::history::Wanted;
+use crate::ledger::{LedgerFile, LedgerSpan};
+use crate::replay::clock::EntryTime;
+use crate::replay::notes::Notes;
+use crate::replay::{self, Replay, Subscriber};
+use crate::rows::LogBodies;
+use crate::types::Index;
+pub use charts::ChartChoice;
+
+/// A page stays below this size, so that it can be sent around.
+const MAX_PAGE_BYTES: usize = 2_000_000;
+
+/// Runs the replays of a report, so that the caller can show their progress.
+pub trait ReplayDriver: Notes + Copy {
+    /// Replays to the end of the range.
+    fn replay_range(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error>;
+
+    /// Replays up to and including the entry `last`.
+    fn replay_to(self, replay: &mut Replay, last: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error>;
+}
+
+pub enum ReportEvidence<'e> {
+    /// The log or its range has no entries.
+    Nothing,
+    /// The replay of a log or a state must not have run yet.
+    Replay(&'e mut Replay),
+    Ledger(&'e LedgerFile, &'e LedgerSpan),
+}
+
+pub struct ReportRequest<'r> {
+    pub path: &'r Path,
+    pub filter: &'r Filter,
+    pub types: &'r MessageTypes,
+    /// The report describes at most this many incidents and wrong counts. Its title and its totals cover them all.
+    pub limit: Option<usize>,
+    /// The results of health checks, if the evidence is that of a running cluster.
+    pub checks: Option<&'r Arc<LiveChecks>>,
+    /// The report is Markdown if this is `None`.
+    pub html: Option<HtmlOptions<'r>>,
+}
+
+/// These options affect only the HTML page of a log.
+#[derive(Clone, Copy)]
+pub struct HtmlOptions<'o> {
+    pub charts: ChartChoice<'o>,
+    /// Tests the cause of each wrong count by an altered replay.
+    pub prove: bool,
+    pub shows_secrets: bool,
+}
+
+pub struct AssembledReport {
+    pub text: String,
+    pub reach: ReportReach,
+}
+
+/// How much of the question a report could answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReportReach {
+    Complete,
+    /// A fault could hide in evidence that is missing or unreadable.
+    Incomplete,
+    /// The filter matches problems, but nothing that the audit checks.
+    NoCounts,
+    NothingChecked,
+}
+
+/// What a kind of evidence adds to the post-mortem.
+enum EvidenceDetails<'e> {
+    Nothing,
+    Replay { replay: &'e mut Replay, audit: Box<AuditReport> },
+    Ledger { ledger: &'e LedgerFile, span: &'e LedgerSpan, doubts: Vec<String> },
+}
+
+impl ReportRequest<'_> {
+    pub fn assemble(&self, evidence: ReportEvidence<'_>, driver: impl ReplayDriver) -> Result<AssembledReport, Error> {
+        let (mortem, details) = match evidence {
+            ReportEvidence::Nothing => {
+                let diagnosis = DoctorReport::new(Vec::new(), &[], Mark::default(), false, self.path);
+                (PostMortem::of_acts(diagnosis, 0, &[], None), EvidenceDetails::Nothing)
+            }
+            ReportEvidence::Replay(replay) => self.examine_replay(replay, driver)?,
+            ReportEvidence::Ledger(ledger, span) => self.examine_ledger(ledger, span, driver)?,
+        };
+        let reach = details.reach(mortem.diagnosis());
+        let text = match self.html {
+            Some(options) => self.as_html(&mortem, details, options, driver)?,
+            None => self.as_markdown(&mortem, details)?,
+        };
+        Ok(AssembledReport { text, reach })
+    }
+
+    fn question(&self) -> DiagnosisQuestion<'_> {
+        DiagnosisQuestion { checks: self.checks, ..DiagnosisQuestion::for_report(self.filter, self.path) }
+    }
+
+    fn examine_replay<'e>(
+        &self,
+        replay: &'e mut Replay,
+        driver: impl ReplayDriver,
+    ) -> Result<(PostMortem, EvidenceDetails<'e>), Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut history = PersonActReader::new(replay, &bodies, self.filter);
+        let plan = &AuditPlan { fail_on: FailOn::default(), filter: self.filter, types: self.types };
+        let prove = self.html.is_some_and(|options| options.prove);
+        let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
+            let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
+            all.push(&mut history);
+            driver.replay_range(replay, &mut all)
+        };
+        let mut diagnosis = diagnose(DiagnosisSource::Log { replay, plan, prove, run }, &self.question(), driver)?;
+        let audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
+        let start = match evidence.log.bounds() {
+            Some((first, _)) => {
+                let index = replay.since().unwrap_or_default().max(first);
+                Some(start_at(index, |index| EntryTime::at(&*evidence.log, index).map(|at| at.map(|at| at.time)))?)
+            }
+            None => None,
+        };
+        let mortem = self.post_mortem(diagnosis, history.finish(), start);
+        Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
+    }
+
+    fn examine_ledger<'e>(
+        &self,
+        ledger: &'e LedgerFile,
+        span: &'e LedgerSpan,
+        notes: impl Notes,
+    ) -> Result<(PostMortem, EvidenceDetails<'e>), Error> {
+        let review = PeriodReview::of_ledger(ledger, span, self.filter)?;
+        let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: true };
+        let mut diagnosis = diagnose(source, &self.question(), notes)?;
+        let doubts = std::mem::take(&mut diagnosis.doubts);
+        let wanted = Wanted::default();
+        let mut acts = PersonActs::new(self.filter, diagnosis.report.at.index);
+        acts.operations = ledger.operations(None, span)?;
+        ledger.acts(&wanted, span, &mut |page| {
+            page.iter().filter(|act| wanted.takes_act(act)).for_each(|act| acts.add(act));
+            Ok(())
+        })?;
+        let start = start_at(diagnosis.since.unwrap_or_default(), |index| ledger.mark(index).map(|mark| mark.time))?;
+        let mortem = self.post_mortem(diagnosis, acts, Some(start)).with_review(review);
+        Ok((mortem, EvidenceDetails::Ledger { ledger, span, doubts }))
+    }
+
+    fn post_mortem(&self, diagnosis: ClusterDiagnosis, acts: PersonActs, start: Option<Mark>) -> PostMortem {
+        let ClusterDiagnosis { mut report, unlisted, since, .. } = diagnosis;
+        let first = since.unwrap_or_default();
+        report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
+        PostMortem::of_person_acts(report, unlisted, acts, start)
+            .with_checks(self.checks)
+            .about(self.filter, self.limit)
+    }
+
+    fn as_markdown(&self, mortem: &PostMortem, details: EvidenceDetails<'_>) -> Result<String, Error> {
+        let is_filtered = !self.filter.is_empty() && !matches!(details, EvidenceDetails::Nothing);
+        let doubts = match details {
+            EvidenceDetails::Nothing => vec!["nothing was checked, because there are no entries".to_owned()],
+            EvidenceDetails::Replay { replay, audit } => doubts::of_replay(replay, &audit, mortem.diagnosis()),
+            EvidenceDetails::Ledger { ledger, span, doubts } => doubts::of_ledger(ledger, span, doubts)?,
+        };
+        Ok(markdown::post_mortem(mortem, &ReportSource { doubts, is_filtered }))
+    }
+
+    fn as_html(
+        &self,
+        mortem: &PostMortem,
+        details: EvidenceDetails<'_>,
+        options: HtmlOptions<'_>,
+        driver: impl ReplayDriver,
+    ) -> Result<String, Error> {
+        Ok(match details {
+            EvidenceDetails::Nothing => {
+                let summary = EvidenceSummary::of_nothing(&replay::open(self.path)?.window);
+                let audit = AuditReport::new(summary, Audited::default(), FailOn::default(), true);
+                html::page(&ReportPage::new(audit, LogView::default()))
+            }
+            EvidenceDetails::Replay { replay, audit } => {
+                let page = self.page_with_charts(*audit, mortem, replay, options, driver)?;
+                fitted(|parts| html::post_mortem(&page, mortem, parts))
+            }
+            EvidenceDetails::Ledger { span, doubts, .. } => {
+                let evidence =
+                    LedgerEvidence { gaps: &span.gaps, doubts: &doubts, is_filtered: !self.filter.is_empty() };
+                fitted(|parts| html::of_ledger(&evidence, mortem, parts))
+            }
+        })
+    }
+}
+
+impl EvidenceDetails<'_> {
+    fn reach(&self, diagnosis: &DoctorReport) -> ReportReach {
+        let lacks_counts = matches!(self, EvidenceDetails::Replay { audit, .. } if audit.nothing_checked.is_some());
+        match self {
+            EvidenceDetails::Nothing => ReportReach::NothingChecked,
+            EvidenceDetails::Ledger { span, .. } if span.entries.is_none() => ReportReach::NothingChecked,
+            _ if lacks_counts && diagnosis.problems.is_empty() => ReportReach::NothingChecked,
+            _ if !diagnosis.is_answered() => ReportReach::Incomplete,
+            _ if lacks_counts => ReportReach::NoCounts,
+            _ => ReportReach::Complete,
+        }
+    }
+}
+
+/// Draws a page with its full size budget, then with half of it, and so on, until the page is small enough. `draw`
+/// receives the divisor of the budget.
+fn fitted(draw: impl Fn(usize) -> String) -> String {
+    [1, 2, 4, 8, 16, 32].into_iter().map(&draw).find(|page| page.len() < MAX_PAGE_BYTES).unwrap_or_else(|| draw(64))
+}

@@ -1,0 +1,82 @@
+//! A limit or a filter makes no sentence of `report`, `doctor` or the front page false, and no option is lost silently.
+
+use tempfile::TempDir;
+
+use crate::report::markdown::markdown;
+use crate::support::commands::{fixture, run, run_to};
+
+/// The jobs etl and tick are counted wrong at the end of this log.
+const LOG: &str = "reports/status-behind-a-negative-count/raft.tar.xz";
+const BACKUP: &str = "post-mortem/during.snap";
+
+fn ledger_in(folder: &TempDir) -> String {
+    let ledger = folder.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(1, &["audit", "--db", &ledger, &fixture(LOG)]);
+    ledger
+}
+
+#[track_caller]
+fn between<'t>(text: &'t str, start: &str, end: &str) -> &'t str {
+    text.split_once(start).unwrap().1.split_once(end).unwrap().0
+}
+
+#[test]
+fn a_limit_changes_no_title_and_no_total() {
+    let folder = TempDir::new().unwrap();
+    for path in [fixture(LOG), ledger_in(&folder), fixture(BACKUP)] {
+        let text = markdown(&[&path]);
+        let page = run_to(0, &["report", "-o", "-", &path]).stdout;
+        let diagnosis = run(&["doctor", &path]);
+        let totals = between(diagnosis.stdout.lines().last().unwrap(), "", " at ");
+        for limit in ["--limit=0", "--limit=1"] {
+            let short = markdown(&[limit, &path]);
+            assert_eq!(between(&short, "# ", ". "), between(&text, "# ", ". "));
+            assert!(!short.contains("### Incident 2"), "{short}");
+            let short = run_to(0, &["report", "-o", "-", limit, &path]).stdout;
+            assert_eq!(between(&short, "<h1", "</p>"), between(&page, "<h1", "</p>"));
+            let short = run(&["doctor", limit, &path]);
+            assert_eq!(short.code, diagnosis.code);
+            assert!(short.stdout.lines().last().unwrap().starts_with(totals), "{}", short.stdout);
+        }
+    }
+}
+
+#[test]
+fn the_front_page_narrows_its_changes_and_counts_what_a_filter_hides() {
+    let folder = TempDir::new().unwrap();
+    for path in [fixture(LOG), ledger_in(&folder)] {
+        let page = run_to(0, &[&path, "--filter", "index=3"]).stdout;
+        assert!(page.contains("Not listed: 2 open problems.") && !page.contains("No problem is open"), "{page}");
+        let page = run_to(1, &[&path, "--filter", "job=etl", "--since", "43"]).stdout;
+        let changes = between(&page, "Last changes:", "Next:");
+        assert!(changes.contains("etl") && !changes.contains("tick") && !changes.contains("purged"), "{page}");
+        assert_eq!(run_to(0, &["--quiet", &path, "--until", "10"]).stdout, "");
+    }
+}
+
+#[test]
+fn a_filter_that_matches_no_count_leaves_the_evidence_complete() {
+    let report = run_to(3, &["report", "--format", "markdown", "--filter", "node=*", &fixture(LOG)]).stdout;
+    assert!(!report.contains("incomplete") && !report.contains("missing or unreadable"), "{report}");
+}
+
+#[test]
+fn an_option_without_effect_is_named() {
+    let folder = TempDir::new().unwrap();
+    let (log, ledger, backup) = (fixture(LOG), ledger_in(&folder), fixture(BACKUP));
+    for (line, path, code, options) in [
+        ("report --format=md --job=etl --all --prove", &log, 0, &["job", "all", "prove"][..]),
+        ("report --format=md --unsafe-show-secrets", &log, 0, &["unsafe-show-secrets"]),
+        ("report --format=md --filter=status=running", &ledger, 0, &["filter status="]),
+        ("report -o - --filter=status=running", &log, 0, &["filter status="]),
+        ("doctor --filter=term=2 --filter=type=JobRegister", &ledger, 0, &["filter term=", "filter type="]),
+        ("doctor --filter=term=1", &backup, 0, &["filter term="]),
+        ("doctor --metrics-limit=1", &log, 1, &["metrics-limit"]),
+        ("doctor --format=prometheus --all --unsafe-show-secrets", &log, 0, &["all", "unsafe-show-secrets"]),
+    ] {
+        let stderr = run_to(code, &Vec::from_iter(line.split(' ').chain([path.as_str()]))).stderr;
+        assert!(options.iter().all(|option| stderr.contains(&format!("warning: --{option}"))), "{line}: {stderr}");
+    }
+    let stderr = run_to(1, &[&log, "--limit=1", "--format=csv"]).stderr;
+    assert!(stderr.contains("warning: --limit") && stderr.contains("warning: --format csv"), "{stderr}");
+}
