@@ -41,38 +41,53 @@ pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;
 pub use raftscope_engine::{error, replay, rows, types};
 
+// The modules are listed by layer, and none imports from a later layer. The engine is below them all.
+
+// These tools know nothing about jobs.
+pub mod follow;
+pub mod jq;
+#[doc(hidden)]
+pub mod quoting;
+pub mod shell;
+
+// These modules say what rows and entries mean, and which of them a question selects.
 mod acts;
-#[cfg(unix)]
-pub mod api;
-pub mod audit;
-pub mod compare;
 #[doc(hidden)]
 pub mod coverage;
-#[doc(hidden)]
-pub mod diagnosis;
-pub mod doctor;
-#[doc(hidden)]
-pub mod feed;
 pub mod filter;
-pub mod follow;
+mod model;
+#[doc(hidden)]
+pub mod words;
+
+// These modules answer questions about the evidence.
+pub mod audit;
+pub mod compare;
+pub mod doctor;
 mod health;
 pub mod history;
-pub mod jq;
+pub mod questions;
+pub mod restarts;
+
+// These modules read a running cluster, track which answers are new, and store answers.
+#[doc(hidden)]
+pub mod feed;
 pub mod ledger;
 #[cfg(feature = "live")]
 #[doc(hidden)]
 pub mod live;
+
+// These modules write answers as tables, JSON, CSV and metrics.
 #[doc(hidden)]
 pub mod metrics;
-mod model;
-mod moved;
-pub mod questions;
-#[doc(hidden)]
-pub mod quoting;
-pub mod record;
 pub mod render;
-pub mod report;
-pub mod restarts;
-pub mod shell;
+
+// These modules combine the other layers for a whole task.
+#[cfg(unix)]
+pub mod api;
 #[doc(hidden)]
-pub mod words;
+pub mod diagnosis;
+pub mod record;
+pub mod report;
+
+// This module keeps the old paths of public items working.
+mod moved;
