@@ -20,7 +20,7 @@ use crate::replay::clock::EntryRef;
 use crate::types::JobKey;
 
 /// `[pending, running, dead]`.
-pub(super) type Counts = [i64; 3];
+pub(super) type ChildTally = [i64; 3];
 
 #[derive(Default)]
 pub(super) struct ChildrenDetector {
@@ -32,17 +32,17 @@ pub(super) struct ChildrenDetector {
 #[derive(Default)]
 struct Parent {
     /// `None` without a summary or without children in it.
-    stored: Option<Counts>,
-    recount: Counts,
+    stored: Option<ChildTally>,
+    recount: ChildTally,
     removal: Option<ParentRemoval>,
-    offsets: Counts,
+    offsets: ChildTally,
     /// The number of dead children that are older than the summary, which need never have counted them.
     older_dead: i64,
     /// What took each offset below zero, while it is there.
     below_zero: [Option<Arc<Cause>>; 3],
 }
 
-/// The position of a status in [`Counts`].
+/// The position of a status in [`ChildTally`].
 pub(super) fn slot(status: &str) -> Option<usize> {
     Counter::ALL.iter().position(|counter| counter.status() == status)
 }
@@ -92,8 +92,8 @@ impl Detector for ChildrenDetector {
 }
 
 /// The parents whose stored or counted children the entry changed, in order, each with the change of our own count.
-fn concerned(entry: &Replayed<'_>) -> Vec<(JobKey, Counts)> {
-    fn children(summary: Option<&Arc<Summary>>) -> Option<Counts> {
+fn concerned(entry: &Replayed<'_>) -> Vec<(JobKey, ChildTally)> {
+    fn children(summary: Option<&Arc<Summary>>) -> Option<ChildTally> {
         summary?.children.map(|children| children.as_array())
     }
     fn counted(job: Option<&Arc<Job>>) -> Option<(&str, &str)> {
@@ -120,7 +120,14 @@ fn concerned(entry: &Replayed<'_>) -> Vec<(JobKey, Counts)> {
 }
 
 impl ChildrenDetector {
-    fn update(&mut self, key: &JobKey, moved: Counts, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
+    fn update(
+        &mut self,
+        key: &JobKey,
+        moved: ChildTally,
+        entry: &Replayed<'_>,
+        at: &EntryRef,
+        findings: &mut FindingList,
+    ) {
         let parent = self.parents.entry(key.clone()).or_default();
         let before = parent.recount;
         parent.recount = [0, 1, 2].map(|i| before[i] + moved[i]);
@@ -213,14 +220,14 @@ impl ChildrenDetector {
 
 impl Parent {
     /// Stored minus counted; no offset where nothing is stored.
-    fn new_offsets(&self) -> Counts {
+    fn new_offsets(&self) -> ChildTally {
         self.stored.map_or([0; 3], |stored| [0, 1, 2].map(|i| stored[i].saturating_sub(self.recount[i])))
     }
 }
 
 /// Returns a warning if the only error is that Dead lacks children from before the parent's removal. That is harmless,
 /// because Nomad subtracts nothing when it collects a dead child.
-pub(super) fn severity([.., stored_dead]: Counts, offsets: Counts, older_dead: i64) -> Severity {
+pub(super) fn severity([.., stored_dead]: ChildTally, offsets: ChildTally, older_dead: i64) -> Severity {
     let [pending, running, dead] = offsets;
     let is_harmless = pending == 0 && running == 0 && dead >= -older_dead && stored_dead >= 0;
     if is_harmless { Severity::Warning } else { Severity::Error }
@@ -228,7 +235,7 @@ pub(super) fn severity([.., stored_dead]: Counts, offsets: Counts, older_dead: i
 
 /// For each offset that the entry moved, the part of the entry that moved it that way. `before` is our own count before
 /// the entry.
-fn explain(suspect: &Suspect<'_>, parent: &Parent, before: Counts) -> [Option<Cause>; 3] {
+fn explain(suspect: &Suspect<'_>, parent: &Parent, before: ChildTally) -> [Option<Cause>; 3] {
     let now = parent.new_offsets();
     let moved = [0, 1, 2].map(|i| now[i].saturating_sub(parent.offsets[i]));
     // More dead than there are is normal: purged children stay counted.

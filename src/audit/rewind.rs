@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::children::{self, Counts};
+use super::children::{self, ChildTally};
 use super::fault::{self, Fault, FinalJobs, WrongCount};
 use super::finding::{Finding, FindingKind, Severity, Until};
 use super::jobs::PATIENCE;
 use crate::fsm::row::Children;
-use crate::questions::timeline::{JobChange, JobView};
+use crate::questions::timeline::{JobView, StoredJobChange};
 use crate::types::{Index, JobKey};
 
 /// A job's summary and its real children after one entry.
@@ -19,7 +19,7 @@ use crate::types::{Index, JobKey};
 struct CountStep {
     index: Index,
     view: Option<JobView>,
-    recount: Counts,
+    recount: ChildTally,
     /// The number of children that were already dead when the job was last registered anew.
     older_dead: i64,
 }
@@ -64,9 +64,11 @@ impl CountHistory {
     }
 
     /// The changes must come in order of index.
-    pub fn add(&mut self, change: &JobChange) {
+    pub fn add(&mut self, change: &StoredJobChange) {
         if let Some(step) = self.step_at(&change.job, change.index) {
-            if change.before.is_none() && !change.is_from_snapshot {
+            if change.is_from_snapshot {
+                step.older_dead = 0;
+            } else if change.before.is_none() {
                 step.older_dead = step.recount[2];
             }
             step.view = change.after.as_ref().map(|job| job.view.clone());

@@ -41,7 +41,7 @@ pub(crate) struct StoredJob {
 }
 
 /// A job before and after an entry or a snapshot. It is `None` where the job does not exist.
-pub(crate) struct JobChange {
+pub(crate) struct StoredJobChange {
     pub index: Index,
     pub is_from_snapshot: bool,
     pub job: JobKey,
@@ -49,7 +49,7 @@ pub(crate) struct JobChange {
     pub after: Option<StoredJob>,
 }
 
-impl JobChange {
+impl StoredJobChange {
     /// Returns the ParentID, also if the job was deleted. It is empty for a job without a parent.
     pub fn parent(&self) -> &str {
         self.after.as_ref().or(self.before.as_ref()).and_then(|job| job.parent.as_deref()).unwrap_or_default()

@@ -45,8 +45,10 @@ fn the_table_of_an_audit_names_them_too() {
     let table = raftscope(["audit", &fixture("horizontal_hey")]).expect_code(1).stdout;
     let first = "✗ horizontal_hey: Running is -18, should be 0\n  since about 2021-01-18 03:35:18 UTC, entry 1609 (term 3, JobRegister)\n";
     assert!(table.starts_with(first), "{table}");
+    assert_eq!(["1609", "periodic-1610940918"].map(|name| table.matches(name).count()), [1, 1], "{table}");
     for words in [
-        "Entry 1609 registered the child periodic-1610940918 with status \"running\" already set.",
+        "This entry registered the child periodic-1610940918 with status \"running\" already set.",
+        "That took Running to -1: the child arrived as running and became pending.",
         "17 later entries did the same.",
         "nomad#10145",
         "the last one was at entry 1561.",

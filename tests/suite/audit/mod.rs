@@ -11,5 +11,6 @@ mod production;
 mod prove;
 mod recorded_children;
 mod removal;
+mod selection;
 mod summary;
 mod survivors;

@@ -119,7 +119,7 @@ fn a_command_that_cannot_read_a_ledger_asks_for_a_log() {
     let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").display().to_string();
     run_to(0, &["audit", "--db", &ledger, &fixture("oracles/healthy")]);
-    for command in ["audit", "logs", "state"] {
+    for command in ["logs", "state"] {
         refused(&[command, &ledger], &["this is a ledger, but this command needs a raft log"]);
     }
 }

@@ -11,7 +11,7 @@ use crate::ledger::queries::rows;
 use crate::support::commands::{fixture, refused, run, run_to};
 
 /// The schema and name of every ledger in `fixtures/ledgers`, except the damaged one.
-fn every_ledger() -> Vec<(i64, String)> {
+pub fn every_ledger() -> Vec<(i64, String)> {
     let files = fs::read_dir(fixture("ledgers")).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
     let parse = |file: String| {
         let (schema, name) = file.strip_prefix("schema-")?.strip_suffix(".db.xz")?.split_once('-')?;
@@ -36,9 +36,11 @@ fn migrate(db: &str) {
     Ledger::open(db.as_ref()).unwrap().connection().execute_batch("COMMIT").unwrap();
 }
 
+/// The comment of a view is no part of the shape, so it can change without a new schema.
 fn shape(conn: &Connection) -> [String; 2] {
     let columns = "SELECT t.name, t.wr, c.* FROM pragma_table_list t, pragma_table_info(t.name) c ORDER BY 1, c.cid";
-    [columns, "SELECT name, sql FROM sqlite_schema WHERE type != 'table' ORDER BY 1"].map(|sql| rows(conn, sql))
+    let definitions = rows(conn, "SELECT name, sql FROM sqlite_schema WHERE type != 'table' ORDER BY 1");
+    [rows(conn, columns), definitions.split_inclusive('\n').filter(|line| !line.starts_with("-- ")).collect()]
 }
 
 /// A released ledger of today's schema is not migrated, so this also fails if the schema changes without a new number.

@@ -157,6 +157,9 @@ impl StoredCounts<'_> {
         if let Some(rules) = conn.value(earlier_rules, [int(self.to.0)])? {
             summary.rules = rules;
         }
+        for gap in self.ledger.gaps.iter().filter(|gap| gap.last_index <= self.base) {
+            summary.gaps.push(MissingEntries { first_index: gap.first_index, last_index: gap.last_index });
+        }
         for finding in &audited.findings {
             summary.undecodable += u64::from(finding.kind == FindingKind::UndecodableEntry);
             summary.rejected += u64::from(finding.kind == FindingKind::RejectedEntry);

@@ -26,6 +26,7 @@ impl StoredCounts<'_> {
     pub fn damage(&self) -> Result<Vec<Finding>, LedgerError> {
         let mut findings = self.ledger.query(read)?;
         findings.retain(|finding| finding.is_about_evidence() && (self.is_open_ended || finding.at.index <= self.to));
+        // A term that goes down hides no entry.
         findings.retain(|finding| finding.kind != FindingKind::TermRegression);
         self.ledger.query(|_| self.add_gaps(&mut findings))?;
         Ok(findings)

@@ -14,7 +14,7 @@ use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary};
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, json_in};
-use crate::questions::timeline::{JobChange, JobView, StoredJob, TimelineRow};
+use crate::questions::timeline::{JobView, StoredJob, StoredJobChange, TimelineRow};
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
@@ -59,7 +59,7 @@ impl StoredCounts<'_> {
     pub(super) fn each_change(
         &self,
         families: Option<&BTreeSet<JobKey>>,
-        visit: &mut dyn FnMut(&JobChange) -> Sqlite<ControlFlow<()>>,
+        visit: &mut dyn FnMut(&StoredJobChange) -> Sqlite<ControlFlow<()>>,
     ) -> Sqlite<HashMap<JobKey, StoredJob>> {
         let sql = "WITH family AS (SELECT value FROM json_each(?2))
                    SELECT groups, idx, from_snapshot, namespace, job, parent, status, pending, running, dead FROM job_row
@@ -84,7 +84,7 @@ impl StoredCounts<'_> {
 }
 
 /// A row does not have the job as it was before, so the caller adds that.
-fn change_in(row: &Row<'_>) -> Sqlite<JobChange> {
+fn change_in(row: &Row<'_>) -> Sqlite<StoredJobChange> {
     let mut after = None;
     if let Some(status) = row.get_ref(6)?.as_str_or_null()? {
         let children = match row.get(7)? {
@@ -95,7 +95,7 @@ fn change_in(row: &Row<'_>) -> Sqlite<JobChange> {
         after = Some(StoredJob { parent: row.get(5)?, view: JobView { status: Word::new(status), children, groups } });
     }
     let job = JobKey::new(row.get_ref(3)?.as_str()?, row.get_ref(4)?.as_str()?);
-    Ok(JobChange { index: index(row.get(1)?), is_from_snapshot: row.get(2)?, job, before: None, after })
+    Ok(StoredJobChange { index: index(row.get(1)?), is_from_snapshot: row.get(2)?, job, before: None, after })
 }
 
 fn group_summaries(groups: BTreeMap<Arc<str>, GroupNumbers>) -> Vec<(Arc<str>, GroupSummary)> {
@@ -106,7 +106,7 @@ fn group_summaries(groups: BTreeMap<Arc<str>, GroupNumbers>) -> Vec<(Arc<str>, G
 }
 
 /// Returns the entry or the snapshot that made a change.
-pub(super) fn entry_of(conn: &Connection, change: &JobChange) -> Sqlite<EntryRef> {
+pub(super) fn entry_of(conn: &Connection, change: &StoredJobChange) -> Sqlite<EntryRef> {
     if !change.is_from_snapshot
         && let Some(entry) = entry_at(conn, change.index)?
     {
