@@ -271,10 +271,13 @@ fn the_query_for_counts_finds_the_entry() {
     let ledger = dir.path().join("counts.db");
     run_to(1, &["audit", "--db", ledger.to_str().unwrap(), &fixture("horizontal_hey")]);
     let page = read("docs/counts.md");
-    let (sql, rest) = page.split_once("```sql\n").unwrap().1.split_once("```\n```text\n").unwrap();
-    let (shown, rest) = rest.split_once("```").unwrap();
-    assert_eq!(crate::ledger::queries::rows(&rusqlite::Connection::open(ledger).unwrap(), sql), shown);
-    assert!(!rest.contains("```sql"), "this test checks only the page's first query");
+    let conn = rusqlite::Connection::open(ledger).unwrap();
+    let queries = Vec::from_iter(page.split("```sql\n").skip(1));
+    assert!(queries.len() >= 2);
+    for query in queries {
+        let (sql, rest) = query.split_once("```\n```text\n").unwrap();
+        assert_eq!(crate::ledger::queries::rows(&conn, sql), rest.split_once("```").unwrap().0);
+    }
 }
 
 /// The anchors of a page's headings, as GitHub makes them.
