@@ -72,5 +72,9 @@ pub fn job_name(namespace: &Value, id: &Value) -> String {
 /// Returns the operand JOB for such a name. The form `ID@NAMESPACE` cannot be mistaken for the ID of a child.
 pub fn job_operand(name: &str) -> String {
     let (namespace, id) = name.split_once('/').unwrap();
+    if id.starts_with('-') {
+        // This ID would be taken for an option.
+        return quoted(name);
+    }
     quoted(&format!("{id}@{namespace}"))
 }
