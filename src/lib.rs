@@ -44,6 +44,8 @@ pub use raftscope_engine::{error, replay, rows, types};
 // The modules are listed by layer, and none imports from a later layer. The engine is below them all.
 
 // These tools know nothing about jobs.
+#[doc(hidden)]
+pub mod encoding;
 pub mod follow;
 pub mod jq;
 #[doc(hidden)]

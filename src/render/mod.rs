@@ -18,8 +18,6 @@ use crate::jq::Program;
 use crate::words::times;
 
 pub mod csv;
-#[doc(hidden)]
-pub mod encoding;
 mod json;
 pub mod table;
 pub mod text;

@@ -14,7 +14,7 @@ use raftscope::types::Index;
 use raftscope::words::counted;
 
 use crate::cli::args::paths::all_different;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
@@ -58,7 +58,7 @@ impl CompareCommand {
             return Err(Error::Usage("compare takes two or more PATHs, one for each server".into()));
         }
         all_different("compare", &self.paths)?;
-        let source = Source::at_paths(line, &ReplayFlags::default(), self.paths.clone(), reporter)?;
+        let source = EvidenceSource::at_paths(line, &ReplayFlags::default(), self.paths.clone(), reporter)?;
         let given = source.open_servers(reporter)?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);

@@ -16,7 +16,7 @@ use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::range::RangeFlags;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::judge;
 use crate::cli::args::source::options::CommandLine;
@@ -80,7 +80,7 @@ impl ExportCommand {
             let cluster = self.cluster.clone().or(id).or(cluster).ok_or_else(|| unnamed("--cluster"))?;
             Ok(LogOwner { cluster, server: server.ok_or_else(|| unnamed("--server"))? })
         };
-        let mut source = Source::at(line, &self.replay, &path, reporter)?;
+        let mut source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
         if let Some(file) = source.take_ledger() {
             if format == ExportFormat::Sqlite {
                 return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));

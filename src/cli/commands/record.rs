@@ -15,7 +15,7 @@ use super::audit::AuditCommand;
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
@@ -106,7 +106,7 @@ impl RecordCommand {
             allow_incomplete: self.allow_incomplete,
             ..ReplayFlags::default()
         };
-        let source = Source::at(line, &replay, &path, reporter)?;
+        let source = EvidenceSource::at(line, &replay, &path, reporter)?;
         let selection = Selection::within(Range::default(), &self.types.0);
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         let audit = AuditCommand::following(Default::default(), replay, selection, self.output.0);

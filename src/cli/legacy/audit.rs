@@ -9,7 +9,7 @@ use raftscope::error::Error;
 use super::baseline::{self, Baseline};
 use crate::cli::args::paths::PathArg;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::audit::AuditCommand;
@@ -76,7 +76,7 @@ impl WatchCommand {
             return Err(Error::Usage("watch runs until Ctrl-C; leave --limit out".into()));
         }
         let old = OldAuditFlags { baseline: self.baseline, interval: Some(self.interval), ..OldAuditFlags::default() };
-        let source = Source::at(line, &self.replay, &self.path.one("watch")?, reporter)?;
+        let source = EvidenceSource::at(line, &self.replay, &self.path.one("watch")?, reporter)?;
         AuditCommand::following(old, self.replay, self.selection, self.output).run_on(&source, reporter)
     }
 }

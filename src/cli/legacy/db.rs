@@ -9,7 +9,7 @@ use raftscope::record::AuditOptions;
 use raftscope::replay::{Purpose, Replay};
 
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::commands::audit;
 use crate::cli::output::terminal::Reporter;
 
@@ -21,10 +21,10 @@ pub struct LedgerFlag {
 }
 
 impl LedgerFlag {
-    /// Like [`Source::replay`], but first extends the ledger to the end of the range.
+    /// Like [`EvidenceSource::replay`], but first extends the ledger to the end of the range.
     pub fn open(
         &self,
-        source: &Source,
+        source: &EvidenceSource,
         selection: &Selection,
         purpose: Purpose,
         reporter: &Reporter,

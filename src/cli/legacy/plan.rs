@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -66,7 +66,7 @@ fn nanoseconds(text: &str) -> Result<i64, String> {
 impl PlanFlags {
     pub fn run(
         &self,
-        source: &Source,
+        source: &EvidenceSource,
         selection: &Selection,
         flags: &ReplayFlags,
         output: &Output,

@@ -17,6 +17,7 @@ const MODULES: &[&str] = &[
     "rows",
     "replay",
     "follow",
+    "encoding",
     "shell",
     "jq",
     "quoting",

@@ -1,7 +1,7 @@
 //! Decides whether the evidence is a log, a state, a ledger or a running cluster, and opens it.
 //!
-//! A command turns its operands into a [`Source`] with a [`SourceRequest`], which also gives the [`Selection`] its name.
-//! `options.rs` has the table of the options that each kind of source cannot honour.
+//! A command turns its operands into an [`EvidenceSource`] with a [`SourceRequest`], which also gives the
+//! [`Selection`] its name. `options.rs` has the table of the options that a kind of source cannot honour.
 
 pub mod backup;
 mod commitment;
@@ -89,14 +89,14 @@ impl<'r> SourceRequest<'r> {
     }
 
     /// Finds the source, and gives the selection the name among the operands.
-    pub fn resolve(self, selection: &mut Selection, reporter: &Reporter) -> Result<Source, Error> {
+    pub fn resolve(self, selection: &mut Selection, reporter: &Reporter) -> Result<EvidenceSource, Error> {
         if let Some(need) = &self.cluster {
             selection.name = self.form.name_in_cluster(&self.line.command, self.operands)?;
             return self.with_answer(LiveAnswer::read(need, selection, reporter)?, reporter);
         }
         let operands = self.form.split(&self.line.command, self.operands)?;
         selection.name = operands.name;
-        let source = Source::at_paths(self.line, self.flags, operands.paths, reporter)?;
+        let source = EvidenceSource::at_paths(self.line, self.flags, operands.paths, reporter)?;
         if let Some(ledger) = source.ledger() {
             selection.look_up_in_ledger(ledger)?;
         }
@@ -109,14 +109,15 @@ impl<'r> SourceRequest<'r> {
         options: GateOptions<'_>,
         selection: &mut Selection,
         reporter: &Reporter,
-    ) -> Result<(Source, GateVerdict), Error> {
+    ) -> Result<(EvidenceSource, GateVerdict), Error> {
         selection.name = self.form.name_in_cluster(&self.line.command, self.operands)?;
         let (answer, verdict) = LiveAnswer::wait_for_deploy(options, selection, reporter)?;
         Ok((self.with_answer(answer, reporter)?, verdict))
     }
 
-    fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<Source, Error> {
-        let source = Source::new(self.line, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
+    fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<EvidenceSource, Error> {
+        let source =
+            EvidenceSource::new(self.line, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
         source.check_options(SourceKind::Cluster, reporter)?;
         Ok(source)
     }
@@ -130,7 +131,7 @@ enum Content {
 }
 
 /// The evidence that a command answers from.
-pub struct Source {
+pub struct EvidenceSource {
     line: CommandLine,
     flags: ReplayFlags,
     paths: Vec<PathBuf>,
@@ -138,9 +139,15 @@ pub struct Source {
     are_options_checked: Cell<bool>,
 }
 
-impl Source {
+impl EvidenceSource {
     fn new(line: &CommandLine, flags: &ReplayFlags, paths: Vec<PathBuf>, content: Content) -> Self {
-        Source { line: line.clone(), flags: flags.clone(), paths, content, are_options_checked: Cell::new(false) }
+        EvidenceSource {
+            line: line.clone(),
+            flags: flags.clone(),
+            paths,
+            content,
+            are_options_checked: Cell::new(false),
+        }
     }
 
     /// Finds the source for a command that takes no name.
@@ -172,7 +179,7 @@ impl Source {
                 Ok(None) | Err(_) => {}
             }
         }
-        let source = Source::new(line, flags, paths, content);
+        let source = EvidenceSource::new(line, flags, paths, content);
         if source.ledger().is_some() {
             source.check_options(SourceKind::Ledger, reporter)?;
         }
@@ -237,7 +244,7 @@ impl Source {
         Ok(replay)
     }
 
-    /// Does what [`Source::replay`] does, for a command that also reads the entries before the replay's base.
+    /// Does what [`EvidenceSource::replay`] does, for a command that also reads the entries before the replay's base.
     pub fn replay_whole_log(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
         let plan = self.flags.plan(selection, Purpose::History)?;
         let opened = self.open(&selection.types, reporter)?;
@@ -288,7 +295,7 @@ impl Source {
         Ok(opened)
     }
 
-    /// Opens the files as they are. Unlike [`Source::open`], it does not read every snapshot in full.
+    /// Opens the files as they are. Unlike [`EvidenceSource::open`], it does not read every snapshot in full.
     pub fn open_unaltered(&self, reporter: &Reporter) -> Result<Evidence, Error> {
         let evidence = replay::open(self.path())?;
         self.accept(&evidence, reporter)?;

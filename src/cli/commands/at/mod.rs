@@ -21,7 +21,7 @@ use raftscope::words::times;
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::operands;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
@@ -71,7 +71,7 @@ impl AtCommand {
         let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
         let moment = operands::moment("at", "MOMENT", &moment)?;
         let range = Range { since: None, until: Some(moment) };
-        let source = Source::at(line, &self.replay, &path, reporter)?;
+        let source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
         let replay = source.replay(&Selection::within(range, &self.types.0), Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
         crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);

@@ -29,7 +29,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::ledger::{self, FilterTerms};
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::legacy::audit::OldAuditFlags;
 use crate::cli::legacy::baseline;
 use crate::cli::legacy::keys::{self, AuditDocument};
@@ -173,7 +173,7 @@ impl AuditCommand {
         self.run_on(&source, reporter)
     }
 
-    pub fn run_on(self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run_on(self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         if self.selection.filter.needs_status() {
             reporter.note(
                 "status= matches the status that the guilty entry gave a child, and not a job's present status; \
@@ -311,7 +311,12 @@ impl AuditCommand {
         Ok(AuditDocument { negatives, omissions, ..report.into() })
     }
 
-    fn audit(&self, source: &Source, reporter: &Reporter, ledger_reporter: &Reporter) -> Result<AuditDocument, Error> {
+    fn audit(
+        &self,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+        ledger_reporter: &Reporter,
+    ) -> Result<AuditDocument, Error> {
         if let Some(ledger) = source.ledger() {
             return self.audit_ledger(ledger, reporter);
         }

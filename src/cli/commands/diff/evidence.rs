@@ -12,11 +12,11 @@ use raftscope::replay::range::{LogMoment, Range};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 
-use super::sides::{self, Side};
+use super::sides::{self, ComparedState};
 use super::{DiffCommand, overview};
 use crate::cli::args::ask::is_spelled_as_path;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::commands::at::entry_words;
 use crate::cli::commands::state::tables;
@@ -73,8 +73,8 @@ impl DiffCommand {
             tables.retain(|table| *table != TableName::AutopilotConfig);
         }
         let has_tables = [&old, &new].map(|replay| self.keep_whole(&mut tables, replay.state(), reporter));
-        let mut before = Side::new(&old, &tables, rows, self.output.style.format)?;
-        let mut after = Side::new(&new, &tables, rows, self.output.style.format)?;
+        let mut before = ComparedState::new(&old, &tables, rows, self.output.style.format)?;
+        let mut after = ComparedState::new(&new, &tables, rows, self.output.style.format)?;
         let selects_other_rows = sides::align(&mut before, &mut after);
         let changes = diff::between(
             DiffSide { tables: &before.selected, bodies: &LogBodies::of(&old.evidence) },
@@ -116,7 +116,8 @@ impl DiffCommand {
 
     fn last_state(&self, path: &Path, line: &CommandLine, reporter: &Reporter) -> Result<Replay, Error> {
         let everything = Selection::within(Range::default(), &self.selection.types);
-        let replay = Source::at(line, &self.replay, path, reporter)?.replay(&everything, Purpose::State, reporter)?;
+        let replay =
+            EvidenceSource::at(line, &self.replay, path, reporter)?.replay(&everything, Purpose::State, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(format!("{}: the log is empty", path.display())))?;
         reporter.run(&mut replay, &mut [])?;
         Ok(replay)

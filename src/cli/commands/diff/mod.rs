@@ -135,7 +135,8 @@ impl DiffCommand {
         let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
         let (a, b) = (a?, b?);
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
-        let wanted = |replay: &Replay| sides::Side::new(replay, &tables, &self.selection, self.output.style.format);
+        let wanted =
+            |replay: &Replay| sides::ComparedState::new(replay, &tables, &self.selection, self.output.style.format);
         reporter.run_to(&mut replay, a.min(b), &mut [])?;
         let first = wanted(&replay)?;
         if replay.reached.stopped_by.is_none() && a != b {

@@ -14,24 +14,24 @@ use crate::cli::args::selection::Selection;
 use crate::cli::commands::state::RowChoice;
 
 /// The rows of one state.
-pub struct Side {
+pub struct ComparedState {
     pub selected: Vec<TableRows>,
     /// Every row of the same tables. Only a filtered table needs them.
     unfiltered: Vec<Vec<KeyedRow>>,
 }
 
-impl Side {
+impl ComparedState {
     pub fn new(replay: &Replay, tables: &[TableName], selection: &Selection, format: Format) -> Result<Self, Error> {
         let selected = RowChoice { rows: selection, replay, since: None }.choose(tables)?;
         let mut unfiltered = Vec::new();
         if format == Format::Table && !selection.filter.is_empty() {
             unfiltered.extend(tables.iter().map(|table| rows::all(*table, replay.state())));
         }
-        Ok(Side { selected, unfiltered })
+        Ok(ComparedState { selected, unfiltered })
     }
 
     /// Adds the rows that only the other state selects, and returns true if there are any.
-    fn widen(&mut self, other: &Side) -> bool {
+    fn widen(&mut self, other: &ComparedState) -> bool {
         let mut has_grown = false;
         for (((_, own), (_, others)), mut all) in
             self.selected.iter_mut().zip(&other.selected).zip(self.unfiltered.drain(..))
@@ -46,7 +46,7 @@ impl Side {
 
 /// Selects a row in both states if either one selects it. Returns true if the filter had matched some row in only one,
 /// which is a difference between the filtered states.
-pub fn align(before: &mut Side, after: &mut Side) -> bool {
+pub fn align(before: &mut ComparedState, after: &mut ComparedState) -> bool {
     let has_entered = before.widen(after);
     let has_left = after.widen(before);
     has_entered || has_left

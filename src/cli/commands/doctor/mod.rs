@@ -32,7 +32,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveNeed;
 use crate::cli::args::source::live::{GateOptions, LiveFlag};
 use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats_and_metrics};
 use crate::cli::output::terminal::Reporter;
@@ -166,7 +166,7 @@ impl DoctorCommand {
         exit
     }
 
-    fn warn_of_unused_options(&self, source: &Source, reporter: &Reporter) {
+    fn warn_of_unused_options(&self, source: &EvidenceSource, reporter: &Reporter) {
         let line = source.line();
         if self.output.wants_metrics {
             line.warn_of_unused(&["all", "task-logs"], "with --format prometheus", reporter);
@@ -193,7 +193,7 @@ impl DoctorCommand {
     }
 
     /// The name must have been looked up already.
-    fn question<'q>(&'q self, source: &'q Source) -> DiagnosisQuestion<'q> {
+    fn question<'q>(&'q self, source: &'q EvidenceSource) -> DiagnosisQuestion<'q> {
         let (rows, wants_metrics) = (&self.selection, self.output.wants_metrics);
         DiagnosisQuestion {
             filter: &rows.filter,

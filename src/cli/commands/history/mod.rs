@@ -169,18 +169,3 @@ impl HistoryCommand {
         Ok(judge(&span.gaps, &self.replay, reporter))
     }
 }
-
-/// Prints the last events of a history whose replay has finished.
-pub fn print_last(mut history: ActHistory<'_>, output: &Output) -> Result<(), Error> {
-    const SHOWN: usize = 5;
-    let mut events = history.finish();
-    if events.is_empty() {
-        return Ok(());
-    }
-    output.text("\nLast changes:\n")?;
-    let mut lines = EventLines::new(Wanted::default(), output);
-    // The first line of the page has the date and zone of the last entry.
-    lines.shown_time = history.time().map(|at| at.time);
-    lines.print(events.split_off(events.len().saturating_sub(SHOWN)), history.namesakes())?;
-    lines.finish().map(drop)
-}

@@ -30,7 +30,7 @@ mod partial;
 
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::format::Output;
@@ -97,7 +97,7 @@ pub struct InfoCommand {
 
 impl InfoCommand {
     pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        let source = Source::at(line, &ReplayFlags::default(), &self.path.one("info")?, reporter)?;
+        let source = EvidenceSource::at(line, &ReplayFlags::default(), &self.path.one("info")?, reporter)?;
         if let Some(ledger) = source.ledger() {
             return ledger::print(ledger, &self.output, reporter);
         }

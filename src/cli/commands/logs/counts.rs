@@ -26,7 +26,7 @@ const LISTED: usize = 5;
 
 /// The counts of one parent after an entry that changed them.
 #[derive(Clone, Debug)]
-pub(super) struct CountChange {
+pub(super) struct ListedCounts {
     pub parent: JobKey,
     /// This is `None` if the entry removed the counts, as a purge does.
     pub children: Option<Children>,
@@ -38,9 +38,9 @@ pub(super) struct CountChange {
 pub(super) struct RowCounts {
     /// The parent that the columns of counts are about.
     pub parent: Option<JobKey>,
-    pub own: Option<CountChange>,
+    pub own: Option<ListedCounts>,
     /// One entry can change the counts of several parents.
-    pub others: Vec<CountChange>,
+    pub others: Vec<ListedCounts>,
 }
 
 pub(super) struct ParentCounts<'f> {
@@ -56,7 +56,7 @@ pub(super) struct ParentCounts<'f> {
     /// True if the replay has applied every entry since the first one.
     is_whole: bool,
     /// The changes of the entry that is being listed.
-    changes: Vec<CountChange>,
+    changes: Vec<ListedCounts>,
     /// The unlisted entries that set counts without any change of a child, as a purge of the parent does.
     unlisted_resets: Vec<Index>,
     notes: Vec<String>,
@@ -152,7 +152,7 @@ impl<'f> ParentCounts<'f> {
                 self.add_inherited_negative(row.key, entry.record.index.prev());
             }
             let is_first_negative = is_negative(children) && self.add_negative(row.key, entry.record.index);
-            self.changes.push(CountChange { parent: row.key.clone(), children, is_first_negative });
+            self.changes.push(ListedCounts { parent: row.key.clone(), children, is_first_negative });
         }
         self.changes.sort_by(|a, b| a.parent.cmp(&b.parent));
     }

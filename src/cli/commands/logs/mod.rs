@@ -36,7 +36,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::format::Output;
 use counts::ParentCounts;
 use replayed::ListedLog;
@@ -138,17 +138,17 @@ impl LogsCommand {
 
     /// Looks up JOB in a replay of its own. `--follow` opens the log later, and `--salvage` must also find a job that
     /// only carved entries name.
-    fn look_up_job(&self, source: &Source, reporter: &Reporter) -> Result<(), Error> {
+    fn look_up_job(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(), Error> {
         if self.selection.name.is_none() {
             return Ok(());
         }
         let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
-        let replay = Source::at(source.line(), &flags, source.path(), reporter)?
+        let replay = EvidenceSource::at(source.line(), &flags, source.path(), reporter)?
             .replay_whole_log(&Selection::default(), &reporter.muted())?;
         replay.map_or(Ok(()), |mut replay| self.selection.look_up_name(&mut replay))
     }
 
-    fn open(&self, source: &Source, reporter: &Reporter) -> Result<Evidence, Error> {
+    fn open(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Evidence, Error> {
         if !self.committed_only && self.backups.paths.is_empty() {
             let evidence = source.open_unaltered(reporter)?;
             self.selection.filter.check(&evidence)?;

@@ -10,11 +10,11 @@ use raftscope::types::{Index, IndexSpan};
 use super::replayed::ListedLog;
 use super::row::SalvageMark;
 use super::{LogsCommand, Pass, columns};
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-pub(super) fn print(command: &LogsCommand, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+pub(super) fn print(command: &LogsCommand, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
     let (evidence, carver) = source.open_to_carve(reporter)?;
     let (live, carved) = ranges(command, &evidence, reporter)?;
     let mut listed = ListedLog::new(command, evidence, reporter)?;

@@ -25,7 +25,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live::LiveNeed;
 use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{Source, SourceRequest, ledger};
+use crate::cli::args::source::{EvidenceSource, SourceRequest, ledger};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::legacy::report::ChartFlags;
 use crate::cli::output::exit::Exit;
@@ -135,7 +135,7 @@ impl ReportCommand {
         self.format.or(self.output.as_deref().and_then(ReportFormat::of_name)).unwrap_or(ReportFormat::Html)
     }
 
-    fn assemble(&self, source: &Source, reporter: &Reporter) -> Result<AssembledReport, Error> {
+    fn assemble(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<AssembledReport, Error> {
         let options =
             HtmlOptions { charts: self.charts.choice(), prove: self.prove, shows_secrets: self.unsafe_show_secrets };
         let request = ReportRequest {

@@ -11,7 +11,7 @@ use raftscope::types::Index;
 use serde::Serialize;
 
 use super::{RestartsCommand, alloc, pick};
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::commands::audit;
 use crate::cli::commands::follow;
 use crate::cli::output::exit::Exit;
@@ -28,7 +28,7 @@ struct StepLine<'l> {
 
 impl RestartsCommand {
     /// Ends with a signal, or with the restart that `--id` names.
-    pub(super) fn follow(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         follow::check_format(&self.output, "steps")?;
         let (flags, range) = (&self.replay, self.selection.range);
         if let Some(id) = self.id.clone().filter(|_| !flags.can_continue(range)) {
@@ -60,7 +60,7 @@ impl RestartsCommand {
         Ok(following.exit())
     }
 
-    fn follow_altered(&self, source: &Source, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
+    fn follow_altered(&self, source: &EvidenceSource, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
         let (mut feed, quiet) = (StepFeed::default(), reporter.quieter());
         audit::follow::on_each_change(audit::follow::INTERVAL, source.paths(), reporter, |[before, _]| {
             let (restart, _, replay) = self.find_one(source, &id, if before.is_none() { reporter } else { &quiet })?;

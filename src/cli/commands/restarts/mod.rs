@@ -24,7 +24,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::legacy::plan::PlanFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -155,7 +155,7 @@ impl RestartsCommand {
         }
     }
 
-    fn list(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    fn list(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         let Some((found, replay)) = self.find(source, reporter)? else {
             return self.print(&[]).map(|()| Exit::Success);
         };
@@ -197,7 +197,7 @@ impl RestartsCommand {
         }
     }
 
-    fn one(&self, source: &Source, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
+    fn one(&self, source: &EvidenceSource, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
         let (listed, notes, replay) = self.find_one(source, id, reporter)?;
         notes.iter().chain(&listed.restart.notes).for_each(|note| reporter.note(note.as_str()));
         let steps = &listed.story()[..];
@@ -211,7 +211,7 @@ impl RestartsCommand {
         Ok(self.replay.judge(replay, reporter))
     }
 
-    fn find(&self, source: &Source, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
+    fn find(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else { return Ok(None) };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
@@ -232,7 +232,7 @@ impl RestartsCommand {
     /// With the notes on the whole log.
     fn find_one(
         &self,
-        source: &Source,
+        source: &EvidenceSource,
         id: &str,
         reporter: &Reporter,
     ) -> Result<(ListedRestart, Vec<String>, Replay), Error> {

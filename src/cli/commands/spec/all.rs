@@ -12,7 +12,7 @@ use raftscope::shell::quote;
 use serde_json::json;
 
 use super::{SpecCommand, SpecFormat};
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
@@ -28,7 +28,7 @@ impl SpecCommand {
         Err(Error::Usage(format!("spec --all {mistake}")))
     }
 
-    pub(super) fn write_all(&self, folder: &Path, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn write_all(&self, folder: &Path, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         let replay = source.replay(&self.selection, Purpose::State, reporter)?;
         let lack = if source.is_cluster() { "the cluster shows no job" } else { "the log is empty" };
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(lack.into()))?;

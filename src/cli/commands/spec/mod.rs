@@ -32,7 +32,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
 use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use tags::VersionTags;
@@ -141,7 +141,7 @@ impl SpecCommand {
         name: &str,
         tag: Option<String>,
         mut replay: Replay,
-        source: &Source,
+        source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         // The base and the entries up to it tell more about an earlier version, such as its number.
@@ -183,7 +183,13 @@ impl SpecCommand {
         Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
     }
 
-    fn of_ledger(&self, name: &str, ledger: &LedgerFile, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    fn of_ledger(
+        &self,
+        name: &str,
+        ledger: &LedgerFile,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
@@ -226,7 +232,7 @@ impl SpecCommand {
         key: &JobKey,
         spec: &JobSpec,
         version: Option<u64>,
-        source: &Source,
+        source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<(), Error> {
         let text = self.text(spec, version, source, reporter)?;
@@ -252,7 +258,7 @@ impl SpecCommand {
         &self,
         spec: &JobSpec,
         version: Option<u64>,
-        source: &Source,
+        source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Vec<u8>, Error> {
         if self.json || self.format == Some(SpecFormat::Json) {

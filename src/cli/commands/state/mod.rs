@@ -30,7 +30,7 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -197,7 +197,7 @@ impl StateCommand {
     }
 
     /// `--filter` and `--since` choose the volumes.
-    fn print_claims(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         let Some(mut replay) = self.db.open(source, &self.selection, Purpose::State, reporter)? else {
             return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
         };

@@ -12,7 +12,7 @@ use raftscope::replay::range::LogMoment;
 
 use crate::cli::args::flags::TypeNames;
 use crate::cli::args::paths::PathArg;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
@@ -52,11 +52,11 @@ pub struct UiCommand {
 
 impl UiCommand {
     pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
-        self.serve(&Source::at(line, &self.replay, &self.path.one("ui")?, reporter)?, reporter)
+        self.serve(&EvidenceSource::at(line, &self.replay, &self.path.one("ui")?, reporter)?, reporter)
     }
 
     #[cfg(not(unix))]
-    fn serve(&self, _: &Source, _: &Reporter) -> Result<Exit, Error> {
+    fn serve(&self, _: &EvidenceSource, _: &Reporter) -> Result<Exit, Error> {
         Err(Error::Usage("ui needs a Unix system; use `raftscope report` on this one".into()))
     }
 }

@@ -13,13 +13,13 @@ use raftscope::replay::range::Range;
 
 use super::UiCommand;
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 use crate::cli::print;
 
 impl UiCommand {
-    pub(super) fn serve(&self, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    pub(super) fn serve(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
         let program = NomadProgram::find()?;
         let number = self.port.unwrap_or_default();
         let failed = |error| Error::Room(format!("cannot listen on 127.0.0.1:{number}: {error}").into());
@@ -37,7 +37,7 @@ impl UiCommand {
         Ok(Exit::Success)
     }
 
-    fn subject(&self, source: &Source, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
+    fn subject(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
         let path = source.path();
         let replay = source.replay(&Selection::within(Range::default(), &self.types.0), Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;

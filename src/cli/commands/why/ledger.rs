@@ -10,7 +10,7 @@ use raftscope::replay::range::{LogMoment, Range};
 use raftscope::words::times::TimeStyle;
 
 use super::{NOTHING_SELECTED, SHORT_ID, WhyCommand, warn_of_selection};
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
@@ -23,7 +23,7 @@ impl WhyCommand {
         &self,
         what: &str,
         ledger: &LedgerFile,
-        source: &Source,
+        source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         let all = ledger.event_span(&Range::default(), reporter)?;

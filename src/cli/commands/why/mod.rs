@@ -33,7 +33,7 @@ use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
-use crate::cli::args::source::{Source, SourceRequest};
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::legacy::keys::WhyDocument;
 use crate::cli::output::changes;
 use crate::cli::output::exit::Exit;
@@ -104,7 +104,13 @@ impl WhyCommand {
         self.of_replay(what, replay, &source, reporter)
     }
 
-    fn of_replay(&self, what: &str, mut replay: Replay, source: &Source, reporter: &Reporter) -> Result<Exit, Error> {
+    fn of_replay(
+        &self,
+        what: &str,
+        mut replay: Replay,
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
         let panic = PanicClue::read(what);
         if let Some(evidence) = partial::name_without_log(&replay.evidence)
             && (panic.is_some() || PanicClue::is_about_missing_entry(what))
@@ -167,7 +173,7 @@ impl WhyCommand {
         &self,
         mut subject: Subject,
         replay: &mut Replay,
-        source: &Source,
+        source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<(), Error> {
         let (mut wanted, mut traced) = (Wanted::default(), None);
@@ -198,7 +204,7 @@ impl WhyCommand {
         }
     }
 
-    fn focus_of(&self, job: &JobKey, replay: &Replay, source: &Source, reporter: &Reporter) -> Option<Id> {
+    fn focus_of(&self, job: &JobKey, replay: &Replay, source: &EvidenceSource, reporter: &Reporter) -> Option<Id> {
         let JobFocus { id, role } = JobFocus::of(job, replay.state(), &LogBodies::of(&replay.evidence))?;
         let command = if source.is_cluster() { "raftscope history --live" } else { "raftscope history" };
         reporter.note(format!("this is {role}; `{command} {}` shows the whole job", shell::quote(&job.to_string())));
@@ -281,7 +287,7 @@ impl WhyCommand {
     }
 }
 
-fn warn_of_selection(source: &Source, reporter: &Reporter) {
+fn warn_of_selection(source: &EvidenceSource, reporter: &Reporter) {
     source.line().warn_of_unused(&["by", "filter", "namespace"], "on the explanation of one entry", reporter);
 }
 

@@ -23,7 +23,7 @@ use crate::cli::output::terminal::Reporter;
 mod units;
 
 use crate::cli::args::selection::Selection;
-use crate::cli::args::source::Source;
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::format::Output;
@@ -84,7 +84,7 @@ pub struct BlameCommand {
 impl BlameCommand {
     pub fn run(self, line: &CommandLine, reporter: &Reporter) -> Result<Exit, Error> {
         let ([id], path) = operands::split("blame", &self.operands, ["JOB"])?;
-        let source = Source::at(line, &self.replay, &path, reporter)?;
+        let source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
         let replay = source.replay(&self.selection, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to blame".into()))?;
         let rows = &self.selection;
