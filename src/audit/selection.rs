@@ -72,11 +72,31 @@ impl AuditPlan<'_> {
         Ok(report)
     }
 
+    /// A report keeps a fault whole if one of its findings matches. This says whether a finding also matches as a row of
+    /// its own. `by` and `status` describe the cause, so they select all its findings. `last` is the end of the evidence.
+    #[doc(hidden)]
+    pub fn selects_row(&self, finding: &Finding, last: Index) -> bool {
+        finding.is_about_evidence()
+            || self.filter.needs_sender()
+            || self.filter.needs_status()
+            || self.filter.matches(&self.facts(finding), last)
+    }
+
     /// Whether the filter lets a finding through: by its parent or job, or by the job of its cause.
     fn wants(&self, finding: &Finding, evidence: &dyn AuditedEvidence) -> bool {
         if self.filter.is_empty() {
             return true;
         }
+        let mut facts = self.facts(finding);
+        if self.filter.needs_sender()
+            && let Some(cause) = &finding.cause
+        {
+            facts.sender = evidence.sender(cause.at.index, self.filter);
+        }
+        self.filter.matches(&facts, evidence.last_index())
+    }
+
+    fn facts<'f>(&self, finding: &'f Finding) -> Facts<'f> {
         fn text(text: &Option<Arc<str>>) -> Option<Cow<'_, str>> {
             text.as_deref().map(Cow::Borrowed)
         }
@@ -89,9 +109,6 @@ impl AuditPlan<'_> {
             status: None,
         });
         if let Some(cause) = &finding.cause {
-            if self.filter.needs_sender() {
-                facts.sender = evidence.sender(cause.at.index, self.filter);
-            }
             facts.add_job(JobFact {
                 namespace: text(&cause.namespace),
                 job: text(&cause.job),
@@ -99,7 +116,7 @@ impl AuditPlan<'_> {
                 status: cause.child_status().map(|status| Cow::Borrowed(&**status)),
             });
         }
-        self.filter.matches(&facts, evidence.last_index())
+        facts
     }
 }
 

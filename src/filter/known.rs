@@ -1,5 +1,6 @@
 //! Whether the things that a filter names exist: a typo must not look like a clean result.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
@@ -13,6 +14,7 @@ use crate::entry::wire::Wire;
 use crate::error::Error;
 use crate::evidence::msgpack::Reader;
 use crate::evidence::{Evidence, Record, Scanned, last_entry_of};
+use crate::fsm::id::Id;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
@@ -36,6 +38,16 @@ struct Sought<'f> {
 }
 
 impl Sought<'_> {
+    /// `limit` says what the evidence cannot show, and follows "not found".
+    fn complaint(&self, limit: &str) -> String {
+        let typed = self.value.typed().unwrap_or_default();
+        let hint = match list_advice(&typed) {
+            Some(advice) => format!("; {advice}"),
+            None => suggest::hint(&typed, self.others.iter().map(String::as_str)),
+        };
+        format!("--filter {}={typed}: not found{limit}{hint}", self.condition.key.name())
+    }
+
     fn is_still_missing<'t>(&mut self, texts: impl IntoIterator<Item = &'t str>) -> bool {
         for text in texts {
             if self.condition.key.fits(self.value, text) {
@@ -60,7 +72,10 @@ impl Filter {
     /// Refuses a job, namespace, ID or sender that appears nowhere in the evidence, and learns the tokens of senders.
     /// To be called before [`Filter::matches`].
     pub fn check(&self, evidence: &Evidence) -> Result<(), Error> {
-        self.check_numbers(evidence)?;
+        let snapshots = evidence.snapshots.iter().map(|snapshot| (snapshot.info().index, snapshot.info().term));
+        if let Some((index, term)) = snapshots.chain(last_entry_of(&*evidence.log)).max() {
+            self.check_numbers(index, term)?;
+        }
         let required = self.conditions.iter().filter(|condition| condition.must_exist);
         let padded = Vec::from_iter(required.flat_map(|condition| &condition.values).filter_map(|value| match value {
             Value::Padded { is_exact, .. } => Some(is_exact),
@@ -76,15 +91,28 @@ impl Filter {
         self.check_names(evidence)
     }
 
-    fn check_names(&self, evidence: &Evidence) -> Result<(), Error> {
+    /// Does what [`Filter::check`] does, for the counts in a ledger, which has these jobs and ends at this entry.
+    pub(crate) fn check_stored(&self, jobs: Vec<JobFact<'_>>, index: Index, term: Term) -> Result<(), Error> {
+        self.check_numbers(index, term)?;
+        let facts = Facts { jobs, ..Facts::of(index, term, EntryType::Snapshot) };
+        let mut sought = self.sought();
+        sought.retain_mut(|sought| sought.is_missing_in(&facts));
+        sought.first().map_or(Ok(()), |missing| Err(Error::Usage(missing.complaint(""))))
+    }
+
+    fn sought(&self) -> Vec<Sought<'_>> {
         // A valid status that no job has is no mistake.
         let named = self.conditions.iter().filter(|c| c.must_exist && c.key.needs_body() && c.key != Key::Status);
-        let mut sought: Vec<Sought<'_>> = named
+        named
             .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
             .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
             .filter(|(condition, value)| condition.key != Key::By || !value.is_tokenless_sender())
             .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
-            .collect();
+            .collect()
+    }
+
+    fn check_names(&self, evidence: &Evidence) -> Result<(), Error> {
+        let mut sought = self.sought();
         let mut tokens = Vec::new();
         let needs_tokens = self.conditions.iter().any(|condition| condition.key == Key::By);
         let (mut nodes, needs_nodes) = (BTreeSet::new(), !self.node_names().is_empty());
@@ -139,15 +167,9 @@ impl Filter {
         sought.retain(|sought| {
             sought.condition.key != Key::By || !tokens.iter().any(|token| is_meant(sought.value, token))
         });
-        let Some(Sought { condition, value, others }) = sought.first() else { return Ok(()) };
-        let key = condition.key.name();
-        let Some(typed) = value.typed() else { return Ok(()) };
-        let hint = match list_advice(&typed) {
-            Some(advice) => format!("; {advice}"),
-            None => suggest::hint(&typed, others.iter().map(String::as_str)),
-        };
+        let Some(missing) = sought.first() else { return Ok(()) };
         if let Some(coverage) = restored_coverage(evidence)? {
-            let table = match condition.key {
+            let table = match missing.condition.key {
                 Key::Alloc => TableName::Allocs,
                 Key::Eval => TableName::Evals,
                 Key::Deployment => TableName::Deployments,
@@ -155,10 +177,10 @@ impl Filter {
                 Key::By => TableName::AclTokens,
                 _ => TableName::Jobs,
             };
-            return Err(of_unknown_name(format!("--filter {key}={typed}: not found{hint}"), &[table], &coverage));
+            return Err(of_unknown_name(missing.complaint(""), &[table], &coverage));
         }
         let limit = if evidence.log.bounds().is_none() { crate::words::BACKUP_LACKS_THE_PAST } else { "" };
-        Err(Error::Usage(format!("--filter {key}={typed}: not found{limit}{hint}")))
+        Err(Error::Usage(missing.complaint(limit)))
     }
 
     /// Lets `by` match a row whose [`Facts::sender`] is the accessor, or without one the name, in place of a secret.
@@ -182,9 +204,7 @@ impl Filter {
     }
 
     /// Refuses a single index or term after the end of the evidence. A range may reach beyond it.
-    fn check_numbers(&self, evidence: &Evidence) -> Result<(), Error> {
-        let snapshots = evidence.snapshots.iter().map(|snapshot| (snapshot.info().index, snapshot.info().term));
-        let Some((index, term)) = snapshots.chain(last_entry_of(&*evidence.log)).max() else { return Ok(()) };
+    fn check_numbers(&self, index: Index, term: Term) -> Result<(), Error> {
         for condition in self.conditions.iter().filter(|condition| !condition.negated) {
             let last = if condition.key == Key::Term { term.0 } else { index.0 };
             if let [Value::Numbers(from, to)] = condition.values[..]
@@ -233,5 +253,16 @@ fn facts_of(state: &State) -> Facts<'_> {
     facts.allocs = state.allocs().map(|row| row.id.to_string().into()).collect();
     facts.nodes = state.nodes().map(|row| row.id.to_string().into()).collect();
     facts.deployments = state.deployments().map(|row| row.id.to_string().into()).collect();
+    // A row can name an object that garbage collection has removed.
+    let spelled = |id: &Id| Some(Cow::Owned(id.to_string())).filter(|text: &Cow<'_, str>| !text.is_empty());
+    for alloc in state.allocs() {
+        facts.evals.extend(spelled(&alloc.eval_id));
+        facts.nodes.extend(spelled(&alloc.node_id));
+        facts.deployments.extend(spelled(&alloc.deployment_id));
+    }
+    for eval in state.evals() {
+        facts.nodes.extend(spelled(&eval.node_id));
+        facts.deployments.extend(spelled(&eval.deployment_id));
+    }
     facts
 }

@@ -41,7 +41,9 @@ impl Wanted {
         }
         act.listed_in() <= self.scope()
             && self.by.as_ref().is_none_or(|by| act.sender.is(by))
-            && self.subject.as_ref().is_none_or(|subject| act.is_gap() || is_about(act, subject))
+            && self.subject.as_ref().is_none_or(|subject| {
+                act.is_gap() || is_about(act, subject) || (self.all && is_about_child(act, subject))
+            })
     }
 }
 
@@ -70,6 +72,13 @@ fn is_about(act: &Act, subject: &Subject) -> bool {
             target.object == id || act.is_related_to(&id)
         }
     }
+}
+
+fn is_about_child(act: &Act, subject: &Subject) -> bool {
+    let Subject::Job(parent) = subject else { return false };
+    let target = act.target();
+    target.job.starts_with(&*parent.id)
+        && parent_by_name(&job_key(&target.namespace, &target.job)).as_ref() == Some(parent)
 }
 
 /// Each dispatched child of a parameterized periodic job is a schedule that launches children of its own.

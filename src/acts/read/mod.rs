@@ -192,8 +192,18 @@ impl<'b> ActReader<'b> {
         let bodies = LogBodies::new(&NoLog);
         let mut reader = ActReader::new(&bodies, Scope::Object);
         reader.at.index = record.index.prev();
-        reader.unreplayed(record);
+        reader.read_without_state(record);
         reader.sender_of_entry(record)
+    }
+
+    fn read_without_state(&mut self, record: &Record<'_>) {
+        self.advance(record, EntryTime::of_record(record));
+        self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
+        if let Some(message) = &decode(record) {
+            self.variables.learn_entry(record.data);
+            self.senders.request(message, record);
+            self.request(&Request { record, message, replayed: None });
+        }
     }
 
     /// Whether the state at `index` is within the range that was asked for.
@@ -292,13 +302,7 @@ impl Subscriber for ActReader<'_> {
         if !self.wants_unreplayed() {
             return;
         }
-        self.advance(record, EntryTime::of_record(record));
-        self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
-        if let Some(message) = &decode(record) {
-            self.variables.learn_entry(record.data);
-            self.senders.request(message, record);
-            self.request(&Request { record, message, replayed: None });
-        }
+        self.read_without_state(record);
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {

@@ -59,6 +59,7 @@ impl CompareCommand {
         }
         all_different("compare", &self.paths)?;
         let source = EvidenceSource::at_paths(line, &ReplayFlags::default(), self.paths.clone(), reporter)?;
+        line.warn_of_unused(&["verbose"], "on `compare`, which prints all that it knows", reporter);
         let given = source.open_servers(reporter)?;
         let mut comparison = compare::compare(&given)?;
         let rules = self.rules.rules(reporter);

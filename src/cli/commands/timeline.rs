@@ -21,7 +21,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::ledger::{self, FilterTerms};
+use crate::cli::args::source::ledger;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::legacy::db::LedgerFlag;
 use crate::cli::output::exit::Exit;
@@ -98,8 +98,6 @@ pub struct TimelineCommand {
     selection: Selection,
     #[command(flatten)]
     output: Output,
-    #[command(flatten)]
-    terms: FilterTerms,
 }
 
 impl TimelineCommand {
@@ -125,7 +123,7 @@ impl TimelineCommand {
     }
 
     fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
-        let Some(counts) = ledger::asked_counts(file, &self.selection, &self.terms, &self.replay, reporter)? else {
+        let Some(counts) = ledger::asked_counts(file, &self.selection, &self.replay, reporter)? else {
             self.print(&[])?;
             return Ok(Exit::Success);
         };

@@ -37,6 +37,9 @@ pub struct AuditDocument {
     /// A clause for each thing that a ledger cannot show.
     #[serde(skip)]
     pub omissions: Vec<String>,
+    /// The end of the evidence, from which `--filter index=~N` counts.
+    #[serde(skip)]
+    pub last: Index,
     /// The report as it was before `--limit` shortened its lists.
     #[serde(skip)]
     pub unlimited: Option<AuditReport>,
@@ -75,6 +78,7 @@ impl From<AuditReport> for AuditDocument {
             preview: None,
             negatives: NegativeTracker::default(),
             omissions: Vec::new(),
+            last: Index(0),
             unlimited: None,
         }
     }
@@ -98,8 +102,11 @@ impl<'f> FindingRow<'f> {
 }
 
 /// The rows have `more` only if `counts_later` is true.
-pub fn finding_rows(document: &AuditDocument, counts_later: bool) -> Vec<FindingRow<'_>> {
-    let findings = document.report.all_findings();
+pub fn finding_rows<'d>(
+    document: &'d AuditDocument,
+    findings: Vec<&'d Finding>,
+    counts_later: bool,
+) -> Vec<FindingRow<'d>> {
     let mut later = BTreeMap::new();
     for finding in document.whole().all_findings() {
         later.entry(Fingerprint::of(finding)).and_modify(|more| *more += 1).or_insert(0usize);

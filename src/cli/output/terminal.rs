@@ -174,7 +174,7 @@ impl Reporter {
         if !self.is_unsure() && salvage::can_help(replay) {
             self.note("--salvage replays the entries that can be carved from the damaged log");
         }
-        self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
+        self.describe_end(replay);
         Ok(())
     }
 
@@ -197,6 +197,11 @@ impl Reporter {
         drop(progress);
         replay.warn_of_mismatches(self);
         Ok(())
+    }
+
+    /// With `--verbose`, says how far a replay went.
+    pub fn describe_end(&self, replay: &Replay) {
+        self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
     }
 
     pub fn is_verbose(&self) -> bool {

@@ -198,6 +198,8 @@ fn entries_about(conn: &Connection, subject: &Subject, first: Index, last: Index
     let id = match subject {
         Subject::Job(key) => {
             add("event WHERE job = ?1", &key.id)?;
+            // These are the acts of its children. A zero is the character after a slash.
+            add("event WHERE job > ?1 || '/' AND job < ?1 || '0'", &key.id)?;
             // The launches of dispatched schedules. A full stop is the character after a hyphen.
             add("event WHERE object > ?1 || '-' AND object < ?1 || '.'", &format!("{}/dispatch", key.id))?;
             key.id.to_string()

@@ -6,6 +6,7 @@ use super::{LedgerFile, LedgerSpan};
 use crate::acts::senders::{Namesakes, Sender, TokenOwner};
 use crate::acts::{Act, Action, ClusterAction, JobFact, Stamp, Subject, Target, TargetKind};
 use crate::error::Error;
+use crate::filter::Filter;
 use crate::fsm::id::Id;
 use crate::history::search::Search;
 use crate::ledger::LedgerError;
@@ -55,9 +56,17 @@ impl LedgerFile {
         search.job_key()
     }
 
-    /// Returns every job and namespace that the ledger has had, as a filter sees them.
+    /// Refuses a filter whose job, namespace, index or term is nowhere in the ledger. A typo must not look like a clean
+    /// result.
     #[doc(hidden)]
-    pub fn job_facts(&self) -> Result<Vec<JobFact<'static>>, LedgerError> {
+    pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
+        let (index, term) = self.last_position()?;
+        let jobs = if filter.without_subject().needs_jobs() { self.job_facts()? } else { Vec::new() };
+        filter.check_stored(jobs, index, term)
+    }
+
+    /// Returns every job and namespace that the ledger has had, as a filter sees them.
+    pub(super) fn job_facts(&self) -> Result<Vec<JobFact<'static>>, LedgerError> {
         let sql = "SELECT namespace, job, parent FROM job_row WHERE status NOT NULL
                    UNION SELECT namespace, object, NULL FROM name WHERE object_kind = 'job'
                    UNION SELECT object, NULL, NULL FROM name WHERE object_kind = 'namespace'";

@@ -134,6 +134,10 @@ impl RunSources {
                        VALUES (?1, ?2, ?3, ?4, 'log', ?5)
                        ON CONFLICT DO UPDATE SET last_idx = ?3, proven_idx = ?5 RETURNING id";
             run.id = conn.value(sql, params![run.id, run.first, run.last, run.base, run.proven])?;
+            // An earlier run over the beginning of the same copy adds nothing to this row.
+            let covered = "DELETE FROM source WHERE id < ?1 AND first_idx = ?2 AND last_idx <= ?3 AND base_idx IS ?4
+                              AND kind = 'log' AND proven_idx <= ?5";
+            conn.run(covered, params![run.id, run.first, run.last, run.base, run.proven])?;
             run.is_dirty = false;
         }
         Ok(())

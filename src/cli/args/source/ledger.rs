@@ -1,15 +1,9 @@
 //! What commands share when they answer from a ledger.
 
-use clap::{ArgMatches, Args};
 use raftscope::error::Error;
-use raftscope::filter::{Filter, JobFact};
 use raftscope::ledger::{LedgerFile, LedgerGap, LedgerSpan, StoredCounts};
-use raftscope::replay::range::{LogMoment, Range, parse_number};
-use raftscope::types::suggest;
+use raftscope::replay::range::{LogMoment, Range};
 
-use super::SourceKind;
-use super::options::lack_of_log;
-use crate::cli::args::flags::group;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
@@ -56,77 +50,13 @@ pub fn asked_span(
     Ok(span)
 }
 
-/// The values of `--filter`, as they were typed.
-#[derive(Debug, Default)]
-pub struct FilterTerms(Vec<String>);
-
-// `Selection` declares the option.
-#[derive(Args)]
-struct NoFlags {}
-
-group!(NoFlags => FilterTerms);
-
-impl FilterTerms {
-    fn from_flags(_: NoFlags, matches: &ArgMatches) -> Result<Self, String> {
-        let terms = matches.try_get_many::<String>("filter").map_err(|error| error.to_string())?;
-        Ok(FilterTerms(terms.into_iter().flatten().cloned().collect()))
-    }
-}
-
 /// Opens the counts that a selection covers. Returns `None` for an empty range, which a note explains.
 pub fn asked_counts<'l>(
     ledger: &'l LedgerFile,
     selection: &Selection,
-    terms: &FilterTerms,
     flags: &ReplayFlags,
     reporter: &Reporter,
 ) -> Result<Option<StoredCounts<'l>>, Error> {
-    let namespace = selection.one_namespace().map(|name| format!("namespace={name}"));
-    for term in terms.0.iter().chain(&namespace) {
-        check_term(term, ledger, selection)?;
-    }
+    ledger.check_filter(&selection.filter)?;
     ledger.counts(&committed(ledger, selection.range, flags, reporter)?, reporter)
-}
-
-/// Refuses a key that the stored counts lack, and a value that is nowhere in the ledger. A typo must not look like a
-/// clean result.
-fn check_term(term: &str, ledger: &LedgerFile, selection: &Selection) -> Result<(), Error> {
-    let Some((key, value)) = term.split_once('=') else { return Ok(()) };
-    let is_negated = key.ends_with('!');
-    let key = key.trim_end_matches('!').trim().to_ascii_lowercase();
-    let hint = match key.as_str() {
-        "type" | "status" => return Ok(()),
-        "index" | "term" => {
-            let (index, term) = ledger.last_position()?;
-            let last = if key == "term" { term.0 } else { index.0 };
-            if is_negated || parse_number(value).is_none_or(|number| number <= last) {
-                return Ok(());
-            }
-            format!("; the last {key} is {last}")
-        }
-        "job" | "parent" | "namespace" => {
-            if is_negated || value.trim_matches('*').is_empty() {
-                return Ok(());
-            }
-            let filter = Filter::parse([term], &selection.types).map_err(Error::Usage)?;
-            let jobs = ledger.job_facts()?;
-            if jobs.iter().any(|job| filter.asks_for(job)) {
-                return Ok(());
-            }
-            suggest::hint(value, jobs.iter().filter_map(|job| name_for(&key, job)))
-        }
-        _ => {
-            let lack = lack_of_log(&format!("filter {key}="), SourceKind::Ledger);
-            return Err(Error::Usage(format!("{lack}; use job, parent, namespace, status, type, term or index")));
-        }
-    };
-    Err(Error::Usage(format!("--filter {key}={value}: not found{hint}")))
-}
-
-fn name_for<'j>(key: &str, job: &'j JobFact<'_>) -> Option<&'j str> {
-    match key {
-        "job" => job.job.as_deref(),
-        "parent" => job.parent.as_deref(),
-        _ => job.namespace.as_deref(),
-    }
 }

@@ -11,14 +11,17 @@ use clap::parser::ValueSource;
 use raftscope::audit::report::FailOn;
 use raftscope::error::Error;
 
-use super::SourceKind::{self, Cluster, Ledger, State};
-use super::live;
+use super::SourceKind::{self, Cluster, Ledger, Log, State};
+use super::{FRONT_PAGE, live};
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reaction {
     Refuse,
+    /// The option is ignored.
     Warn,
+    /// The filter applies, but the rows lack the value that a reader would expect it to compare.
+    Caution,
 }
 
 /// Says what happens when one of some options is given for one kind of source.
@@ -41,6 +44,16 @@ const fn warn(source: SourceKind, options: &'static [&'static str], advice: &'st
     OptionRule { source, reaction: Reaction::Warn, options, commands: &[], advice }
 }
 
+const fn caution(source: SourceKind, options: &'static [&'static str], advice: &'static str) -> OptionRule {
+    OptionRule { source, reaction: Reaction::Caution, options, commands: &[], advice }
+}
+
+const COUNT_COMMANDS: &[&str] = &["audit", "timeline"];
+const PROBLEM_COMMANDS: &[&str] = &["doctor", "report", FRONT_PAGE];
+
+const STORED_KEYS: &str = "use job, parent, namespace, status, type, term or index";
+const UNKNOWN_VALUE: &str = "only a log shows that value for a problem";
+const STATUS_OF_CAUSE: &str = "a wrong count is selected by the status that its cause gave a child";
 const GIVE_LOG: &str = "give a server's data directory";
 const NEEDS_REPLAY: &str = "it needs a log to replay";
 const TYPES_VIEW: &str = "a ledger has the view v_entry_types";
@@ -54,7 +67,9 @@ const RULES: &[OptionRule] = &[
     warn(Cluster, &["message-type"], NEEDS_REPLAY),
     refuse(Ledger, &["backup"], "to extend a ledger, run `raftscope audit --db LEDGER --backup FILE LOG`"),
     refuse(Ledger, &["follow"], GIVE_LOG),
-    refuse(Ledger, &["db"], GIVE_LOG).only(&["audit", "timeline"]),
+    refuse(Ledger, &["db"], GIVE_LOG).only(COUNT_COMMANDS),
+    refuse(Ledger, &["filter by=", "filter node=", "filter alloc="], STORED_KEYS).only(COUNT_COMMANDS),
+    refuse(Ledger, &["filter eval=", "filter deployment="], STORED_KEYS).only(COUNT_COMMANDS),
     refuse(Ledger, &["prove"], GIVE_LOG).only(&["report"]),
     refuse(Ledger, &["all"], "a ledger gives one job at a time").only(&["spec"]),
     refuse(Ledger, &["types", "salvage"], TYPES_VIEW).only(&["info"]),
@@ -68,6 +83,12 @@ const RULES: &[OptionRule] = &[
     warn(Ledger, &["unsafe-show-secrets"], "the secrets were hidden when the ledger was written"),
     warn(State, &["prove", "message-type"], NEEDS_REPLAY),
     warn(State, &["min-running"], "only a log shows restarts"),
+    caution(Ledger, &["filter type=", "filter term=", "filter status="], UNKNOWN_VALUE).only(PROBLEM_COMMANDS),
+    caution(State, &["filter type=", "filter term="], UNKNOWN_VALUE).only(PROBLEM_COMMANDS),
+    caution(Cluster, &["filter type=", "filter term="], UNKNOWN_VALUE).only(PROBLEM_COMMANDS),
+    caution(Log, &["filter status="], STATUS_OF_CAUSE).only(&["report", FRONT_PAGE]),
+    caution(State, &["filter status="], STATUS_OF_CAUSE).only(&["report", FRONT_PAGE]),
+    caution(Cluster, &["filter status="], STATUS_OF_CAUSE).only(&["report"]),
 ];
 
 impl OptionRule {
@@ -82,6 +103,7 @@ impl OptionRule {
     fn message(&self, option: &str) -> String {
         match self.reaction {
             Reaction::Refuse => format!("{}; {}", lack_of_log(option, self.source), self.advice),
+            Reaction::Caution => format!("--{option} can select the wrong rows of {}; {}", self.source, self.advice),
             Reaction::Warn => format!("--{option} has no effect on {}; {}", self.source, self.advice),
         }
     }
@@ -110,7 +132,7 @@ pub struct CommandLine {
 
 impl CommandLine {
     pub fn new(matches: &ArgMatches) -> Self {
-        let (command, matches) = matches.subcommand().unwrap_or((super::FRONT_PAGE, matches));
+        let (command, matches) = matches.subcommand().unwrap_or((FRONT_PAGE, matches));
         let typed = matches.ids().filter(|id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine));
         let mut names = BTreeSet::from_iter(typed.map(|id| id.as_str().replace('_', "-")));
         // Every source can honour `--fail-on now`.
@@ -139,7 +161,9 @@ impl CommandLine {
         if let Some(refusal) = self.messages(source, Reaction::Refuse).into_iter().next() {
             return Err(Error::Usage(refusal));
         }
-        for warning in self.messages(source, Reaction::Warn) {
+        for warning in
+            [Reaction::Warn, Reaction::Caution].into_iter().flat_map(|reaction| self.messages(source, reaction))
+        {
             reporter.warn(warning);
         }
         Ok(())

@@ -7,6 +7,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, EvidenceSummary, FailOn};
 use raftscope::audit::summary::SummaryTracker;
@@ -26,7 +27,7 @@ use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::ledger::{self, FilterTerms};
+use crate::cli::args::source::ledger;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
@@ -125,8 +126,6 @@ pub struct AuditCommand {
     output: Output,
     #[command(flatten)]
     metrics: MetricsFlags,
-    #[command(flatten)]
-    terms: FilterTerms,
 }
 
 impl AuditCommand {
@@ -150,7 +149,6 @@ impl AuditCommand {
             selection,
             output,
             metrics: MetricsFlags::default(),
-            terms: FilterTerms::default(),
         }
     }
 
@@ -179,6 +177,9 @@ impl AuditCommand {
                 "status= matches the status that the guilty entry gave a child, and not a job's present status; \
                  `raftscope timeline` filters by that",
             );
+        }
+        if !source.line().has("metrics-listen") {
+            source.line().warn_of_unused(&["metrics-limit"], "without --metrics-listen", reporter);
         }
         let paths = source.paths();
         match paths {
@@ -233,7 +234,7 @@ impl AuditCommand {
         self.apply_limit(&mut document, reporter);
         let is_wanted = self.output.style.format != Format::Table || document.preview.is_some();
         if is_wanted || exit != Exit::Success || !reporter.is_quiet() {
-            self.print(&document)?;
+            self.print(&document, reporter)?;
         }
         Ok(if self.exit_zero { Exit::Success } else { exit })
     }
@@ -242,6 +243,9 @@ impl AuditCommand {
     fn apply_limit(&self, document: &mut AuditDocument, reporter: &Reporter) {
         let Some(mut limit) = self.selection.limit else { return };
         let format = self.output.style.format;
+        if matches!(format, Format::Ndjson | Format::Csv) {
+            return;
+        }
         let whole = document.report.clone();
         if limit == 0 && matches!(format, Format::Junit | Format::Sarif) && whole.verdict != AuditVerdict::Clean {
             reporter.note("--limit 0 counts as 1 here, because an empty report would look like a success");
@@ -259,7 +263,21 @@ impl AuditCommand {
         document.unlimited = Some(whole);
     }
 
-    fn print(&self, document: &AuditDocument) -> Result<(), Error> {
+    /// In NDJSON and CSV, each finding is a row. A limit keeps those that fail the audit before the others.
+    fn rows<'d>(&self, document: &'d AuditDocument, reporter: &Reporter) -> Vec<&'d Finding> {
+        let mut rows = document.report.all_findings();
+        rows.retain(|finding| self.plan().selects_row(finding, document.last));
+        let limit = self.selection.max_rows();
+        if rows.len() > limit {
+            reporter.note(format!("--limit leaves out {}", counted(rows.len() - limit, "finding")));
+            rows.sort_by_key(|finding| !self.fail_on.fails(finding));
+            rows.truncate(limit);
+            rows.sort_by_key(|finding| finding.at.index);
+        }
+        rows
+    }
+
+    fn print(&self, document: &AuditDocument, reporter: &Reporter) -> Result<(), Error> {
         let (report, output, fail_on) = (&document.report, &self.output, self.fail_on);
         let limits = document.coverage.as_ref();
         match output.style.format {
@@ -273,8 +291,10 @@ impl AuditCommand {
                 output.ready_text(&text::report(document, fail_on, self.all, &output.style))
             }
             Format::Json => output.document(&document.with_children()?),
-            Format::Ndjson => output.records(COLUMNS, &keys::finding_rows(document, !self.all)),
-            Format::Csv => output.records(COLUMNS, report.all_findings()),
+            Format::Ndjson => {
+                output.records(COLUMNS, &keys::finding_rows(document, self.rows(document, reporter), !self.all))
+            }
+            Format::Csv => output.records(COLUMNS, self.rows(document, reporter)),
             Format::Sarif => output.document(&sarif::log_with_limits(report, limits, fail_on, self.all)),
             Format::Junit => {
                 let mut out = output.stdout();
@@ -300,7 +320,7 @@ impl AuditCommand {
     }
 
     fn audit_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<AuditDocument, Error> {
-        let Some(counts) = ledger::asked_counts(file, &self.selection, &self.terms, &self.replay, reporter)? else {
+        let Some(counts) = ledger::asked_counts(file, &self.selection, &self.replay, reporter)? else {
             return Ok(file.audit_of_nothing()?.into());
         };
         let StoredAudit { report, negatives, mut omissions } = counts.audit(&self.plan(), reporter)?;
@@ -308,7 +328,8 @@ impl AuditCommand {
             omissions
                 .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
         }
-        Ok(AuditDocument { negatives, omissions, ..report.into() })
+        let (last, _) = file.last_position()?;
+        Ok(AuditDocument { negatives, omissions, last, ..report.into() })
     }
 
     fn audit(
@@ -341,12 +362,13 @@ impl AuditCommand {
         {
             return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
         }
+        let last = replay.last();
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        Ok(AuditDocument { coverage, job_summary, preview, negatives, ..report.into() })
+        Ok(AuditDocument { coverage, job_summary, preview, negatives, last, ..report.into() })
     }
 }
 

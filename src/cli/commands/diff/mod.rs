@@ -199,6 +199,7 @@ impl DiffCommand {
         let tables = tables(&self.tables);
         let parting = Parting::of(&mut replays, &tables, &self.selection.types, |index| progress.tick(index))?;
         drop(progress);
+        reporter.describe_end(&replays[0]);
         let is_json = self.output.style.format == Format::Json;
         let jobs = if is_json { jobs_apart(&mut replays, &self.selection)? } else { Vec::new() };
         self.print_parting(&parting, &jobs, &replays, reporter)?;

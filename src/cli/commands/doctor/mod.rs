@@ -3,7 +3,6 @@
 //! The library makes the diagnosis, from a log or a ledger. `text.rs` writes its incidents as text, and `follow.rs`
 //! implements `--follow`.
 
-pub(super) mod filter_keys;
 mod follow;
 mod node_tables;
 pub(super) mod tally;
@@ -129,7 +128,6 @@ impl DoctorCommand {
             return self.follow_log(path, reporter);
         }
         if let Some(ledger) = source.ledger() {
-            filter_keys::warn_for_ledger(line, reporter);
             let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
             return self.print(diagnose(stored, &self.question(&source), reporter)?, reporter);
@@ -137,7 +135,6 @@ impl DoctorCommand {
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
             return self.print(self.without_evidence(path), reporter);
         };
-        filter_keys::warn_for_replay(line, &replay, reporter);
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.selection.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
         let mut diagnosis = diagnose(

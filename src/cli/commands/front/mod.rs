@@ -24,7 +24,6 @@ use raftscope::words::{counted, times};
 use serde::Serialize;
 
 use super::audit::{self, text};
-use super::doctor::filter_keys;
 use super::doctor::text::ProblemText;
 use crate::cli::args::flags::MessageFlags;
 use crate::cli::args::operands::OperandForm;
@@ -78,7 +77,6 @@ impl FrontPage {
             reporter.warn("--format csv prints JSON without a command; `raftscope doctor` prints CSV");
         }
         if let Some(ledger) = source.ledger() {
-            filter_keys::warn_for_ledger(line, reporter);
             return self.of_ledger(ledger, &path, reporter);
         }
         line.warn_of_unused(&["unsafe-show-secrets"], "without a command; `raftscope history` takes it", reporter);
@@ -93,8 +91,6 @@ impl FrontPage {
             }
             return Ok(self.replay.exit(document.report.verdict));
         };
-        filter_keys::warn_for_counts(line, reporter);
-        filter_keys::warn_for_replay(line, &replay, reporter);
         let (fail_on, rows) = (FailOn::default(), &self.selection);
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
         let evidence = replay.evidence.clone();
@@ -105,6 +101,7 @@ impl FrontPage {
             &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| quieter.run_with(replay, own, &mut history);
         let log = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
         let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
+        reporter.describe_end(&replay);
         let (mut found, report) = (diagnosis.report, diagnosis.audit.map_or_else(|| audit::of_nothing(&path), Ok)?);
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {

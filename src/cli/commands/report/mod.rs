@@ -16,7 +16,6 @@ use raftscope::report::assembly::{
 use raftscope::report::{html, markdown};
 use raftscope::types::Index;
 
-use super::doctor::filter_keys;
 use super::export::cannot_write;
 use crate::cli::args::ask::AskFlags;
 use crate::cli::args::operands::OperandForm;
@@ -147,20 +146,16 @@ impl ReportCommand {
             html: (self.format() == ReportFormat::Html).then_some(options),
         };
         if let Some(ledger) = source.ledger() {
-            filter_keys::warn_for_ledger(source.line(), reporter);
             let span = ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             return request.assemble(ReportEvidence::Ledger(ledger, &span), reporter);
         }
         if self.format() == ReportFormat::Markdown {
             let unused = ["job", "all", "prove", "unsafe-show-secrets"];
             source.line().warn_of_unused(&unused, "on a Markdown report; the HTML report uses it", reporter);
-        } else {
-            filter_keys::warn_for_counts(source.line(), reporter);
         }
         let Some(mut replay) = self.db.open(source, &self.selection, Purpose::History, reporter)? else {
             return request.assemble(ReportEvidence::Nothing, reporter);
         };
-        filter_keys::warn_for_replay(source.line(), &replay, reporter);
         request.assemble(ReportEvidence::Replay(&mut replay), reporter)
     }
 }

@@ -266,6 +266,7 @@ impl WhyCommand {
         let bodies = LogBodies::of(&evidence);
         let mut probe = EntryProbe::in_log(at, replay, &bodies);
         reporter.run_to(replay, at, &mut [&mut probe])?;
+        reporter.describe_end(replay);
         let Some(entry) = &probe.entry else {
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
             return Err(Error::OutOfEvidence(format!("the replay does not come to entry {at}{why}")));

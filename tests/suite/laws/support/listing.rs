@@ -42,7 +42,7 @@ impl Listing {
         }
     }
 
-    /// Returns the jobs that a row shows. An act can show both a parent and its child.
+    /// Returns the jobs that a row shows. An act or a finding can show both a parent and its child.
     pub fn jobs(self, row: &Value) -> Vec<String> {
         let keys: &[&str] = match self {
             Listing::Find => return vec![text(&row["row"]).to_owned()],
@@ -59,7 +59,11 @@ impl Listing {
             Listing::Doctor | Listing::Logs => &[],
         };
         let ids = keys.iter().map(|key| &row[*key]).filter(|id| !text(id).is_empty());
-        ids.map(|id| job_name(&row["namespace"], id)).collect()
+        let mut jobs = Vec::from_iter(ids.map(|id| job_name(&row["namespace"], id)));
+        if self == Listing::Audit && row["cause"]["job"].is_string() {
+            jobs.push(job_name(&row["cause"]["namespace"], &row["cause"]["job"]));
+        }
+        jobs
     }
 
     /// Asks for all rows. One time in three, a command that can read a ledger gets the recording's ledger.
