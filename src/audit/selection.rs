@@ -1,6 +1,7 @@
 //! Narrows an audit to a range and a filter. The audits of a log and of a ledger both become reports here.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -61,7 +62,8 @@ impl AuditPlan<'_> {
             || findings.iter().any(|finding| self.wants(finding, evidence))
             || evidence.matches_job_or_entry(self.filter)?;
         // A parent without a listed fault reads as a parent that has passed.
-        let failed = Vec::from_iter(hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key));
+        let failed =
+            BTreeSet::from_iter(hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key));
         parents.retain(|parent| has_match && !failed.contains(parent));
         let mut report = AuditReport::new(summary, audited, self.fail_on, is_answered && has_match);
         report.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();

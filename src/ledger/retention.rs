@@ -93,7 +93,10 @@ const REMOVE: &[&str] = &[
              SELECT namespace, job FROM job_row WHERE idx <= (SELECT idx FROM base)
              UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))",
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
-    "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1",
+    // The new base was replayed past any unreadable entry, so the last such finding stays as a warning.
+    "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1 AND id IS NOT (
+         SELECT max(id) FROM finding
+          WHERE idx <= ?1 AND kind IN ('unknown_type', 'undecodable_entry') AND severity != 'note')",
     "DELETE FROM problem WHERE until_idx <= ?1",
     "DELETE FROM checkpoint WHERE idx < ?1",
     "DELETE FROM entry_time WHERE idx <= ?1",

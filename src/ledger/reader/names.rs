@@ -1,5 +1,7 @@
 //! Looks up names and IDs in a ledger.
 
+use std::collections::BTreeSet;
+
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
@@ -131,7 +133,10 @@ impl LedgerFile {
 fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
     let columns = "object_kind, coalesce(namespace, ''), coalesce(job, ''), object, coalesce(object_name, '')";
     let name = text.strip_prefix("job:").unwrap_or(text);
-    let beginnings = [name, &name.to_lowercase(), name.split_once('/').map_or(name, |(_, id)| id)].map(str::to_owned);
+    // The namespace can come before the ID or after it.
+    let after_namespace = name.split_once('/').map_or(name, |(_, id)| id);
+    let before_namespace = name.rsplit_once('@').map_or(name, |(id, _)| id);
+    let beginnings = BTreeSet::from([name, &name.to_lowercase(), after_namespace, before_namespace].map(str::to_owned));
     // Another program can have added events without filling `name`.
     let jobs =
         "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event WHERE verb IS NULL AND job NOT NULL";
@@ -143,10 +148,9 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
     }
     // A child that only a snapshot shows has no event.
     if name.contains("/dispatch-") || name.contains("/periodic-") {
-        let [_, _, id] = &beginnings;
         let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row
                     WHERE from_snapshot AND (substr(job, 1, length(?1)) = ?1 OR substr(job, 1, length(?2)) = ?2) LIMIT ?3";
-        found.extend(conn.rows(sql, params![name, id, MOST_IDS], target)?);
+        found.extend(conn.rows(sql, params![before_namespace, after_namespace, MOST_IDS], target)?);
     }
     for table in ["event", "undone_event"] {
         let sql =

@@ -168,3 +168,9 @@ fn each_view_has_its_comment_in_the_file() {
     let bare = "SELECT name FROM sqlite_schema WHERE type = 'view' AND sql NOT LIKE '%-- %'";
     assert_eq!(rows(ledger.connection(), bare), "");
 }
+
+#[test]
+fn retention_does_not_turn_an_unreadable_entry_into_a_clean_audit() {
+    let (_dir, db) = ledger_of(&["--retention", "1s", &fixture("reports/enterprise-entry/logs.ndjson")]);
+    assert_eq!(run_to(3, &["audit", "--json", &db]).json()["complete"], false);
+}

@@ -10,6 +10,7 @@ use super::faults::{EarlyEnd, FaultRows};
 use super::jobs::{entry_at, entry_of};
 use super::{StoredCounts, findings, last_state, term_at};
 use crate::audit::Audited;
+use crate::audit::fault::Fault;
 use crate::audit::fault::job_of;
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::audit::negative::NegativeTracker;
@@ -20,7 +21,7 @@ use crate::error::Error;
 use crate::filter::{Filter, JobFact};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerFile};
+use crate::ledger::{LedgerError, LedgerFile, LedgerGap};
 use crate::replay::clock::EntryRef;
 use crate::replay::notes::Notes;
 use crate::types::{Index, JobKey};
@@ -84,6 +85,13 @@ impl StoredCounts<'_> {
         let range = [int(self.from.0), int(self.to.0)];
         report.restores = ledger.query(|conn| conn.rows(sql, range, |row| row.get(0).map(index)))?;
         omissions.extend(ledger.query(|conn| omissions_of_faults(conn, &report, end.as_ref()))?);
+        if report.faults.iter().any(|fault| self.gaps.iter().any(|gap| outlasts(fault, gap))) {
+            omissions.push(
+                "a count that is wrong on both sides of a gap may have healed in it, and gone wrong again for another \
+                 reason"
+                    .into(),
+            );
+        }
         Ok(StoredAudit { report, negatives, omissions })
     }
 
@@ -148,8 +156,10 @@ impl StoredCounts<'_> {
         let range = [int(self.base.0), int(self.to.0)];
         let replayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome != 'unknown'";
         summary.entries = conn.value::<i64>(replayed, range)?.unwrap_or_default().unsigned_abs();
-        if self.base > Index(0) {
-            summary.base = ReplayBase { kind: "snapshot", index: self.base, term: term_at(conn, self.base)? };
+        // In a ledger of backups, the verdict is that of the last one.
+        let base = if summary.entries == 0 { self.reached } else { self.base };
+        if base > Index(0) {
+            summary.base = ReplayBase { kind: "snapshot", index: base, term: term_at(conn, base)? };
         }
         let earlier_rules = "SELECT rules FROM snapshot
                               WHERE idx <= ?1 AND EXISTS (SELECT 1 FROM snapshot WHERE role = 'rules' AND idx > ?1)
@@ -249,6 +259,10 @@ fn omissions_of_faults(conn: &Connection, report: &AuditReport, end: Option<&Ear
         ));
     }
     Ok(clauses)
+}
+
+fn outlasts(fault: &Fault, gap: &LedgerGap) -> bool {
+    fault.since.at.index < gap.first_index && fault.until.as_ref().is_none_or(|end| end.index() > gap.last_index)
 }
 
 fn job_in(row: &Row<'_>) -> Sqlite<JobKey> {

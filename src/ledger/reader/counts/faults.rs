@@ -47,7 +47,9 @@ impl FaultRows {
     pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>) {
         let start = fault.since.at.index;
         let rows = self.0.get(&fault.key()).map_or(&[][..], Vec::as_slice);
-        let Some(row) = rows.iter().rfind(|row| row.since.at.index <= start) else { return };
+        let Some(row) = rows.iter().take(rows.partition_point(|row| row.since.at.index <= start)).next_back() else {
+            return;
+        };
         if row.until.is_some_and(|until| until < start) {
             return;
         }

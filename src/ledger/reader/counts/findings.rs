@@ -1,5 +1,6 @@
 //! Reads the rows of `finding`, and adds the times and the children that other tables have for them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
@@ -34,8 +35,9 @@ impl StoredCounts<'_> {
 
     /// Adds the gaps between two copies of the log, which the audit of neither copy has seen.
     pub(super) fn add_gaps(&self, findings: &mut Vec<Finding>) -> Sqlite<()> {
+        let known = BTreeSet::from_iter(findings.iter().filter(|f| f.is_about_evidence()).map(|f| f.at.index));
         for gap in &self.gaps {
-            if findings.iter().any(|known| known.is_about_evidence() && known.at.index == gap.first_index) {
+            if known.contains(&gap.first_index) {
                 continue;
             }
             let term = term_at(&self.ledger.conn, gap.first_index.prev())?;
@@ -133,10 +135,12 @@ fn end_at(conn: &Connection, until: i64, entry: Option<Arc<str>>) -> Sqlite<Faul
 }
 
 /// As in a replay, an entry without a time has that of the last one before it, and a restore has that of the next.
+/// No time carries across a gap.
 fn dated(conn: &Connection, idx: i64, stored_term: i64, entry: Option<Arc<str>>) -> Sqlite<EntryRef> {
     let at = EntryRef { index: index(idx), term: term(stored_term), entry: entry.unwrap_or_default(), time: None };
     let sql = "SELECT appended_at, time FROM entry LEFT JOIN entry_time USING (idx)
                 WHERE idx BETWEEN ?1 - ?2 AND ?1 AND outcome != 'unknown' AND coalesce(appended_at, time) NOT NULL
+                  AND NOT EXISTS (SELECT 1 FROM snapshot s WHERE role = 'gap' AND s.idx > entry.idx AND s.idx <= ?1)
                 ORDER BY idx DESC LIMIT 1";
     let searched = if restore::is_at(&at) { [idx.saturating_add(1), 0] } else { [idx, MAX_UNDATED_ENTRIES] };
     Ok(EntryRef { time: conn.rows(sql, searched, time_in)?.pop().flatten(), ..at })
