@@ -38,7 +38,16 @@ pub fn job_fact<'r>(table: TableName, row: &'r Row, state: &State) -> Option<Job
     Some(JobFact { namespace: Some(namespace), job, parent, status })
 }
 
-/// True if the row belongs to a job that is neither `job` nor one of its children.
-pub(crate) fn belongs_to_other_job(table: TableName, row: &Row, job: &JobKey, state: &State) -> bool {
-    job_fact(table, row, state).is_some_and(|own| own.job.is_some() && !asked::is_job_or_child(&own, job))
+/// True if every row of this table belongs to a job.
+pub(crate) fn is_table_of_jobs(table: TableName) -> bool {
+    use TableName::*;
+    let of_job = [Jobs, JobVersions, JobSummaries, JobSubmissions, JobRestarts, PeriodicLaunches];
+    let of_its_parts =
+        [Allocs, Evals, Deployments, ScalingEvents, ScalingPolicies, ServiceRegistrations, TaskGroupHostVolumeClaims];
+    of_job.contains(&table) || of_its_parts.contains(&table)
+}
+
+/// True if the row belongs to this job or to one of its children.
+pub(crate) fn belongs_to(table: TableName, row: &Row, job: &JobKey, state: &State) -> bool {
+    job_fact(table, row, state).is_some_and(|own| asked::is_job_or_child(&own, job))
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::entry::redact::Redactor;
 use crate::error::Error;
-use crate::filter::rows::belongs_to_other_job;
+use crate::filter::rows::{belongs_to, is_table_of_jobs};
 use crate::fsm::state::State;
 use crate::fsm::table::{Printed, TableName};
 use crate::jq::{Program, Reach, Value};
@@ -38,6 +38,8 @@ pub struct Finder<'f> {
     untried: BTreeMap<RowId, Option<StateRow>>,
     /// The expression does not see the rows of other jobs than this one and its children.
     job: Option<JobKey>,
+    /// True until that job first exists. An expression such as `all(…)` would be true of its empty tables.
+    awaits_job: bool,
     /// The last value of each row, to find changes. `None` finds the first output that is neither null nor false.
     known: Option<BTreeMap<Option<RowId>, Vec<u8>>>,
 }
@@ -69,6 +71,7 @@ impl<'f> Finder<'f> {
             begun,
             untried: BTreeMap::new(),
             job: None,
+            awaits_job: false,
             known,
         })
     }
@@ -77,6 +80,7 @@ impl<'f> Finder<'f> {
     #[doc(hidden)]
     pub fn narrow_to(&mut self, job: JobKey) {
         self.job = Some(job);
+        self.awaits_job = !self.by_row && self.tables.iter().copied().any(is_table_of_jobs);
     }
 
     /// Takes the state that the replay starts from, or goes on from.
@@ -95,6 +99,7 @@ impl<'f> Finder<'f> {
                 }
             }
         }
+        self.look_for_job(state);
         Ok(())
     }
 
@@ -105,7 +110,12 @@ impl<'f> Finder<'f> {
             if let Some((id, _)) = touched.before
                 && (self.by_row || self.rows.remove(&id).is_some())
             {
-                self.untried.insert(id, None);
+                // A deleted row cannot make the expression true of that row.
+                if self.by_row && self.known.is_none() {
+                    self.untried.remove(&id);
+                } else {
+                    self.untried.insert(id, None);
+                }
             }
             if let Some((id, row)) = touched.after
                 && self.sees(&id, &row, entry.state)?
@@ -117,6 +127,7 @@ impl<'f> Finder<'f> {
                 self.untried.insert(id, Some(row));
             }
         }
+        self.look_for_job(entry.state);
         if !wanted || (self.begun && self.untried.is_empty()) {
             return Ok(Vec::new());
         }
@@ -127,12 +138,24 @@ impl<'f> Finder<'f> {
         self.try_all(entry.state)
     }
 
+    fn look_for_job(&mut self, state: &State) {
+        if self.awaits_job
+            && let Some(job) = &self.job
+        {
+            // The rows of its children can outlive it.
+            self.awaits_job = state.job(job).is_none() && !self.rows.keys().any(|id| is_table_of_jobs(id.table));
+        }
+    }
+
     fn sees(&self, id: &RowId, row: &StateRow, state: &State) -> Result<bool, Error> {
         let Some(job) = &self.job else { return Ok(true) };
-        Ok(!belongs_to_other_job(id.table, &row.outline(self.bodies)?, job, state))
+        Ok(!is_table_of_jobs(id.table) || belongs_to(id.table, &row.outline(self.bodies)?, job, state))
     }
 
     pub fn try_all(&mut self, state: &State) -> Result<Vec<FoundValue>, Error> {
+        if self.awaits_job {
+            return Ok(Vec::new());
+        }
         self.begun = true;
         self.untried.clear();
         if self.by_row {
