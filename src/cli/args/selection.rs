@@ -136,7 +136,8 @@ impl Selection {
 
     /// The namespace that a running cluster is asked for. It can be `*`.
     pub(super) fn namespace_to_read(&self) -> Option<&str> {
-        self.namespace.as_deref().or(self.filter.one_namespace())
+        let filtered = if self.is_history { None } else { self.filter.one_namespace() };
+        self.namespace.as_deref().or(filtered)
     }
 
     /// The value of `--namespace`, unless it stands for all namespaces.

@@ -31,6 +31,8 @@ fn a_limit_keeps_the_totals_and_the_failure() {
         let sarif = audit(&["--limit", limit, "--format", "sarif"]).json();
         assert_eq!(sarif["runs"][0]["results"][0]["baselineState"], "new");
     }
+    let rows = audit(&["--limit", "1", "--format", "ndjson"]).ndjson();
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["parent"])), ["tick"]);
     assert!(audit(&["--limit", "1"]).stderr.contains("1 fault is not listed"));
 }
 

@@ -37,7 +37,7 @@ fn suggested_commands_are_quoted() {
     assert_eq!(quote("a\x1b'b"), r"$'a\033\047b'");
     refused(&["logs", "job=a;b $(c)", "."], &["--filter job='a;b $(c)' ."]);
     refused(&["logs", "job=web*", "."], &["--filter job='web*' ."]);
-    refused(&["logs", "10 minutes ago", "."], &["--until '10 minutes ago' ."]);
+    refused(&["logs", "10 minutes ago", "."], &["--since '10 minutes ago' ."]);
 }
 
 #[test]

@@ -57,7 +57,11 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
     let listing = whole.listing;
     match narrowing {
         Narrowing::Job(asked) => {
-            let part = whole.narrowed(trial, &job_operand(asked));
+            let mut part = whole.narrowed(trial, &job_operand(asked));
+            if listing == Listing::History {
+                // Only the history of a named job reads its allocations and runs from a snapshot. Those acts have no term.
+                part.values.retain(|row| row["term"] != 0 || whole.rows.values.contains(row));
+            }
             let belongs =
                 |row: &Value| Belongs::when_any(&listing.jobs(row), |job| recording.is_job_or_child(job, asked));
             require_part(trial, &part, &whole.rows, &belongs);

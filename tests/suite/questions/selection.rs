@@ -116,3 +116,18 @@ fn a_skipped_entry_is_not_an_election() {
 fn why_says_that_a_filter_has_emptied_its_answer() {
     has(&ask("why --filter type=NodeRegister etl").stderr, "--filter or --by leaves out every event");
 }
+
+#[test]
+fn find_does_not_answer_before_the_job_exists() {
+    assert_eq!(column("find '.JobSummaries[0].Children.Running < 0' etl", "index"), [48]);
+    ask("find '.Jobs | all(.Status == \"dead\")' etl").expect_code(1);
+}
+
+#[test]
+fn spec_writes_a_folder_only_with_all() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().join("jobs");
+    let answer = ask(&format!("spec -o '{}' --version 0 etl", folder.display()));
+    has(&answer.stderr, "--output has no effect");
+    assert!(!folder.exists());
+}

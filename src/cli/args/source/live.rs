@@ -16,7 +16,7 @@ use raftscope::history::SecretValues;
 use raftscope::replay::Replay;
 use raftscope::shell::quote;
 
-use crate::cli::args::ask::{self};
+use crate::cli::args::ask;
 use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 

@@ -166,6 +166,10 @@ impl EvidenceSource {
         let mut content = Content::Files;
         for path in &paths {
             match LedgerFile::open(path) {
+                Ok(Some(_)) if line.command == "record" => {
+                    let advice = "PATH is the server's data directory; write `raftscope record LEDGER PATH`";
+                    return Err(Error::Usage(format!("record: {} is a ledger, but {advice}", path.display())));
+                }
                 Ok(Some(_)) if !takes_ledger => return Err(refusal_of_ledger(path)),
                 Ok(Some(_)) if paths.len() > 1 => {
                     return Err(Error::Usage(format!(

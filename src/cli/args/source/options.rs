@@ -1,7 +1,7 @@
 //! The table of the options that a kind of source cannot honour.
 //!
-//! A command line that a release has accepted keeps its exit code, so such an option gets a warning. An option is
-//! refused only where it always has been.
+//! A command line that a release has accepted keeps its exit code, so such an option gets a warning. Only a line
+//! that no release has answered can be refused.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +67,7 @@ const RULES: &[OptionRule] = &[
     warn(Cluster, &["message-type"], NEEDS_REPLAY),
     refuse(Ledger, &["backup"], "to extend a ledger, run `raftscope audit --db LEDGER --backup FILE LOG`"),
     refuse(Ledger, &["follow"], GIVE_LOG),
-    refuse(Ledger, &["db"], GIVE_LOG).only(COUNT_COMMANDS),
+    refuse(Ledger, &["db", "min-running"], GIVE_LOG).only(COUNT_COMMANDS),
     refuse(Ledger, &["filter by=", "filter node=", "filter alloc="], STORED_KEYS).only(COUNT_COMMANDS),
     refuse(Ledger, &["filter eval=", "filter deployment="], STORED_KEYS).only(COUNT_COMMANDS),
     refuse(Ledger, &["prove"], GIVE_LOG).only(&["report"]),
@@ -76,7 +76,7 @@ const RULES: &[OptionRule] = &[
     refuse(Ledger, &["filter type="], TYPES_VIEW).only(&["history"]),
     refuse(Ledger, &["until", "last-index"], EXPORTED_WHOLE).only(&["export"]),
     warn(Ledger, &["rules", "skip", "patch", "append", "salvage", "message-type"], NEEDS_REPLAY),
-    warn(Ledger, &["db", "prove", "min-running", "preview-reconcile"], NEEDS_REPLAY),
+    warn(Ledger, &["db", "prove", "preview-reconcile"], NEEDS_REPLAY),
     warn(Ledger, &["job", "all"], "only the report of a log has charts").only(&["report"]),
     warn(Ledger, &["committed-only"], EXPORTED_WHOLE).only(&["export"]),
     warn(Ledger, &["committed-only"], "`raftscope history` takes it").only(&["why"]),
@@ -116,7 +116,7 @@ pub fn lack_of_log(option: &str, source: SourceKind) -> String {
     }
 }
 
-/// True if every command refuses this option for a running cluster.
+/// True if this option is refused for a running cluster.
 pub fn needs_log(option: &str) -> bool {
     RULES
         .iter()
@@ -143,6 +143,10 @@ impl CommandLine {
             if let Some((key, _)) = filter.split_once(['!', '=']) {
                 names.insert(format!("filter {}=", key.trim().to_ascii_lowercase()));
             }
+        }
+        // A filter can use the name of a type on every source.
+        if names.contains("filter type=") {
+            names.remove("message-type");
         }
         CommandLine { command: command.to_owned(), options: names }
     }

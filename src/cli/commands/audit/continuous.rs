@@ -23,7 +23,7 @@ impl AuditCommand {
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let server = self.metrics.serve(reporter)?;
         let audit = ContinuousAudit { path, plan: self.plan(), options: self.options(), metrics: server.as_ref() };
-        let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output) };
+        let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output, self.fail_on) };
         let summary = match audit.run(&mut following, &mut printer, reporter)? {
             Some(report) => report,
             None => super::of_nothing(path)?,

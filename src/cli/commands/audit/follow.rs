@@ -71,11 +71,12 @@ pub(super) fn run(
     interval: Duration,
     paths: &[PathBuf],
     output: &Output,
+    fail_on: FailOn,
     reporter: &Reporter,
     audit: &dyn Fn(&Reporter) -> Result<AuditDocument, Error>,
 ) -> Result<Exit, Error> {
     follow::check_format(output, "findings")?;
-    let (mut last, mut findings) = (None::<AuditReport>, FindingLines::new(output));
+    let (mut last, mut findings) = (None::<AuditReport>, FindingLines::new(output, fail_on));
     // The notes about the evidence are the same each time.
     let quiet = reporter.quieter();
     let exit = on_each_change(interval, paths, reporter, |ends| {
@@ -113,13 +114,14 @@ fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<Strin
 
 pub(super) struct FindingLines<'o> {
     output: &'o Output,
+    fail_on: FailOn,
     pub feed: FindingFeed,
     refusals: HarmlessRefusals,
 }
 
 impl<'o> FindingLines<'o> {
-    pub fn new(output: &'o Output) -> Self {
-        FindingLines { output, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
+    pub fn new(output: &'o Output, fail_on: FailOn) -> Self {
+        FindingLines { output, fail_on, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
     }
 
     pub fn summary(&self, report: &AuditReport, reporter: &Reporter) -> Result<(), Error> {
@@ -134,7 +136,7 @@ impl<'o> FindingLines<'o> {
 
     /// Prints the findings that are new. People see faults.
     pub fn print_new(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error> {
-        let FindingLines { output, feed, refusals } = self;
+        let FindingLines { output, fail_on, feed, refusals } = self;
         feed.forget_dropped(report);
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
@@ -155,7 +157,7 @@ impl<'o> FindingLines<'o> {
             }
         }
         if report.has_baseline {
-            updates += &baseline::comparison(&new, FailOn::default());
+            updates += &baseline::comparison(&new, *fail_on);
         }
         let mut text = updates + &text::faults(new, &output.style);
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));

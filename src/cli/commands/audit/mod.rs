@@ -3,6 +3,8 @@
 //! This file declares the options and runs the audit, and `text.rs` writes the report as text. `follow.rs` implements
 //! `--follow`, with `continuous.rs` for the case in which one replay can continue as the log grows.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -32,7 +34,7 @@ use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::legacy::audit::OldAuditFlags;
-use crate::cli::legacy::baseline;
+use crate::cli::legacy::baseline::{self, Fingerprint};
 use crate::cli::legacy::keys::{self, AuditDocument};
 use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
@@ -207,7 +209,14 @@ impl AuditCommand {
                 self.apply_baseline(&mut document.report);
                 Ok(document)
             };
-            return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), paths, &self.output, reporter, &audit);
+            return follow::run(
+                self.old.interval.unwrap_or(follow::INTERVAL),
+                paths,
+                &self.output,
+                self.fail_on,
+                reporter,
+                &audit,
+            );
         }
         let is_text = self.output.style.format == Format::Table;
         let reporter = &if is_text { reporter.without_version() } else { reporter.clone() };
@@ -270,7 +279,14 @@ impl AuditCommand {
         let limit = self.selection.max_rows();
         if rows.len() > limit {
             reporter.note(format!("--limit leaves out {}", counted(rows.len() - limit, "finding")));
-            rows.sort_by_key(|finding| !self.fail_on.fails(finding));
+            let faults = document.report.faults.iter().filter(|fault| self.fail_on.fails_by(fault));
+            let new = faults.flat_map(|fault| &fault.findings).filter(|finding| !finding.known);
+            let failing = BTreeSet::from_iter(new.map(|finding| (finding.at.index, Fingerprint::of(finding))));
+            rows.sort_by_cached_key(|finding| {
+                let fails =
+                    self.fail_on.fails(finding) || failing.contains(&(finding.at.index, Fingerprint::of(finding)));
+                (!fails, Reverse(finding.severity))
+            });
             rows.truncate(limit);
             rows.sort_by_key(|finding| finding.at.index);
         }

@@ -81,7 +81,7 @@ impl DiffCommand {
             DiffSide { tables: &after.selected, bodies: &LogBodies::of(&new.evidence) },
             &mut self.output.redactor_for(&[&old, &new]),
         )?;
-        let are_equal = changes.is_empty() && !selects_other_rows;
+        let are_equal = sides::are_equal(&changes, selects_other_rows, reporter);
         if self.output.style.format == Format::Table {
             let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
             self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;

@@ -152,7 +152,7 @@ impl DiffCommand {
         let bodies = LogBodies::of(&replay.evidence);
         let changes =
             diff::changes(&before.selected, &after.selected, &bodies, &mut self.output.redactor_for(&[&replay]))?;
-        let are_equal = changes.is_empty() && !selects_other_rows;
+        let are_equal = sides::are_equal(&changes, selects_other_rows, reporter);
         self.print_changes(changes, reporter)?;
         let judged = self.replay.judge(replay, reporter);
         Ok(if are_equal { judged } else { Exit::Findings })
@@ -253,7 +253,7 @@ impl DiffCommand {
                 String::new()
             };
             let heading = match &parting.first {
-                None => format!("{a} and {b} come to the same state{scope} after every entry\n"),
+                None => format!("{a} and {b} come to the same state after every entry{scope}\n"),
                 Some(at) => format!(
                     "A is {a}, B is {b}; they part{scope} at entry {} ({}{}), and {} at the end{selected}\n",
                     at.index,

@@ -5,13 +5,14 @@
 
 use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
-use raftscope::questions::diff::TableRows;
+use raftscope::questions::diff::{StateChange, TableRows};
 use raftscope::render::Format;
 use raftscope::replay::Replay;
 use raftscope::rows::{self, KeyedRow, RowId};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::commands::state::RowChoice;
+use crate::cli::output::terminal::Reporter;
 
 /// The rows of one state.
 pub struct ComparedState {
@@ -50,6 +51,14 @@ pub fn align(before: &mut ComparedState, after: &mut ComparedState) -> bool {
     let has_entered = before.widen(after);
     let has_left = after.widen(before);
     has_entered || has_left
+}
+
+/// Decides whether the filtered states are equal, and explains a difference that the table cannot show.
+pub fn are_equal(changes: &[StateChange], selects_other_rows: bool, reporter: &Reporter) -> bool {
+    if changes.is_empty() && selects_other_rows {
+        reporter.note("no selected row has changed, but the filter matches different rows in the two states");
+    }
+    changes.is_empty() && !selects_other_rows
 }
 
 fn contains(rows: &[KeyedRow], id: &RowId) -> bool {

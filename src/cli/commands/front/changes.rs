@@ -46,6 +46,10 @@ impl FrontPage {
 
     pub(super) fn print_changes_of_ledger(&self, ledger: &LedgerFile, asked: &LedgerSpan) -> Result<(), Error> {
         let Some((first, last)) = asked.entries else { return Ok(()) };
+        // The acts of a ledger lack the types of their entries.
+        if self.selection.filter.needs_type() {
+            return Ok(());
+        }
         let since = match last.0.checked_sub(LAST_ENTRIES) {
             Some(recent) if recent > first.0 => Some(LogMoment::At(recent)),
             _ => self.selection.range.since,

@@ -131,8 +131,10 @@ impl FrontPage {
                 text::overview(&report, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
             self.output
                 .ready_text(&(words.text + &overview + &text::limits(found.coverage.as_ref(), &self.output.style)))?;
-            if diagnosis.unlisted > 0 {
-                self.output.text(&format!("Not listed: {}.", counted(diagnosis.unlisted, "open problem")))?;
+            // The overview has counted the wrong counts outside the filter.
+            let unlisted = diagnosis.unlisted.saturating_sub(report.wrong_outside_filter.len());
+            if unlisted > 0 {
+                self.output.text(&format!("Not listed: {}.", counted(unlisted, "open problem")))?;
             }
             self.print_changes_of_log(history, &replay)?;
             let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);

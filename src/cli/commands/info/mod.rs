@@ -21,19 +21,19 @@ use raftscope::types::Index;
 use raftscope::words::times::{self, TimeStyle};
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
+use crate::cli::args::flags::TypeNames;
+use crate::cli::args::paths::PathArg;
+use crate::cli::args::source::EvidenceSource;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 mod contents;
 mod ledger;
 mod partial;
 
-use crate::cli::args::flags::TypeNames;
-use crate::cli::args::paths::PathArg;
-use crate::cli::args::source::EvidenceSource;
-use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
-use crate::cli::output::format::Output;
 use partial::PartialInfo;
 
 /// The columns of the one row in CSV.

@@ -201,9 +201,10 @@ impl<'f> ParentCounts<'f> {
     pub fn report(&mut self, reporter: &Reporter) {
         let resets = Vec::from_iter(take(&mut self.unlisted_resets).iter().map(Index::to_string));
         if !resets.is_empty() {
+            let entries = if resets.len() == 1 { "entry" } else { "entries" };
             reporter.note(format!(
-                "the counts were also reset at index {}, which the filter leaves out; `raftscope timeline` lists \
-                 every change",
+                "a parent's counts were also reset at {entries} {}, which the filter leaves out; `raftscope timeline` \
+                 lists every change",
                 first_of(&resets, LISTED)
             ));
         }

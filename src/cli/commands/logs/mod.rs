@@ -17,9 +17,16 @@ use raftscope::replay::rules::RulesName;
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::Index;
 
+use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::job_operand::JobOperands;
+use crate::cli::args::operands::OperandForm;
+use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
+use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::options::CommandLine;
+use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::exit::Exit;
+use crate::cli::output::format::Output;
 use crate::cli::output::terminal::{self, Reporter};
 
 mod columns;
@@ -31,13 +38,6 @@ pub mod salvage;
 mod status;
 mod unattributed;
 
-use crate::cli::args::ask::NamespaceFlag;
-use crate::cli::args::operands::OperandForm;
-use crate::cli::args::selection::Selection;
-use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::options::CommandLine;
-use crate::cli::args::source::{EvidenceSource, SourceRequest};
-use crate::cli::output::format::Output;
 use counts::ParentCounts;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};

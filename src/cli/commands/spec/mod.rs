@@ -118,9 +118,12 @@ impl SpecCommand {
         let need = PastQuestion::Specification.need();
         let request = SourceRequest::new(line, &self.replay, &self.operands, form);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
-        if let Some(folder) = &self.output {
+        if self.all
+            && let Some(folder) = &self.output
+        {
             return self.write_all(folder, &source, reporter);
         }
+        line.warn_of_unused(&["output"], "without --all", reporter);
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
         let name = self.selection.name_text().unwrap_or_default().to_owned();

@@ -24,7 +24,18 @@ pub struct RowChoice<'c> {
 impl RowChoice<'_> {
     /// The wanted rows of these tables, of the state that the replay has reached.
     pub fn choose(&self, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
-        tables.iter().map(|table| Ok((*table, self.wanted_rows(*table)?))).collect()
+        self.at_least(usize::MAX, tables)
+    }
+
+    /// Leaves the later tables empty once the earlier ones have `needed` wanted rows.
+    pub fn at_least(&self, mut needed: usize, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
+        let mut found = Vec::new();
+        for &table in tables {
+            let wanted = if needed > 0 { self.wanted_rows(table)? } else { Vec::new() };
+            needed = needed.saturating_sub(wanted.len());
+            found.push((table, wanted));
+        }
+        Ok(found)
     }
 
     fn wanted_rows(&self, table: TableName) -> Result<Vec<KeyedRow>, Error> {

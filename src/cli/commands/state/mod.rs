@@ -103,8 +103,8 @@ impl StateCommand {
         if self.output.style.format == Format::Csv && tables.len() != 1 && !self.claims {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
         }
-        self.selection.add_namespace(&self.namespace);
         let need = LiveNeed::Tables(self.tables_to_read(&tables));
+        self.selection.add_namespace(&self.namespace);
         let request = SourceRequest::new(line, &self.replay, &self.operands.operands, OperandForm::Job);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         if self.claims {
@@ -118,7 +118,8 @@ impl StateCommand {
         self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
-        let mut wanted = choice.choose(&tables)?;
+        let needed = if self.output.style.jq.is_some() { usize::MAX } else { self.selection.max_rows() };
+        let mut wanted = choice.at_least(needed, &tables)?;
         let sizes = Vec::from_iter(wanted.iter().map(|(_, rows)| rows.len()));
         self.apply_limit(&mut wanted, reporter);
         let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
@@ -162,7 +163,12 @@ impl StateCommand {
     fn warn_of_hidden_tables(&self, reporter: &Reporter) {
         let Some(jq) = &self.output.style.jq else { return };
         let printed = tables(&self.tables);
-        for table in TableName::ALL.iter().filter(|table| !printed.contains(table) && jq.mentions(table.name())) {
+        let reads = |name: &str| match &jq.reach {
+            Reach::Rows(key) => key == name,
+            Reach::Keys(keys) => keys.contains(name),
+            Reach::Everything => jq.mentions(name),
+        };
+        for table in TableName::ALL.iter().filter(|table| !printed.contains(table) && reads(table.name())) {
             reporter.warn(format!("--jq does not see the table {}, because --tables leaves it out", table.name()));
         }
     }

@@ -17,16 +17,16 @@ use raftscope::types::{JobKey, suggest};
 use serde::Serialize;
 
 use crate::cli::args::operands;
-use crate::cli::output::exit::Exit;
-use crate::cli::output::terminal::Reporter;
-
-mod units;
-
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
+use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
+use crate::cli::output::terminal::Reporter;
+
+mod units;
+
 use units::{CountUnit, UnitTracer};
 
 static FIELDS: &[Field<CountUnit>] = &[
