@@ -224,7 +224,13 @@ impl LedgerWriter<'_> {
     pub(super) fn first_revised(&self) -> Option<i64> {
         let is_whole = self.problems.is_none()
             && (self.is_base_news() || (self.lacks(Unrecorded::Revisions) && self.has_changes()));
-        if is_whole { Some(self.base) } else { self.problems_from().map(|from| from + 1) }
+        if is_whole {
+            return Some(self.base);
+        }
+        let from = self.problems_from()?;
+        // The first new entry can follow a new state, such as a restore, which has revisions of its own.
+        let is_new_state = self.problems.is_none() && self.first_written == Some(from) && from > self.last;
+        Some(if is_new_state { from } else { from + 1 })
     }
 
     /// Takes the revisions since the last call, at any point of the replay. They replace the ledger's wherever this run

@@ -129,6 +129,12 @@ impl RunSources {
     }
 
     pub fn save(&mut self, conn: &Connection) -> Result<()> {
+        // A later snapshot can prove a run to which this copy adds no entry.
+        for run in self.runs.iter().rev().skip(1).filter(|run| !run.is_dirty && run.id.is_none()) {
+            let sql = "UPDATE source SET proven_idx = ?4
+                        WHERE first_idx = ?1 AND last_idx = ?2 AND base_idx IS ?3 AND kind = 'log' AND proven_idx < ?4";
+            conn.run(sql, params![run.first, run.last, run.base, run.proven])?;
+        }
         for run in self.runs.iter_mut().filter(|run| run.is_dirty) {
             let sql = "INSERT INTO source (id, first_idx, last_idx, base_idx, kind, proven_idx)
                        VALUES (?1, ?2, ?3, ?4, 'log', ?5)

@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::support::answer::quoted;
 use super::support::ledger::StoredLedger;
-use super::support::trial::Trial;
+use super::support::trial::{Trial, try_law};
+use crate::support::cases::fixture;
 
 law!(check);
 
@@ -17,10 +18,15 @@ fn check(trial: &mut Trial<'_>) {
     if !trial.recording.has_entries {
         return;
     }
+    let cuts = trial.some(1, trial.recording.moments());
+    check_cuts(trial, cuts);
+}
+
+fn check_cuts(trial: &mut Trial<'_>, cuts: Vec<u64>) {
     let whole_path = trial.file("whole.db");
     let whole_line = write(trial, &whole_path, "");
     let whole = StoredLedger::open(whole_path);
-    for cut in trial.some(1, trial.recording.moments()) {
+    for cut in cuts {
         let path = trial.file(&format!("cut-at-{cut}.db"));
         let first = write(trial, &path, &format!("--until {cut}"));
         let second = write(trial, &path, "");
@@ -48,4 +54,10 @@ fn rows(ledger: &StoredLedger, table: &str) -> Vec<Value> {
         row.as_object_mut().unwrap().retain(|column, _| !EXEMPT_COLUMNS.contains(&column.as_str()));
     }
     rows
+}
+
+#[test]
+fn holds_for_a_cut_right_before_a_restore() {
+    let log = fixture("reports/restore-drops-nodes/same-indexes.tar.gz");
+    try_law(vec![log], |trial| check_cuts(trial, vec![14]));
 }
