@@ -241,9 +241,13 @@ fn facts_of(state: &State) -> Facts<'_> {
     // Evaluations and allocations can outlive their job.
     let owners = state.evals().map(|row| &row.job).chain(state.allocs().map(|row| &row.job_key));
     facts.jobs.extend(owners.filter(|job| state.job(job).is_none()).map(JobFact::of));
-    // A printed state can have the summaries without their jobs, and any of those may be a parent.
-    let counted = state.summaries().map(|(job, _)| job).filter(|job| state.job(job).is_none());
-    facts.jobs.extend(counted.map(|job| JobFact { parent: Some((&*job.id).into()), ..JobFact::of(job) }));
+    // A printed state can have the summaries without their jobs, and any of those may be a parent. So is a job
+    // that still counts children which are gone.
+    for (job, summary) in state.summaries() {
+        if state.job(job).is_none() || summary.children.is_some_and(|children| children.as_array() != [0; 3]) {
+            facts.jobs.push(JobFact { parent: Some((&*job.id).into()), ..JobFact::of(job) });
+        }
+    }
     facts.jobs.extend(
         state
             .rows(TableName::Namespaces)

@@ -137,7 +137,8 @@ fn type_values(value: &str, types: &MessageTypes) -> Result<Vec<Value>, String> 
         is_any_command || fits(&name) || fits(short(&name))
     });
     let raft = LogType::NAMED.into_iter().filter(is_raft).map(|(raft, _)| EntryType::Raft(raft));
-    let snapshot = fits("snapshot").then_some(EntryType::Snapshot);
+    // `find` and `audit` show a restored snapshot as "restore".
+    let snapshot = (fits("snapshot") || value.eq_ignore_ascii_case("restore")).then_some(EntryType::Snapshot);
     let found: Vec<_> = commands.map(EntryType::Command).chain(raft).chain(snapshot).map(Value::Type).collect();
     if !found.is_empty() {
         return Ok(found);

@@ -71,6 +71,9 @@ impl RowReader<'_> {
             (Logs, "type") if text(&row["CommandType"]).ends_with("Type") => &row["CommandType"],
             (Logs, "by") => self.senders.get(&index(row)).unwrap_or(&Value::Null),
             (State, _) => &row["row"][field_in_state(text(&row["table"]), key)],
+            (_, "type") if row["entry"] == "restore" || row["entry"] == "snapshot" => {
+                return vec!["restore".into(), "snapshot".into()];
+            }
             (_, "type") => &row["entry"],
             _ => &row[key],
         };

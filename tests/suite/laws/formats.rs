@@ -67,6 +67,7 @@ fn questions(trial: &mut Trial<'_>) -> Vec<Question> {
                 let line = format!("state --tables {table} {operand}");
                 Question { line, list: format!("/{table}"), check_table: check_length }
             }
+            Listing::History => Question { line, list: String::new(), check_table: check_folded_indexes },
             _ => Question { line, list: String::new(), check_table: check_indexes },
         });
     }
@@ -96,8 +97,8 @@ fn typed(cell: &str) -> Value {
     cell.parse().unwrap_or_else(|_| visible(cell.trim_start_matches('\'')).into())
 }
 
-/// Compares the column Index, which is aligned to the right.
-fn check_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
+/// Reads the column Index, which is aligned to the right.
+fn indexes_in(table: &Output) -> Vec<Value> {
     let mut end = 0;
     let mut found = Vec::new();
     for line in table.stdout.lines() {
@@ -108,6 +109,23 @@ fn check_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
         let start = String::from_iter(line.chars().take(end));
         found.extend(start.rsplit("  ").next().unwrap().trim().parse::<u64>().ok().map(Value::from));
     }
+    found
+}
+
+/// The table of `history` joins a task's end with its restart, and folds repeats into their first line.
+fn check_folded_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
+    let found = indexes_in(table);
+    let all = Vec::from_iter(rows.values.iter().map(|row| json!(index(row))));
+    let mut seen = BTreeSet::new();
+    let others = rows.values.iter().filter(|row| !text(&row["kind"]).starts_with("task"));
+    let firsts = others.filter(|row| seen.insert([text(&row["kind"]), text(&row["job"])]));
+    let needed = Vec::from_iter(firsts.map(|row| json!(index(row))));
+    trial.tally.require_within("the table lacks rows", &needed, &found, &[&table.line, &rows.line]);
+    trial.tally.require_within("the table has other rows", &found, &all, &[&table.line, &rows.line]);
+}
+
+fn check_indexes(trial: &mut Trial<'_>, table: &Output, rows: &Rows) {
+    let found = indexes_in(table);
     let expected = Vec::from_iter(rows.values.iter().map(|row| json!(index(row))));
     trial.tally.require_same("the column Index", &found, &expected, &[&table.line, &rows.line]);
 }

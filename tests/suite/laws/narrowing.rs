@@ -100,6 +100,8 @@ fn known_at(to: u64, listing: Listing, rows: &Rows) -> Rows {
     const START_OF_FINDING: [&str; 10] =
         ["kind", "namespace", "parent", "job", "group", "counter", "value", "index", "term", "entry"];
     let mut values = rows.values.clone();
+    // These acts sum up the entries that follow them.
+    values.retain(|row| row["kind"] != "shortfall" && row["kind"] != "restart");
     for row in values.iter_mut().filter_map(Value::as_object_mut) {
         row.retain(|key, value| match (listing, key.as_str()) {
             (Listing::Audit, "until") => value.as_u64().is_some_and(|until| until <= to),

@@ -279,9 +279,6 @@ impl DiffCommand {
 
 fn note_left_out(number: usize, what: &str, reporter: &Reporter) {
     if number > 0 {
-        reporter.note(format!(
-            "the table omits {} affecting nothing but indexes; see --format json",
-            counted(number, what)
-        ));
+        reporter.note(format!("the table omits {} affecting only indexes; see --format json", counted(number, what)));
     }
 }

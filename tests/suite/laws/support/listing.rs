@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::answer::{Rows, job_name, text};
+use super::answer::{Rows, items, job_name, text};
 use super::trial::Trial;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -42,7 +42,7 @@ impl Listing {
         }
     }
 
-    /// Returns the jobs that a row shows. An act or a finding can show both a parent and its child.
+    /// Returns the jobs that a row shows. An act, a finding or a problem can show both a parent and its child.
     pub fn jobs(self, row: &Value) -> Vec<String> {
         let keys: &[&str] = match self {
             Listing::Find => return vec![text(&row["row"]).to_owned()],
@@ -62,6 +62,9 @@ impl Listing {
         let mut jobs = Vec::from_iter(ids.map(|id| job_name(&row["namespace"], id)));
         if self == Listing::Audit && row["cause"]["job"].is_string() {
             jobs.push(job_name(&row["cause"]["namespace"], &row["cause"]["job"]));
+        }
+        if self == Listing::Doctor && !jobs.is_empty() {
+            jobs.extend(items(&row["evidence"]["jobs"]).iter().map(|child| job_name(&row["namespace"], child)));
         }
         jobs
     }
