@@ -180,7 +180,7 @@ fn a_diff_of_equal_states_is_empty_and_ends_with_0() {
         on_hey(1, &["diff", "1608", "1609", "--tables", "JobSummaries", "--filter", "job=horizontal_hey"]).stdout;
     assert!(rows.contains("Children.Running") && !rows.contains("ModifyIndex"), "{rows}");
     let note = on_hey(1, &["diff", "1608", "1609"]).stderr;
-    assert!(note.contains("nothing but indexes"), "{note}");
+    assert!(note.contains("only indexes"), "{note}");
     let ops = on_hey(1, &["diff", "1608", "1609", "--tables", "JobSummaries", "--format", "ndjson"]).ndjson();
     let running = ops.iter().find(|op| op["path"].as_str().unwrap().ends_with("/Children/Running")).unwrap();
     assert_eq!(
