@@ -46,7 +46,8 @@ fn the_front_page_narrows_its_changes_and_counts_what_a_filter_hides() {
     let folder = TempDir::new().unwrap();
     for path in [fixture(LOG), ledger_in(&folder)] {
         let page = run_to(0, &[&path, "--filter", "index=3"]).stdout;
-        assert!(page.contains("Not listed: 2 open problems.") && !page.contains("No problem is open"), "{page}");
+        let hidden = if path == fixture(LOG) { "2 jobs outside the filter" } else { "Not listed: 2 open problems." };
+        assert!(page.contains(hidden) && !page.contains("No problem is open"), "{page}");
         let page = run_to(1, &[&path, "--filter", "job=etl", "--since", "43"]).stdout;
         let changes = between(&page, "Last changes:", "Next:");
         assert!(changes.contains("etl") && !changes.contains("tick") && !changes.contains("purged"), "{page}");
