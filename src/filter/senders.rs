@@ -14,9 +14,13 @@ impl Value {
 }
 
 impl Filter {
-    /// Returns what [`Facts::sender`](super::Facts::sender) must be for a row about this entry.
+    /// Returns what [`Facts::sender`](super::Facts::sender) must be for a row about this entry. It reads the entry
+    /// only if the filter has a condition on `by`.
     #[doc(hidden)]
     pub fn sender_of_entry(&self, record: &Record<'_>) -> Option<Cow<'static, str>> {
+        if !self.needs_sender() {
+            return None;
+        }
         let secret = token(record.data);
         let conditions = self.conditions.iter().filter(|condition| condition.key == Key::By);
         let needs_role = conditions.flat_map(|condition| &condition.values).any(Value::is_tokenless_sender);

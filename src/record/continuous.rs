@@ -149,7 +149,7 @@ impl ContinuousAudit<'_> {
         replay: &mut Replay,
         listener: &impl FindingListener,
     ) -> Result<AuditReport, Error> {
-        // This learns of new tokens. A name that the log has since lost is no mistake.
+        // The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
         let _ = self.plan.filter.check(&replay.evidence);
         let mut report = self.plan.report(audited, replay, ())?;
         listener.mark_known(&mut report);

@@ -141,7 +141,10 @@ impl AskedName {
             Ok(_) => self.text.len() >= SHORT_ID,
             Err(error) => !matches!(error, Error::Usage(_)),
         };
-        self.mistake.clone().filter(|_| !is_meant).map_or(found, |mistake| Err(Error::Usage(mistake)))
+        if !is_meant && let Some(mistake) = &self.mistake {
+            return Err(Error::Usage(mistake.clone()));
+        }
+        found
     }
 }
 
@@ -155,7 +158,7 @@ pub(super) fn name_and_path(command: &str, operands: &[PathBuf]) -> Result<Opera
         paths => return Ok(Operands::new(None, one_path(command, paths)?)),
     };
     let is_misplaced = name.exists() || is_misplaced_option(name);
-    let mistake = one_path(command, &operands).err().filter(|_| is_misplaced).map(|error| error.to_string());
+    let mistake = if is_misplaced { one_path(command, &operands).err().map(|error| error.to_string()) } else { None };
     Ok(Operands::new(Some(AskedName { mistake, ..AskedName::new(command, name)? }), path))
 }
 

@@ -9,7 +9,7 @@ use raftscope::entry::message_type::MessageTypes;
 
 use crate::cli::output::progress::ProgressWhen;
 
-/// Lets commands flatten `$group`: clap parses `$flags`, of which `$group::from_flags` makes one value or says what is wrong.
+/// Lets commands flatten `$group`. clap parses `$flags`, and `$group::from_flags` checks them and builds the value.
 macro_rules! group {
     ($flags:ident => $group:ident) => {
         impl clap::Args for $group {

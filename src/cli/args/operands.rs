@@ -141,9 +141,11 @@ pub fn undash_durations(args: &mut [OsString], command: &clap::Command) {
     };
     let mut is_value = false;
     for word in args {
-        let text = word.to_str().and_then(|text| text.strip_prefix('-')).filter(|_| !is_value);
-        let is_duration = |text: &&str| !text.starts_with('-') && matches!(text.parse(), Ok(LogMoment::Ago(_)));
-        if let Some(duration) = text.filter(is_duration) {
+        if !is_value
+            && let Some(duration) = word.to_str().and_then(|text| text.strip_prefix('-'))
+            && !duration.starts_with('-')
+            && matches!(duration.parse(), Ok(LogMoment::Ago(_)))
+        {
             *word = duration.into();
         }
         is_value = takes_value(word);

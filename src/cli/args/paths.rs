@@ -42,13 +42,16 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
         let all = crate::cli::Cli::command();
         all.find_subcommand(name).is_none_or(|own| own.get_arguments().any(|arg| arg.get_long() == Some(long)))
     };
-    let filter = first.to_str().and_then(|text| text.split_once('=')).filter(|_| !first.exists());
+    let filter = first.to_str().and_then(|text| text.split_once('='));
     let missing = [first, second].into_iter().find(|path| !path.exists() && path.as_os_str() != "-");
     let text = if is_index(first) && is_index(second) && has_option("since") {
         format!("no moments before the path; write --since {a} --until {b}")
     } else if is_index(first) && has_option("until") {
         format!("no moment before the path; write --until {a} {b}")
-    } else if let Some((key, value)) = filter.filter(|_| has_option("filter")) {
+    } else if let Some((key, value)) = filter
+        && !first.exists()
+        && has_option("filter")
+    {
         format!("one PATH; to filter, write --filter {}={} {b}", quote(key), quote(value))
     } else if let Some(missing) = missing {
         format!("one PATH, and `{}` is not a file or directory", quote(&missing.to_string_lossy()))

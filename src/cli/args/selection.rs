@@ -155,11 +155,6 @@ impl Selection {
         self.limit.unwrap_or(usize::MAX)
     }
 
-    /// The first index of the range in a replay. The range has the rows of a snapshot at this index or a later one.
-    pub fn first_index(&self, replay: &Replay) -> Index {
-        if self.range.since.is_some() { replay.range.0 } else { Index(0) }
-    }
-
     /// Narrows the rows to the name before PATH, if there is one.
     pub fn look_up_name(&self, replay: &mut Replay) -> Result<(), Error> {
         let Some(name) = &self.name else { return Ok(()) };

@@ -125,7 +125,7 @@ impl FindCommand {
             types: &self.selection.types,
             attribution: moments.needs_jobs().then(|| Attribution::new(evidence.clone())),
             moments,
-            from: self.selection.first_index(&replay),
+            from: replay.since().unwrap_or_default(),
             last: replay.last(),
             changes: self.changes,
             // The exit code says whether there is a hit, also with `--limit 0`.

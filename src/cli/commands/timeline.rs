@@ -64,7 +64,12 @@ const fn kept_if(is_kept: bool, field: Field<TimelineRow>) -> Field<TimelineRow>
 }
 
 fn count(row: &TimelineRow, counter: fn(Children) -> i64) -> Cell {
-    match row.view.as_ref().and_then(|view| view.children).map(counter) {
+    count_cell(row.view.as_ref().and_then(|view| view.children).map(counter))
+}
+
+/// Shows a count of children, and highlights a negative one.
+pub(super) fn count_cell(count: Option<i64>) -> Cell {
+    match count {
         Some(n) if n < 0 => Cell::toned(n, Tone::Bad),
         Some(n) => n.into(),
         None => Cell::default(),
@@ -114,7 +119,7 @@ impl TimelineCommand {
         let mut found = FoundRows {
             rows: Vec::new(),
             wanted: &self.selection,
-            from: self.selection.first_index(&replay),
+            from: replay.since().unwrap_or_default(),
             last: replay.last(),
         };
         reporter.run(&mut replay, &mut [&mut found])?;

@@ -15,7 +15,7 @@ use raftscope::error::Error;
 use raftscope::filter::JobFact;
 use raftscope::render::text::visible;
 use raftscope::types::JobKey;
-use raftscope::words::counted;
+use raftscope::words::{counted, first_of};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::args::selection::Selection;
@@ -124,10 +124,7 @@ impl Baseline {
         if stale.is_empty() {
             return;
         }
-        let mut names = Vec::from_iter(stale.iter().take(NAMED_LINES).map(|line| line.words())).join(", ");
-        if stale.len() > NAMED_LINES {
-            names += &format!(" and {} more", stale.len() - NAMED_LINES);
-        }
+        let names = first_of(&Vec::from_iter(stale.iter().map(|line| line.words())), NAMED_LINES);
         let (verb, pronoun) = if stale.len() == 1 { ("matches", "it") } else { ("match", "them") };
         reporter.note(format!(
             "{} of the baseline no longer {verb} an open fault, and would excuse a later one; remove {pronoun}: {names}",

@@ -108,7 +108,7 @@ pub fn finding_rows<'d>(
     counts_later: bool,
 ) -> Vec<FindingRow<'d>> {
     let mut later = BTreeMap::new();
-    for finding in document.whole().all_findings() {
+    for finding in document.report.all_findings() {
         later.entry(Fingerprint::of(finding)).and_modify(|more| *more += 1).or_insert(0usize);
     }
     later.retain(|_, more| counts_later && *more > 0);

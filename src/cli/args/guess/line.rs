@@ -129,7 +129,7 @@ pub fn is_short_id(word: &str) -> bool {
     word.len() == 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Returns true if raftscope can parse these words, of which the first is its own name.
+/// Returns true if raftscope can parse this command line, which begins with the program's name.
 pub fn is_accepted(words: &[String], program: &Command) -> bool {
     let matches = program.clone().try_get_matches_from(words).and_then(options::check_line);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).is_ok()

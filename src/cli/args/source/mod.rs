@@ -248,17 +248,14 @@ impl EvidenceSource {
         Ok(replay)
     }
 
-    /// Does what [`EvidenceSource::replay`] does, for a command that also reads the entries before the replay's base.
+    /// Prepares a replay that also reads the entries before its base, and checks the filter. The caller looks up a name.
     pub fn replay_whole_log(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
         let plan = self.flags.plan(selection, Purpose::History)?;
         let opened = self.open(&selection.types, reporter)?;
-        let mut replay =
+        let replay =
             if self.is_cluster() { opened.replay(&plan, reporter) } else { opened.replay_whole_log(&plan, reporter) }?;
-        match &mut replay {
-            Some(replay) => {
-                selection.filter.check(&replay.evidence)?;
-                selection.look_up_name(replay)?;
-            }
+        match &replay {
+            Some(replay) => selection.filter.check(&replay.evidence)?,
             None if self.is_cluster() => return Err(Error::OutOfEvidence("the cluster shows no job".into())),
             None => {}
         }

@@ -22,7 +22,7 @@ impl FrontPage {
     /// The replay of the history must have finished.
     pub(super) fn print_changes_of_log(&self, mut history: ActHistory<'_>, replay: &Replay) -> Result<(), Error> {
         let filter = &self.selection.filter;
-        let first = self.selection.first_index(replay);
+        let first = replay.since().unwrap_or_default();
         let mut acts = VecDeque::new();
         for act in history.finish().into_iter().rev() {
             if acts.len() == MAX_ACTS || act.index() < first {

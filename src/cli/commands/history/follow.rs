@@ -8,7 +8,6 @@ use raftscope::evidence;
 use raftscope::feed::{ActFeed, FeedLine, LineId};
 use raftscope::follow::FollowPlan;
 use raftscope::history::ActHistory;
-use raftscope::history::subject::Subject;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
 use raftscope::replay::range::LogMoment;
@@ -98,8 +97,7 @@ impl HistoryCommand {
         }
         self.selection.filter.check(&replay.evidence)?;
         let wanted = self.wanted_in_log(&replay)?;
-        let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
-        let namespace = self.selection.one_namespace().filter(|_| spans_namespaces).map(str::to_owned);
+        let namespace = self.namespace_of_acts(&wanted);
         let (scope, reporter) = (wanted.scope(), reporter.immediate());
         let mut feed = ActFeed::new(wanted, namespace, replay.since().unwrap_or_default(), self.follow.after);
         feed.filter = self.selection.filter.clone();

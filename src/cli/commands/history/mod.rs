@@ -107,10 +107,18 @@ impl HistoryCommand {
         Ok(self.replay.judge(replay, reporter))
     }
 
+    /// `--namespace` narrows the acts of the cluster or of a token. For any other subject, it only helps to find it.
+    fn namespace_of_acts(&self, wanted: &Wanted) -> Option<String> {
+        match wanted.subject {
+            None | Some(Subject::Token(..)) => self.selection.one_namespace().map(str::to_owned),
+            Some(_) => None,
+        }
+    }
+
     fn lines(&self, wanted: Wanted) -> EventLines<'_> {
-        let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
+        let namespace = self.namespace_of_acts(&wanted);
         let mut lines = EventLines::new(wanted, &self.output);
-        lines.namespace = self.selection.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        lines.namespace = namespace;
         if let Some(LogMoment::At(index)) = self.selection.range.since {
             lines.asked_entry = Some(Index(index));
         }

@@ -9,6 +9,7 @@ use raftscope::render::{Cell, Field, Tone};
 
 use super::counts::MARK;
 use super::row::LogRow;
+use crate::cli::commands::timeline::count_cell;
 
 const TIME: Field<LogRow> = Field::text("Time", "").shown(|row| Cell::time(row.time));
 const TERM: Field<LogRow> = Field::number("Term", "Term").shown(|row| row.term.into());
@@ -80,11 +81,7 @@ fn parent(row: &LogRow) -> Cell {
 }
 
 fn count(row: &LogRow, counter: fn(Children) -> i64) -> Cell {
-    match row.counts.own.as_ref().and_then(|change| change.children).map(counter) {
-        Some(count) if count < 0 => Cell::toned(count, Tone::Bad),
-        Some(count) => count.into(),
-        None => Cell::default(),
-    }
+    count_cell(row.counts.own.as_ref().and_then(|change| change.children).map(counter))
 }
 
 fn mark(row: &LogRow) -> Cell {

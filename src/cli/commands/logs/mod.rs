@@ -329,9 +329,7 @@ impl<'p> Pass<'p> {
             Some(attribution) => attribution.attribute(record, replayed),
             None => AttributedEntry::of_carried(record),
         };
-        if filter.needs_sender() {
-            facts.sender = filter.sender_of_entry(record);
-        }
+        facts.sender = filter.sender_of_entry(record);
         let is_match = filter.matches(&facts, self.last);
         if error.is_some() && !is_match {
             self.unsure.push(record.index);

@@ -118,10 +118,17 @@ impl StateCommand {
         self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
-        let needed = if self.output.style.jq.is_some() { usize::MAX } else { self.selection.max_rows() };
-        let mut wanted = choice.at_least(needed, &tables)?;
+        let mut wanted = if self.output.style.jq.is_some() && self.selection.limit.is_some() {
+            // The limit counts only the rows that --jq reads.
+            choice.choose(&Vec::from_iter(tables.iter().copied().filter(|table| self.jq_can_reach(*table))))?
+        } else {
+            choice.at_least(self.selection.max_rows(), &tables)?
+        };
         let sizes = Vec::from_iter(wanted.iter().map(|(_, rows)| rows.len()));
-        self.apply_limit(&mut wanted, reporter);
+        let removed = choice::keep_first(self.selection.max_rows(), &mut wanted);
+        if removed > 0 && self.output.style.jq.is_some() {
+            reporter.note(format!("--limit hides {} from --jq", counted(removed, "row")));
+        }
         let printer = &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay]));
         match self.output.style.format {
             Format::Table => {
@@ -145,19 +152,6 @@ impl StateCommand {
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
         Ok(self.replay.judge_tables(replay, has_tables, reporter))
-    }
-
-    /// The limit counts only the rows that are printed, or that `--jq` reads.
-    fn apply_limit(&self, tables: &mut Vec<TableRows>, reporter: &Reporter) {
-        let Some(limit) = self.selection.limit else { return };
-        let has_jq = self.output.style.jq.is_some();
-        if has_jq {
-            tables.retain(|(table, _)| self.jq_can_reach(*table));
-        }
-        let removed = choice::keep_first(limit, tables);
-        if removed > 0 && has_jq {
-            reporter.note(format!("--limit hides {} from --jq", counted(removed, "row")));
-        }
     }
 
     fn warn_of_hidden_tables(&self, reporter: &Reporter) {

@@ -90,28 +90,29 @@ impl WhyCommand {
         let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::RequiredText);
         let source = request.or_cluster(&self.live, need).resolve(&mut self.selection, reporter)?;
         let what = self.selection.name_text().unwrap_or_default();
-        if PanicClue::read(what).is_some() {
+        let panic = PanicClue::read(what);
+        if panic.is_some() {
             warn_of_selection(&source, reporter);
         }
         if let Some(ledger) = source.ledger() {
-            return match &PanicClue::read(what) {
+            return match &panic {
                 Some(clue) => self.panic_in_ledger(clue, ledger, reporter),
                 None => self.of_ledger(what, ledger, &source, reporter),
             };
         }
         let replay = source.replay_whole_log(&self.selection, reporter)?;
         let replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
-        self.of_replay(what, replay, &source, reporter)
+        self.of_replay(what, panic, replay, &source, reporter)
     }
 
     fn of_replay(
         &self,
         what: &str,
+        panic: Option<PanicClue>,
         mut replay: Replay,
         source: &EvidenceSource,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
-        let panic = PanicClue::read(what);
         if let Some(evidence) = partial::name_without_log(&replay.evidence)
             && (panic.is_some() || PanicClue::is_about_missing_entry(what))
         {
@@ -225,7 +226,9 @@ impl WhyCommand {
     fn lines(&self, wanted: Wanted) -> EventLines<'_> {
         let spans_namespaces = wanted.subject.is_none();
         let mut lines = EventLines::new(wanted, &self.output);
-        lines.namespace = self.selection.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        if spans_namespaces {
+            lines.namespace = self.selection.one_namespace().map(Into::into);
+        }
         lines.filter = self.selection.filter.clone();
         lines
     }

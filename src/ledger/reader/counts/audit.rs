@@ -134,7 +134,7 @@ impl StoredCounts<'_> {
         Ok(conn.rows(sql, [int(self.to.0)], job_in)?.into_iter().collect())
     }
 
-    /// Returns jobs that are not parents at the end of the range. Their counts of children are no faults.
+    /// Returns jobs that are not parents at the end of the range. The audit ignores their counts of children.
     fn plain_jobs(&self, conn: &Connection, ends_early: bool) -> Sqlite<HashSet<JobKey>> {
         let jobs = if ends_early {
             let sql = "SELECT namespace, object FROM (SELECT namespace, object, condition, max(id) FROM health

@@ -20,7 +20,7 @@ use crate::support::commands::fixture;
 const LOG: &str = "reports/status-behind-a-negative-count/raft.tar.xz etl";
 const BACKUP: &str = "servers/live-answers/backup.snap sweep@shop";
 
-/// `ui` takes its pages from the program `nomad`. This script stands in for it, so that no agent starts.
+/// `ui` runs `nomad` to get its pages. This script replaces that program, so that no agent starts.
 const NOMAD: &str = r#"#!/bin/sh
 case "$*" in
     agent*) PATH=/usr/bin:/bin exec sleep 600 ;;

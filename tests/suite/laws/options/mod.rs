@@ -22,7 +22,7 @@ use tables::{Form, Sample, Tables};
 
 /// The name of `raftscope PATH` in the tables.
 const FRONT_PAGE: &str = "front";
-/// The cases are dealt into this many shares, of which a plain run tries one.
+/// The cases are split into this many groups, and a plain run tries one group.
 const SHARES: usize = 60;
 
 /// Returns the long options of each command. The completions have hidden commands and options too.
