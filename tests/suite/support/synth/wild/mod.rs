@@ -5,8 +5,7 @@
 //! Evaluations, allocations and deployments refer to objects that are gone or never existed. Some requests are refused,
 //! and some entries are unknown, empty or truncated. Bodies hold only the fields that the state machine reads.
 //!
-//! A seed always gives one history, and the next seed gives a different one. `tests/model/compare.py` compares
-//! raftscope's replay of these histories with another model of the state machine.
+//! A seed always gives one history, and the next seed gives a different one.
 
 mod cluster;
 mod jobs;
