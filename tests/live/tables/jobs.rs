@@ -1,13 +1,29 @@
 //! Acts on jobs, and on their deployments, allocations, evaluations and services.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::Operator;
 use crate::agent::text;
 
-const SECOND: u64 = 1_000_000_000;
+pub const SECOND: u64 = 1_000_000_000;
 
 pub const JOBS: [&str; 9] = ["web", "canary", "edge", "store", "logs", "work", "cron", "plugin", "crash"];
+
+pub fn sleeping_job(name: &str, datacenter: &str) -> Value {
+    let task = json!({
+        "Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", "exec sleep 900"]},
+        "Resources": {"CPU": 20, "MemoryMB": 16}, "LogConfig": {"Disabled": true},
+    });
+    json!({"ID": name, "Type": "service", "Datacenters": [datacenter], "TaskGroups": [{"Name": "g", "Tasks": [task]}]})
+}
+
+pub fn unplaceable_job(name: &str) -> Value {
+    let mut job = sleeping_job(name, "elsewhere");
+    job["Type"] = json!("batch");
+    job
+}
 
 impl Operator<'_> {
     fn job(&mut self, name: &str, namespace: &str) -> Value {
@@ -44,7 +60,8 @@ impl Operator<'_> {
             "store" => {
                 let (source, is_sticky) = (self.pick(&["v0", "v1"]), self.one_in(2));
                 group["Count"] = json!(1);
-                group["Volumes"] = json!({"v": {"Name": "v", "Type": "host", "Source": source, "Sticky": is_sticky}});
+                let label = self.pick(&["v", "v0", "v1"]);
+                group["Volumes"][label] = json!({"Name": label, "Type": "host", "Source": source, "Sticky": is_sticky});
             }
             "logs" => (job["Type"], group["Count"]) = (json!("system"), json!(1)),
             "work" => (job["Type"], job["ParameterizedJob"]) = (json!("batch"), json!({})),
@@ -90,7 +107,10 @@ impl Operator<'_> {
             }
             6 => _ = self.send("stop", "DELETE", &path(""), Value::Null),
             7 => _ = self.send("stop at once", "DELETE", &(path("") + "&no_shutdown_delay=true"), Value::Null),
-            8 => _ = self.send("purge", "DELETE", &(path("") + "&purge=true"), Value::Null),
+            8 => {
+                self.let_scheduler_finish(&path("/evaluations"));
+                self.send("purge", "DELETE", &(path("") + "&purge=true"), Value::Null);
+            }
             9 => _ = self.send("revert", "PUT", &path("/revert"), json!({"JobID": name, "JobVersion": version})),
             10 => {
                 let request = json!({"JobID": name, "JobVersion": version, "Stable": self.one_in(2)});
@@ -99,6 +119,7 @@ impl Operator<'_> {
             11 if self.has_host_volumes() => {
                 let method = self.pick(&["PUT", "PUT", "DELETE"]);
                 self.send("tag", method, &path("/versions/good/tag"), json!({"Version": version}));
+                self.put_at_stake(&["Indexes job_version".to_owned()]);
             }
             11..=13 => {
                 let (namespace, count) = (self.namespace(), self.pick(&[None, Some(0), Some(1), Some(2), Some(3)]));
@@ -126,6 +147,16 @@ impl Operator<'_> {
                     Value::Null,
                 );
             }
+        }
+    }
+
+    /// A purge during a plan can crash Nomad 1.11.3. The wait is short, because a delayed evaluation stays pending.
+    fn let_scheduler_finish(&self, evaluations: &str) {
+        for _ in 0..10 {
+            if self.rows(evaluations).iter().all(|eval| eval["Status"] != "pending") {
+                return;
+            }
+            std::thread::sleep(Duration::from_millis(100));
         }
     }
 

@@ -66,14 +66,22 @@ impl Operator<'_> {
     pub(super) fn node_act(&mut self) {
         let node = self.any("nodes", |_| true);
         let id = text(&node, "ID");
+        let meta = self.pick(&[&json!({"message": "kernel update"}), &json!({}), &Value::Null]).clone();
         match self.dice.below(8) {
             0 | 1 => {
                 let deadline = self.pick(&[-1_i64, 1_000_000_000, 600_000_000_000]);
                 let spec = json!({"Deadline": deadline, "IgnoreSystemJobs": self.one_in(2)});
-                let request = json!({"DrainSpec": spec, "Meta": {"message": "kernel update"}});
+                let request = json!({"DrainSpec": spec, "Meta": meta});
                 self.send("drain", "PUT", &format!("node/{id}/drain"), request);
             }
-            2..=4 => _ = self.send("end a drain", "PUT", &format!("node/{id}/drain"), json!({"MarkEligible": true})),
+            2..=4 => {
+                _ = self.send(
+                    "end a drain",
+                    "PUT",
+                    &format!("node/{id}/drain"),
+                    json!({"MarkEligible": true, "Meta": meta}),
+                )
+            }
             5 => {
                 let request = json!({"Eligibility": self.pick(&["eligible", "eligible", "ineligible"])});
                 self.send("eligibility", "PUT", &format!("node/{id}/eligibility"), request);

@@ -9,6 +9,7 @@ use super::Operator;
 use super::jobs::JOBS;
 use crate::agent::{eventually, text};
 use crate::identities::login_token;
+use crate::table_judge::row_key;
 
 impl Operator<'_> {
     /// No table stays empty, whatever the dice say.
@@ -17,11 +18,11 @@ impl Operator<'_> {
         self.send("write a namespace", "PUT", "namespace/shop", json!({"Name": "shop"}));
         JOBS.iter().for_each(|name| self.register(name, "default"));
         self.scale("default", Some(3));
-        self.write_policy("p0");
+        self.write_policy("p0", Value::Null);
         self.write_role();
         self.write_auth_method("m0");
         self.write_binding_rule("m0");
-        self.register_csi_volume();
+        self.register_csi_volume("disk0");
         // Nobody renews this lock, so it expires.
         self.send("lock", "PUT", "var/kept?lock-acquire", json!({"Lock": {"TTL": "10s", "LockDelay": "1s"}}));
         let has_services = || (self.agent.get("service/logs").as_array()?.len() == 3).then_some(());
@@ -30,10 +31,11 @@ impl Operator<'_> {
     }
 
     pub(super) fn object_act(&mut self) {
-        match self.dice.below(24) {
+        match self.dice.below(25) {
             0..=6 => self.variable_act(),
             7..=14 => self.acl_act(),
             15..=17 => self.volume_act(),
+            18 => self.eval_act(),
             _ => self.cluster_act(),
         }
     }
@@ -71,12 +73,9 @@ impl Operator<'_> {
         };
     }
 
-    fn write_policy(&mut self, name: &str) {
-        let mut policy =
-            json!({"Name": name, "Description": self.description(), "Rules": "node { policy = \"read\" }"});
-        if self.one_in(3) {
-            policy["JobACL"] = json!({"Namespace": "default", "JobID": "web"});
-        }
+    pub(super) fn write_policy(&mut self, name: &str, workload: Value) {
+        let rules = "node { policy = \"read\" }";
+        let policy = json!({"Name": name, "Description": self.description(), "Rules": rules, "JobACL": workload});
         self.send("write a policy", "PUT", &format!("acl/policy/{name}"), policy);
     }
 
@@ -89,7 +88,7 @@ impl Operator<'_> {
         self.send("write a role", "PUT", &path, role);
     }
 
-    fn write_auth_method(&mut self, name: &str) {
+    pub(super) fn write_auth_method(&mut self, name: &str) {
         let mut config: Value = serde_json::from_slice(&fs::read(self.agent.path("method.json")).unwrap()).unwrap();
         let (key, value) = self.pick(&[
             ("ExpirationLeeway", r#""1m""#),
@@ -141,7 +140,11 @@ impl Operator<'_> {
     fn acl_act(&mut self) {
         let (policy, method) = (self.pick(&["p0", "p1"]), self.pick(&["m0", "m1"]));
         match self.dice.below(17) {
-            0 | 1 => self.write_policy(policy),
+            0 => self.write_policy(policy, Value::Null),
+            1 => {
+                let job = self.pick(&["web", ""]);
+                self.write_policy(policy, json!({"Namespace": "default", "JobID": job}));
+            }
             2 | 3 => self.write_role(),
             4 | 5 => self.write_auth_method(method),
             6 | 7 => self.write_binding_rule(method),
@@ -178,8 +181,13 @@ impl Operator<'_> {
         }
     }
 
-    fn register_csi_volume(&mut self) {
-        let id = self.pick(&["disk0", "disk1"]);
+    pub(super) fn delete_claim(&mut self, claim: &Value) {
+        let table = "TaskGroupHostVolumeClaims";
+        self.send("delete a claim", "DELETE", &format!("volumes/claim/{}", text(claim, "ID")), Value::Null);
+        self.put_at_stake(&[format!("{table} {}", row_key(table, claim)), "Indexes task_volume".to_owned()]);
+    }
+
+    pub(super) fn register_csi_volume(&mut self, id: &str) {
         let capability = json!({"AttachmentMode": "file-system", "AccessMode": "single-node-writer"});
         let volume = json!({
             "ID": id, "Name": id, "Namespace": "default", "ExternalID": id, "PluginID": "disks",
@@ -192,7 +200,10 @@ impl Operator<'_> {
     fn volume_act(&mut self) {
         let own = self.any("nodes", |node| node["Name"] == "live");
         match self.dice.below(if self.has_host_volumes() { 7 } else { 2 }) {
-            0 => self.register_csi_volume(),
+            0 => {
+                let id = self.pick(&["disk0", "disk1"]);
+                self.register_csi_volume(id);
+            }
             1 => _ = self.send("deregister a CSI volume", "DELETE", "volume/csi/disk1", Value::Null),
             2..=4 => self.create_host_volume(text(&own, "ID")),
             5 => {
@@ -206,7 +217,7 @@ impl Operator<'_> {
             }
             _ => {
                 let claim = self.any("volumes/claims", |_| true);
-                self.send("delete a claim", "DELETE", &format!("volumes/claim/{}", text(&claim, "ID")), Value::Null);
+                self.delete_claim(&claim);
             }
         }
     }
@@ -216,7 +227,9 @@ impl Operator<'_> {
         match self.dice.below(16) {
             0 | 1 => {
                 let name = self.pick(&["default", "shop", "spare"]);
-                let namespace = json!({"Name": name, "Description": description, "Meta": {"team": "a"}});
+                let quota = self.pick(&["", "", "", "small"]);
+                let namespace =
+                    json!({"Name": name, "Description": description, "Quota": quota, "Meta": {"team": "a"}});
                 self.send("write a namespace", "PUT", &format!("namespace/{name}"), namespace)
             }
             2 => {
@@ -246,17 +259,17 @@ impl Operator<'_> {
             }
             10 | 11 => self.configure_scheduler(false),
             12 => {
-                self.configure_scheduler(true);
-                let request = json!({"Filter": self.pick(&["JobID == \"work\"", "Status == \"complete\""])});
-                self.send("delete evaluations", "DELETE", "evaluations", request);
-                self.configure_scheduler(false)
+                let stored = self.agent.get("operator/scheduler/configuration")["SchedulerConfig"].take();
+                let path =
+                    format!("operator/scheduler/configuration?cas={}", self.pick(&[&stored["ModifyIndex"], &json!(1)]));
+                self.send("check and configure the scheduler", "PUT", &path, stored)
             }
             13 => self.send("reconcile", "PUT", "system/reconcile/summaries", Value::Null),
             _ => self.send("collect garbage", "PUT", "system/gc", Value::Null),
         };
     }
 
-    fn configure_scheduler(&mut self, is_paused: bool) -> Value {
+    pub(super) fn configure_scheduler(&mut self, is_paused: bool) -> Value {
         let algorithm = self.pick(&["binpack", "spread"]);
         let config = json!({"SchedulerAlgorithm": algorithm, "PauseEvalBroker": is_paused});
         self.send("configure the scheduler", "PUT", "operator/scheduler/configuration", config)

@@ -63,6 +63,7 @@ pub fn row_key(table: &str, row: &Value) -> String {
         "JobSummaries" | "ScalingEvents" => &["Namespace", "JobID"],
         "JobVersions" => &["Namespace", "ID", "Version"],
         "RootKeys" => &["KeyID"],
+        "TaskGroupHostVolumeClaims" => &["Namespace", "JobID", "TaskGroupName", "VolumeID"],
         "Variables" => &["Namespace", "Path"],
         "VariablesQuotas" => &["Namespace"],
         "VaultAccessors" => &["Accessor"],
