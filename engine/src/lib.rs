@@ -5,6 +5,7 @@
 //!
 //! - [`types`] and [`error`] are shared by all modules.
 //! - [`evidence`] reads raft entries from files, and [`entry`] decodes Nomad's messages from their bytes.
+//! - `filter_expression` is the language of Nomad's filters.
 //! - [`fsm`] is the state machine of each Nomad version, and [`rows`] prints its rows as Nomad does.
 //! - [`replay`] is the entry point: it opens the evidence, runs the state machine and passes each entry to subscribers.
 
@@ -16,6 +17,8 @@
 pub mod entry;
 pub mod error;
 pub mod evidence;
+#[doc(hidden)]
+pub mod filter_expression;
 pub mod fsm;
 pub mod replay;
 pub mod rows;

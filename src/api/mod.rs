@@ -12,7 +12,6 @@ mod allocs;
 mod callers;
 mod deployments;
 mod evals;
-mod filter_expression;
 mod fuzzy_search;
 mod job_diff;
 mod job_statuses;

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::fmt;
 
+use raftscope_engine::filter_expression::FilterExpression;
+
 use super::ApiCall;
-use super::filter_expression::FilterExpression;
 use super::reply::{ApiError, ApiReply, ApiResult};
 use super::request::invalid;
 use crate::fsm::id::Id;

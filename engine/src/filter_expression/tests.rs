@@ -16,6 +16,8 @@ fn each_operator_holds_and_fails() {
         ("Name == web", "Name != \"w\\u0065b\""),
         ("Priority == 50 and Stop != true", "Priority == `51` or Stop == true"),
         ("Stop == true and Name == x or Name == web", "Stop == true and (Name == x or Name == web)"),
+        (r#"Name == "\x77\145b" and Name == "/web""#, r#"Name == `/web` or Name == "/web/" or Name == "\x2fweb""#),
+        (r#"Priority == "0x32" and Priority == "062" and Stop == 0"#, "Priority == -50 or Stop == T"),
         ("not Name == x", "not (Name == x or Name == web)"),
         ("Name contains eb", "Datacenters contains eas"),
         ("east in Datacenters", "owner not in Meta"),
@@ -45,5 +47,20 @@ fn an_error_says_what_is_wrong() {
     ] {
         let error = outcome(text).unwrap_err();
         assert!(error.contains(words), "{text}: {error}");
+    }
+}
+
+#[test]
+fn a_known_struct_tells_a_missing_key_from_an_error() {
+    let row = json!({"WaitUntil": "x", "QueuedAllocations": null, "FailedTGAllocs": {"g": {"NodesEvaluated": 0}}});
+    let outcome = |text: &str, allows_missing_key: bool| {
+        FilterExpression::parse(text).unwrap().matches_struct("Evaluation", &row, &|| allows_missing_key).ok()
+    };
+    assert_eq!(outcome("FailedTGAllocs.g.NodesEvaluated == 0", false), Some(true));
+    assert_eq!([true, false].map(|allows| outcome("QueuedAllocations.g != 1", allows)), [Some(true), None]);
+    for text in
+        ["WaitUntil != y", "QueuedAllocations != 1", "FailedTGAllocs.g.Nope != 1", "FailedTGAllocs.x.NodePool != a"]
+    {
+        assert_eq!(outcome(text, true), None, "{text}");
     }
 }

@@ -2,7 +2,7 @@
 
 use regex_lite::Regex;
 
-use super::{FilterExpression, Names, Selector, Test};
+use super::{FilterExpression, Names, Selector, Test, literals};
 
 const SYMBOLS: [&str; 9] = ["==", "!=", "(", ")", "{", "}", "[", "]", ","];
 
@@ -14,6 +14,8 @@ enum Token<'t> {
     /// A symbol, a keyword, a number or a dotted name.
     Bare(&'t str),
     Quoted(String),
+    /// Text in double quotes that looks like `"/Meta/owner"`. As a value, it loses its first slash.
+    Path(String),
 }
 
 impl FilterExpression {
@@ -38,10 +40,11 @@ fn tokens(text: &str) -> Result<Vec<Token<'_>>, String> {
         } else if let Some(raw) = rest.strip_prefix('`') {
             let (text, after) = raw.split_once('`').ok_or("a ` is not closed")?;
             (Token::Quoted(text.into()), after)
-        } else if first == '"' {
-            let mut strings = serde_json::Deserializer::from_str(rest).into_iter();
-            let text = strings.next().and_then(Result::ok).ok_or("a string is not closed, or has an unknown escape")?;
-            (Token::Quoted(text), &rest[strings.byte_offset()..])
+        } else if let Some(quoted) = rest.strip_prefix('"') {
+            let mut chars = quoted.chars();
+            let text = literals::string(&mut chars).ok_or("a string is not closed, or has an unknown escape")?;
+            let source = &quoted[..quoted.len() - chars.as_str().len() - 1];
+            (if is_path(source) { Token::Path(text) } else { Token::Quoted(text) }, chars.as_str())
         } else {
             let length = rest.find(|c: char| !c.is_alphanumeric() && !"_./-".contains(c)).unwrap_or(rest.len());
             if length == 0 {
@@ -53,6 +56,16 @@ fn tokens(text: &str) -> Result<Vec<Token<'_>>, String> {
         rest = after.trim_start();
     }
     Ok(tokens)
+}
+
+fn is_path(source: &str) -> bool {
+    let Some(parts) = source.strip_prefix('/') else { return false };
+    parts.split('/').all(|part| !part.is_empty() && part.chars().all(|c| c.is_alphanumeric() || "-_.~:|".contains(c)))
+}
+
+fn path_parts(text: &str) -> Selector {
+    let parts = text.strip_prefix('/').unwrap_or(text).split('/');
+    parts.map(|part| part.replace("~1", "/").replace("~0", "~")).collect()
 }
 
 /// One side of a comparison. Only the operator after it shows whether it is a selector or a value.
@@ -69,7 +82,7 @@ impl Parser<'_> {
     fn expected(&self, wanted: &str) -> String {
         match self.tokens.first() {
             Some(Token::Bare(text)) => format!("expected {wanted} before {text:?}"),
-            Some(Token::Quoted(text)) => format!("expected {wanted} before {text:?}"),
+            Some(Token::Quoted(text) | Token::Path(text)) => format!("expected {wanted} before {text:?}"),
             None => format!("expected {wanted} at the end"),
         }
     }
@@ -156,17 +169,14 @@ impl Parser<'_> {
             Some(Token::Bare(text)) if !SYMBOLS.contains(text) => {
                 Operand { value: text.to_string(), selector: text.split('.').map(str::to_owned).collect() }
             }
-            Some(Token::Quoted(text)) => {
-                let parts = text.strip_prefix('/').unwrap_or(text).split('/');
-                let selector = parts.map(|part| part.replace("~1", "/").replace("~0", "~")).collect();
-                Operand { value: text.clone(), selector }
-            }
+            Some(Token::Quoted(text)) => Operand { value: text.clone(), selector: path_parts(text) },
+            Some(Token::Path(text)) => Operand { value: path_parts(text).join("/"), selector: path_parts(text) },
             _ => return Err(self.expected("a field or a value")),
         };
         self.tokens = &self.tokens[1..];
         loop {
             self.tokens = match self.tokens {
-                [Token::Bare("["), Token::Quoted(key), Token::Bare("]"), rest @ ..] => {
+                [Token::Bare("["), Token::Quoted(key) | Token::Path(key), Token::Bare("]"), rest @ ..] => {
                     operand.selector.push(key.clone());
                     rest
                 }
