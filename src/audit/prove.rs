@@ -13,11 +13,12 @@ use super::groups::GroupCounter;
 use super::mechanism::Mechanism;
 use crate::error::Error;
 use crate::evidence::Log;
+use crate::evidence::snapshot::Snapshot;
 use crate::fsm::Fsm;
 use crate::fsm::state::State;
 use crate::jq::Expression;
 use crate::replay::whatif::Altered;
-use crate::replay::{Replay, Replayed, Subscriber, replay};
+use crate::replay::{Replay, Replayed, Subscriber, UncomparedSnapshots, replay};
 use crate::types::{Index, JobKey, Position};
 
 /// What takes a cause away.
@@ -90,7 +91,13 @@ impl Audited {
     /// Tests the causes of everything that was found in `replay`.
     pub fn prove(&mut self, replay: &Replay) -> Result<(), Error> {
         let findings = self.faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(&mut self.findings);
-        prove(&*replay.evidence.log, &self.rebased, |from| Ok(replay.again(from)?), findings)?;
+        prove_with_snapshots(
+            &*replay.evidence.log,
+            &replay.evidence.snapshots,
+            &self.rebased,
+            |from| Ok(replay.again(from)?),
+            findings,
+        )?;
         self.faults.iter_mut().for_each(|fault| fault.causes = causes(&fault.findings));
         Ok(())
     }
@@ -103,6 +110,16 @@ impl Audited {
 pub fn prove<'f>(
     log: &dyn Log,
     rebased: &[Index],
+    start: impl FnMut(Option<Index>) -> Result<(Fsm, Position), Error>,
+    findings: impl IntoIterator<Item = &'f mut Finding>,
+) -> Result<(), Error> {
+    prove_with_snapshots(log, &[], rebased, start, findings)
+}
+
+fn prove_with_snapshots<'f>(
+    log: &dyn Log,
+    snapshots: &[Snapshot],
+    rebased: &[Index],
     mut start: impl FnMut(Option<Index>) -> Result<(Fsm, Position), Error>,
     findings: impl IntoIterator<Item = &'f mut Finding>,
 ) -> Result<(), Error> {
@@ -114,7 +131,7 @@ pub fn prove<'f>(
         let last = round.findings.keys().next_back().copied().unwrap_or_default();
         let mut answers = Answers { findings: &findings, round, is_right: Vec::new() };
         let (mut fsm, base) = start(from)?;
-        replay(&altered, &mut fsm, base, last, &mut (), &mut [&mut answers])?;
+        replay(&altered, &mut fsm, base, last, &mut UncomparedSnapshots(snapshots), &mut [&mut answers])?;
         for (position, is_right) in answers.is_right {
             findings.get_mut(position).into_iter().for_each(|finding| conclude(finding, is_right));
         }

@@ -23,7 +23,7 @@ use crate::replay::clock::EntryRef;
 use crate::replay::notes::Notes;
 use crate::replay::rules::{VersionStretch, choose, possible_at};
 use crate::replay::snapshots::SnapshotCache;
-use crate::replay::{Replayed, Subscriber, replay, start};
+use crate::replay::{Replayed, Subscriber, UncomparedSnapshots, replay, start};
 use crate::rows::{self, LogBodies, RowId, StateRow};
 use crate::types::{Index, JobKey, Version};
 
@@ -187,7 +187,7 @@ impl Starter<'_> {
         let evidence = &self.log.evidence;
         let mut fsm = Fsm::from_state(rules.clone(), self.snapshots.borrow_mut().state(evidence, self.base, rules)?);
         let base = (self.base.index(), self.base.term(evidence));
-        replay(&*evidence.log, &mut fsm, base, at, &mut (), subscribers)?;
+        replay(&*evidence.log, &mut fsm, base, at, &mut UncomparedSnapshots(&evidence.snapshots), subscribers)?;
         Ok(fsm.into_state())
     }
 

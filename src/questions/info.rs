@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::entry::body::restart;
 use crate::entry::json::check_body;
-use crate::entry::message_type::{MessageTypes, is_enterprise};
+use crate::entry::message_type::{MessageTypes, is_enterprise_command};
 use crate::entry::writer::{self, WriterRelease};
 use crate::evidence::bolt::facts::{BoltFacts, Stable};
 use crate::evidence::salvage::Carved;
@@ -53,12 +53,8 @@ impl TypeCount {
 /// Whether an entry is a message of Nomad Enterprise. Private builds use the same numbers, so this is false for a type
 /// that the user has named and for a job restart.
 pub fn is_enterprise_entry(record: &Record<'_>, names: &MessageTypes) -> bool {
-    crate::entry::split(record.data).is_some_and(|command| {
-        record.kind == LogType::Command
-            && is_enterprise(command.kind)
-            && names.name(command.kind) == command.kind.to_string()
-            && !restart::is_its_shape(command.body)
-    })
+    is_enterprise_command(record)
+        && crate::entry::split(record.data).is_some_and(|command| names.name(command.kind) == command.kind.to_string())
 }
 
 /// The name of a message type in tables.

@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use super::body::restart;
 use super::message::{KNOWN, MessageType};
+use crate::evidence::{LogType, Record};
 use crate::types::Version;
 
 /// The largest message type: the byte's top bit is the ignore flag.
@@ -23,6 +25,16 @@ pub(crate) mod numbers {
     pub const SCALING_EVENT: u8 = 38;
     pub const ROOT_KEY_META: u8 = 51;
     pub const VERSION_TAG: u8 = 61;
+}
+
+/// Nomad Enterprise numbers its own snapshot records from here (docs/nomad/fsm.md 5).
+pub(crate) const FIRST_ENTERPRISE_RECORD: u8 = 65;
+
+/// Returns true for a message of Nomad Enterprise. A private build can use one of its numbers for job restarts.
+#[doc(hidden)]
+pub fn is_enterprise_command(record: &Record<'_>) -> bool {
+    let Some(command) = super::split(record.data) else { return false };
+    record.kind == LogType::Command && is_enterprise(command.kind) && !restart::is_its_shape(command.body)
 }
 
 /// Whether a number is reserved for Nomad Enterprise.

@@ -150,7 +150,7 @@ impl Plugin {
 }
 
 /// The states of a claim that count here. In others, such as 1 for a detached node, the claim is on its way out.
-const TAKEN: i64 = 0;
+pub(super) const TAKEN: i64 = 0;
 const READY_TO_FREE: i64 = 3;
 
 /// The modes of a claim; 2 releases it.

@@ -3,12 +3,14 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The ID of an evaluation, allocation, deployment or node. IDs compare as their text does.
-#[derive(Clone, PartialEq, Eq, Hash, Default)]
+/// The ID of an evaluation, allocation, deployment or node. IDs compare as their text does, but Nomad ignores the case
+/// of a UUID. A UUID with capitals is kept as `Text`, so that it prints as it was written.
+#[derive(Clone, Eq, Default)]
 pub enum Id {
     #[default]
     Empty,
@@ -26,6 +28,46 @@ impl Id {
 
     pub fn is_empty(&self) -> bool {
         matches!(self, Id::Empty)
+    }
+
+    /// Returns the bytes of a UUID, whatever its case.
+    #[inline]
+    fn uuid(&self) -> Option<[u8; 16]> {
+        match self {
+            Id::Empty => None,
+            Id::Uuid(bytes) => Some(*bytes),
+            Id::Text(text) => {
+                let mut text: [u8; 36] = text.as_bytes().try_into().ok()?;
+                text.make_ascii_lowercase();
+                parse_uuid(&text)
+            }
+        }
+    }
+
+    fn folded_text(&self) -> String {
+        self.uuid().map_or_else(|| self.to_string(), |bytes| Id::Uuid(bytes).to_string())
+    }
+}
+
+impl PartialEq for Id {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Id::Uuid(a), Id::Uuid(b)) => a == b,
+            (Id::Empty, other) | (other, Id::Empty) => other.is_empty(),
+            (Id::Text(a), Id::Text(b)) if a == b => true,
+            _ => self.uuid().is_some_and(|bytes| other.uuid() == Some(bytes)),
+        }
+    }
+}
+
+impl Hash for Id {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        if let Some(bytes) = self.uuid() {
+            hasher.write(&bytes);
+        } else if let Id::Text(text) = self {
+            text.hash(hasher);
+        }
     }
 }
 
@@ -97,7 +139,7 @@ impl Ord for Id {
     fn cmp(&self, other: &Self) -> Ordering {
         match (self, other) {
             (Id::Uuid(a), Id::Uuid(b)) => a.cmp(b),
-            _ => self.to_string().cmp(&other.to_string()),
+            _ => self.folded_text().cmp(&other.folded_text()),
         }
     }
 }
@@ -172,6 +214,15 @@ mod tests {
         for text in ["", "8beab86a-50b2-f8ef-dd7b-1c81ab8d2d16", "8BEAB86A-50b2-f8ef-dd7b-1c81ab8d2d16", "node-1"] {
             assert_eq!(Id::new(text).to_string(), text);
         }
+    }
+
+    #[test]
+    fn only_a_uuid_ignores_case() {
+        let text = "beeab86a-50b2-f8ef-dd7b-1c81ab8d2d16";
+        let [lower, upper] = [Id::new(text), Id::new(&text.to_uppercase())];
+        assert!(lower.cmp(&upper).is_eq());
+        assert!(std::collections::HashSet::from([lower]).contains(&upper));
+        assert_ne!(Id::new("node-1"), Id::new("NODE-1"));
     }
 
     #[test]

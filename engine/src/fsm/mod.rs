@@ -1,5 +1,5 @@
-//! This module implements Nomad's state machine: `(state, entry, rules) -> step`. It reads no clock and no files, and
-//! prints nothing, so replaying a log twice gives the same answer.
+//! This module implements Nomad's state machine: `(state, entry, rules) -> step`. It reads no clock and prints nothing,
+//! so replaying a log twice gives the same answer. It sees the rest of the evidence only through `lookup`.
 //!
 //! `Fsm` applies one entry at a time. [`rules`] says what differs between Nomad versions, [`state`] holds the tables,
 //! and `apply` has a function for each message type. `row` and `table` define the rows, `outcome` describes what an
@@ -14,7 +14,10 @@ macro_rules! refuse {
 }
 
 pub mod csi;
+#[doc(hidden)]
+pub mod doubt;
 pub mod id;
+pub(crate) mod lookup;
 pub mod outcome;
 pub mod restore;
 pub mod row;
@@ -28,16 +31,20 @@ mod status;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 use std::sync::Arc;
 
 use crate::entry::content::Digest;
 use crate::entry::message::Message;
-use crate::entry::wire::{Pairs, WireText};
+use crate::entry::message_type::is_enterprise_command;
+use crate::entry::wire::{Pairs, Wire, WireText};
 use crate::entry::{RaftCommand, split};
-use crate::evidence::msgpack::Result as Decoded;
+use crate::evidence::msgpack::{Reader, Result as Decoded};
 use crate::evidence::{LogType, Record};
 use crate::types::{Index, JobKey};
+use doubt::{DoubtfulEntry, ReplayDoubt};
+use lookup::{EvidenceLookup, NoEvidence};
 use outcome::{Done, FsmStep, Outcome, Refusal};
 use rivals::Rival;
 use row::{Alloc, Eval, Indexes, Node, Origin, Source, Summary};
@@ -69,8 +76,17 @@ impl Fsm {
     }
 
     /// Goes on from another state, and returns the old one.
-    pub(crate) fn go_on_from(&mut self, state: State) -> State {
+    pub(crate) fn go_on_from(&mut self, mut state: State) -> State {
+        state.doubts = std::mem::take(&mut self.state.doubts);
         std::mem::replace(&mut self.state, state)
+    }
+
+    /// Notes that the state now agrees with a snapshot, so that earlier doubts explain no later difference.
+    pub(crate) fn settle_doubts(&mut self) {
+        for entry in &mut self.state.doubts {
+            entry.is_settled = true;
+        }
+        self.state.pruning.forget_pruned();
     }
 
     /// Takes the state that a restarted server loads. What differs in it counts among the changes of the next entry.
@@ -101,9 +117,18 @@ impl Fsm {
 
     /// Applies one log entry. The caller decodes the `message` with [`Rules::decode`], if it likes on another thread.
     pub fn apply(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>) -> FsmStep {
+        self.apply_with(record, message, &NoEvidence)
+    }
+
+    pub(crate) fn apply_with(
+        &mut self,
+        record: &Record<'_>,
+        message: Option<&Decoded<Message<'_>>>,
+        lookup: &dyn EvidenceLookup,
+    ) -> FsmStep {
         self.upgrade_to(record.index);
         let outcome = match (record.kind, split(record.data), message) {
-            (LogType::Command, Some(command), Some(message)) => self.command(record.index, command, message),
+            (LogType::Command, Some(command), Some(message)) => self.command(record, command, message, lookup),
             (LogType::Command, ..) => Outcome::Empty,
             _ => Outcome::NotForFsm,
         };
@@ -111,15 +136,31 @@ impl Fsm {
         FsmStep { outcome, changes, moves }
     }
 
-    fn command(&mut self, index: Index, command: RaftCommand<'_>, message: &Decoded<Message<'_>>) -> Outcome {
+    fn command(
+        &mut self,
+        record: &Record<'_>,
+        command: RaftCommand<'_>,
+        message: &Decoded<Message<'_>>,
+        lookup: &dyn EvidenceLookup,
+    ) -> Outcome {
         if !self.rules.knows_type(command.kind) {
+            if is_enterprise_command(record) {
+                self.state.may_be_enterprise = Some(true);
+            }
             return Outcome::UnknownType { ignored: command.ignore_unknown };
         }
         match message {
             Ok(message) => {
-                let source = Source::Entry(index);
-                let (state, rules, rivals) = (&mut self.state, &self.rules, &*self.rivals);
-                Txn { state, rules, rivals, index, source, start: 0, blind: self.blind, crash: None }.message(message)
+                let index = record.index;
+                let txn = Txn::new(&mut self.state, &self.rules, Source::Entry(index), record.data);
+                let mut txn = Txn { rivals: &self.rivals, lookup, blind: self.blind, ..txn };
+                let outcome = txn.message(message);
+                if let Some(doubt) = txn.doubt
+                    && !matches!(outcome, Outcome::Refused(_) | Outcome::Crashed(_))
+                {
+                    self.state.doubts.push(DoubtfulEntry { index, doubt, is_settled: false });
+                }
+                outcome
             }
             // Servers do not decode these, so a damaged one does no harm.
             Err(_) if self.rules.ignores_type(command.kind) => Outcome::NoEffect("servers ignore this type".into()),
@@ -140,16 +181,42 @@ struct Txn<'s> {
     state: &'s mut State,
     rules: &'s Rules,
     rivals: &'s [Rival],
+    lookup: &'s dyn EvidenceLookup,
     index: Index,
     source: Source,
+    /// The bytes that the message was read from.
+    payload: &'s [u8],
     /// Offset in the source of the bytes that the message was read from.
     start: u64,
     blind: bool,
     /// Why a real server crashes on the entry; set by [`Txn::crash`].
     crash: Option<String>,
+    doubt: Option<ReplayDoubt>,
 }
 
-impl Txn<'_> {
+impl<'s> Txn<'s> {
+    fn new(state: &'s mut State, rules: &'s Rules, source: Source, payload: &'s [u8]) -> Self {
+        let (Source::Entry(index) | Source::Snapshot(index)) = source;
+        Txn {
+            state,
+            rules,
+            rivals: &[],
+            lookup: &NoEvidence,
+            index,
+            source,
+            payload,
+            start: 0,
+            blind: false,
+            crash: None,
+            doubt: None,
+        }
+    }
+
+    /// Reads a value of the message again, for fields that its released struct lacks.
+    fn read_at<T: Wire<'s> + Default>(&self, offset: u64) -> T {
+        T::read(&mut Reader::at(self.payload, offset as usize)).unwrap_or_default()
+    }
+
     /// Runs one of Nomad's transactions, of which an entry can have several: if it fails, what it wrote is undone.
     fn atomically<T, E>(&mut self, work: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
         let mark = self.state.mark();

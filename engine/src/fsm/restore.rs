@@ -22,6 +22,7 @@ use crate::entry::body::snapshot::{
     IndexBody, JobSummaryBody, PeriodicLaunchBody, RecordBody, ScalingEventBody, ScalingEventsBody, VariablesQuotaBody,
 };
 use crate::entry::body::volume::{CsiInfoBody, CsiPluginBody, JobDescriptionBody};
+use crate::entry::message_type::FIRST_ENTERPRISE_RECORD;
 use crate::entry::wire::{Pairs, Wire, WireText};
 use crate::evidence::msgpack::{DecodeError, Reader, Result as Decoded};
 use crate::types::{Index, JobKey};
@@ -54,8 +55,7 @@ impl Restore {
     /// `offset` is where the `value` begins in the snapshot's stream.
     pub fn record(&mut self, kind: u8, offset: u64, value: &[u8]) {
         let source = Source::Snapshot(self.index);
-        let (state, rules, index) = (&mut self.state, &self.rules, self.index);
-        let mut txn = Txn { state, rules, rivals: &[], index, source, start: offset, blind: false, crash: None };
+        let mut txn = Txn { start: offset, ..Txn::new(&mut self.state, &self.rules, source, value) };
         let known = txn.restore(kind, value);
         self.state.take_journal();
         match known {
@@ -81,6 +81,12 @@ impl Restore {
             state.put_deployment(&deployment.id, Some(Arc::new(row)));
         }
         state.take_journal();
+        state.learn_version_limit();
+        // Snapshots leave out the claims, but the table's index shows whether there ever was one.
+        state.may_lack_claims = state.table_indexes().contains_key("task_volume");
+        if self.unknown.keys().any(|kind| *kind >= FIRST_ENTERPRISE_RECORD) {
+            state.may_be_enterprise = Some(true);
+        }
         self
     }
 }
@@ -184,6 +190,7 @@ impl Txn<'_> {
             31 => (TableName::HostVolumes, in_namespace(&head.id)),
             _ => (TableName::Namespaces, named),
         };
+        let key = table.row_key(&key.namespace, &key.id);
         let row = match table {
             TableName::AclRoles => self.role_row(&read(value)?),
             TableName::AclAuthMethods => self.auth_method_row(&read(value)?),

@@ -217,6 +217,20 @@ switches! {
         volumes_end_with_node: [(1, 10, 2)], "";
         /// Service registrations outlast their node going down, and end when a plan writes their allocation as ended.
         services_outlast_node: [(1, 10, 4)], "#26424";
+        /// A claim that takes a CSI volume is refused if it names no allocation.
+        claim_needs_alloc: [(1, 0, 0)], "";
+        /// An ACL policy can belong to a job, and is refused if it names only the job's namespace.
+        policies_of_jobs: [(1, 4, 0)], "";
+        /// A filter treats a key that a map lacks as nil, and not as an error.
+        filter_allows_missing_key: [(1, 5, 4), (1, 4, 9)], "";
+        /// The setting job_tracked_versions says how many versions of a job are kept.
+        tracked_versions_configurable: [(1, 6, 2)], "";
+        /// An ACL policy can belong to all jobs of a namespace.
+        policies_of_namespaces: [(1, 10, 2)], "";
+        /// A host volume is in use if a request has its name as the source, and not as the label.
+        volume_in_use_by_source: [(2, 0, 4)], "";
+        /// A claim on a sticky volume can be deleted only in its own namespace.
+        claim_delete_checks_namespace: [(2, 0, 4)], "";
     }
 }
 

@@ -1,4 +1,4 @@
-//! Job statuses: which one a job has, and what changes with it (docs/nomad/fsm.md 2.2, 2.3, 2.6).
+//! Job statuses: which one a job has, and what changes with it (docs/nomad/fsm.md 2.2, 2.3).
 
 use std::sync::Arc;
 
@@ -7,14 +7,11 @@ use super::id::Word;
 use super::outcome::Done;
 use super::row::Job;
 use super::rules::Rules;
-use super::state::{JobSlot, fold};
+use super::state::JobSlot;
 use crate::types::JobKey;
 
 /// Jobs whose status is to be updated, each with the status to force on it, if any. Of two for one job the last counts.
 pub(super) type Due = Vec<(JobKey, Option<Word>)>;
-
-/// How many versions of a job are kept.
-const TRACKED: usize = 6;
 
 impl Txn<'_> {
     /// With `eval_delete`, the caller deletes evaluations, and a job without live ones is dead.
@@ -75,25 +72,5 @@ impl Txn<'_> {
             self.put_version(&row);
         }
         Ok(Some(row))
-    }
-
-    /// Writes the row of a job's version, and deletes the oldest beyond [`TRACKED`].
-    pub(super) fn put_version(&mut self, job: &Arc<Job>) {
-        let folded = fold(&job.key);
-        self.state.put_version(&folded, job.version, Some(job.clone()));
-        self.bump("job_version");
-        let tags_count = self.switch(|r| r.version_tags);
-        let versions = self.state.versions(&folded).iter().rev();
-        let mut rows: Vec<&Arc<Job>> =
-            versions.filter(|row| row.key.id == job.key.id && !(tags_count && row.tag.is_some())).collect();
-        if rows.len() <= TRACKED {
-            return;
-        }
-        // If the newest stable version is the one to go, the one before it goes instead.
-        if rows.iter().position(|row| row.stable) == Some(TRACKED) {
-            rows.swap(TRACKED - 1, TRACKED);
-        }
-        let oldest = rows[TRACKED].version;
-        self.state.put_version(&folded, oldest, None);
     }
 }

@@ -22,7 +22,24 @@ pub fn global(id: &str) -> RowKey {
     RowKey::new(Arc::default(), id)
 }
 
+/// Returns the key of an ACL token or a one-time token.
+#[doc(hidden)]
+pub fn token_key(accessor: &str) -> RowKey {
+    TableName::AclTokens.row_key("", accessor)
+}
+
 impl TableName {
+    /// Returns the key under which Nomad finds a row. Some tables ignore the case of the ID.
+    #[doc(hidden)]
+    pub fn row_key(self, namespace: &str, id: &str) -> RowKey {
+        match self {
+            TableName::AclTokens | TableName::OneTimeTokens | TableName::HostVolumes => {
+                RowKey::new(namespace, id.to_ascii_lowercase())
+            }
+            _ => RowKey::new(namespace, id),
+        }
+    }
+
     /// What other tables call this one's `ID`.
     pub fn id_elsewhere(self) -> &'static str {
         match self {
@@ -118,7 +135,7 @@ pub struct TableRow {
 pub struct AuthMethod {
     /// `OIDC` or `JWT`.
     pub kind: Arc<str>,
-    /// The one that logins of its type use when they name none.
+    /// The one that logins use when they name none.
     pub default: bool,
 }
 

@@ -48,6 +48,11 @@ impl Server {
         step.outcome.word()
     }
 
+    /// Returns the doubt about the last entry.
+    fn doubt(&self) -> Option<&ReplayDoubt> {
+        self.fsm.state().doubt_about(Index(self.index))
+    }
+
     fn register(&mut self, job: &Value) -> &'static str {
         self.apply(4, json!({"Job": job, "Namespace": "default"}))
     }
@@ -397,7 +402,7 @@ fn a_variable_is_written_only_where_its_index_and_lock_allow() {
     assert_eq!(run("set", 0, "longer", &lock), "applied");
     assert_eq!(run("lock-release", 0, "", &json!({"ID": "other"})), "no_effect");
     assert_eq!(run("lock-release", 0, "", &lock), "applied");
-    assert_eq!(run("lock-release", 0, "", &lock), "no_effect");
+    assert_eq!(run("lock-release", 0, "", &lock), "refused");
     let quota = |server: &Server| *server.row(TableName::VariablesQuotas, &global("default")).quota().unwrap();
     assert_eq!((quota(&server), server.table("variables")), (6, 16));
     assert_eq!(server.apply(50, var("delete-cas", 1, "", Value::Null)), "no_effect");
@@ -748,4 +753,83 @@ fn a_purge_crashes_the_server_where_an_allocations_job_has_lost_its_group() {
     }
     assert_eq!(server.apply(5, deregister(true)), "crashed");
     assert!(server.fsm.state().job(&shop()).is_some());
+}
+
+#[test]
+fn a_filter_is_in_doubt_unless_it_matches_as_many_as_the_leader_counted() {
+    for (limit, doubt) in [
+        (1, Some(ReplayDoubt::MoreMatches { limit: 1 })),
+        (2, None),
+        (3, Some(ReplayDoubt::FewerMatches { deleted: 2, limit: 3 })),
+    ] {
+        let mut server = Server::new("2.0.5");
+        server.apply(6, json!({"Evals": [{"ID": "a", "JobID": "web"}, {"ID": "b", "JobID": "web"}]}));
+        server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));
+        assert_eq!(server.apply(7, json!({"Filter": "JobID == web", "PerPage": limit})), "applied");
+        assert_eq!(server.doubt(), doubt.as_ref());
+    }
+}
+
+fn with_nine_versions(release: &str) -> Server {
+    let mut server = Server::new(release);
+    for _ in 0..9 {
+        server.register(&job(json!({"Name": "g"})));
+        assert_eq!(server.doubt(), None);
+    }
+    server
+}
+
+#[test]
+fn only_a_tag_of_a_pruned_version_is_in_doubt() {
+    let mut server = with_nine_versions("2.0.5");
+    let tag = |version: u64| json!({"JobID": "shop", "Name": "t", "Tag": {"Name": "t"}, "Version": version});
+    let untag = json!({"JobID": "shop", "Name": "t"});
+    assert_eq!(server.apply(61, tag(99)), "refused");
+    for request in [tag(1), untag.clone()] {
+        assert_eq!(server.apply(61, request), "applied");
+        assert_eq!(server.doubt(), Some(&ReplayDoubt::TagOfPrunedVersion { job: shop(), version: 1 }));
+    }
+    assert_eq!(server.apply(61, untag), "refused");
+    assert_eq!((server.apply(61, tag(8)), server.doubt()), ("applied", None));
+    server.apply(5, deregister(true));
+    assert_eq!(server.apply(61, tag(1)), "refused");
+}
+
+#[test]
+fn the_stability_of_a_pruned_version_is_in_doubt_since_the_limit_can_be_set() {
+    for (release, is_in_doubt) in [("1.6.1", false), ("1.6.2", true)] {
+        let mut server = with_nine_versions(release);
+        server.apply(18, json!({"JobID": "shop", "Namespace": "default", "JobVersion": 1, "Stable": true}));
+        assert_eq!(server.doubt().is_some(), is_in_doubt, "{release}");
+    }
+}
+
+#[test]
+fn a_snapshot_with_more_versions_raises_the_limit() {
+    let mut server = Server::new("2.0.5");
+    let mut restore = restore::Restore::new(server.fsm.rules(), Index(9));
+    let version = |number: u64| encoded(&json!({"ID": "shop", "Namespace": "default", "Version": number}));
+    restore.record(1, 0, &version(8));
+    for number in 0..9 {
+        restore.record(9, 0, &version(number));
+    }
+    server.fsm.go_on_from(restore.finish().state);
+    server.register(&job(json!({"Name": "g"})));
+    assert!(server.fsm.state().versions(&shop()).iter().map(|row| row.version).eq(1..=9));
+    assert_eq!(server.doubt(), Some(&ReplayDoubt::VersionLimit { job: shop(), version: 0, at_least: 9 }));
+}
+
+#[test]
+fn deleting_a_sticky_claim_is_refused_if_none_can_be_meant() {
+    for (release, in_other_namespace) in [("2.0.3", "applied"), ("2.0.4", "refused")] {
+        let mut server = Server::new(release);
+        let delete = |namespace: &str| json!({"ClaimID": "c", "Namespace": namespace});
+        server.apply(0, node(true, &[]));
+        let job = job(json!({"Name": "g", "Volumes": {"v": {"Type": "host", "Source": "data", "Sticky": true}}}));
+        server.register(&job);
+        server.place(&job, &[alloc("a", "shop", "g")]);
+        assert_eq!(server.apply(77, delete("other")), in_other_namespace);
+        server.apply(5, deregister(true));
+        assert_eq!(server.apply(77, delete("default")), "refused");
+    }
 }

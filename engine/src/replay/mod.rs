@@ -36,9 +36,11 @@ mod backups;
 pub mod base;
 pub mod clock;
 pub mod committed;
+mod doubts;
 pub mod follow;
 mod infer;
 pub mod job_view;
+mod lookup;
 mod moments;
 pub mod net;
 pub mod notes;
@@ -60,6 +62,8 @@ use start::Later;
 use submissions::SubmissionTrail;
 use whatif::Altered;
 
+#[doc(hidden)]
+pub use steps::UncomparedSnapshots;
 pub use steps::apply;
 pub use steps::{Checkpoints, Reached, Rebased, Replayed, Subscriber, replay};
 
@@ -243,6 +247,7 @@ impl ReplaySource {
             snapshots,
             mismatches: Vec::new(),
             warned_up_to: Index(0),
+            doubts_stated_up_to: Index(0),
         };
         replay.note_damaged_snapshots();
         replay.check_backup(notes)?;
@@ -272,6 +277,7 @@ pub struct Replay {
     /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
     mismatches: Vec<StateMismatch>,
     warned_up_to: Index,
+    doubts_stated_up_to: Index,
 }
 
 impl Replay {
@@ -338,9 +344,10 @@ impl Replay {
         Ok(())
     }
 
-    /// Warns once of each snapshot so far that disagrees with the replay, also if the replay was rewound.
+    /// Warns once of each doubt so far, and of each snapshot that disagrees with the replay, also after a rewind.
     #[doc(hidden)]
     pub fn warn_of_mismatches(&mut self, mut notes: impl Notes) {
+        self.warn_of_doubts(&mut notes);
         for mismatch in self.mismatches.drain(..) {
             if mismatch.snapshot > self.warned_up_to {
                 self.warned_up_to = mismatch.snapshot;

@@ -7,6 +7,7 @@ use rayon::prelude::*;
 
 use super::base::Base;
 use super::notes::Notes;
+use crate::entry::message_type::FIRST_ENTERPRISE_RECORD;
 use crate::evidence::coverage::StateCoverage;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Evidence, EvidenceError};
@@ -14,9 +15,6 @@ use crate::fsm::restore::Restore;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::types::{Index, Version};
-
-/// Nomad Enterprise numbers its own records from here (docs/nomad/fsm.md 5).
-const FIRST_ENTERPRISE_RECORD: u8 = 65;
 
 /// The number of records of each type.
 type RecordCounts = BTreeMap<u8, u64>;

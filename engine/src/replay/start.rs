@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 
-use crate::evidence::snapshot::Integrity;
+use crate::evidence::snapshot::{Integrity, Snapshot};
 use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
@@ -14,7 +14,7 @@ use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{Chosen, RulesFrom};
 use crate::replay::snapshots::SnapshotCache;
-use crate::replay::{Checkpoints, replay};
+use crate::replay::{Checkpoints, UncomparedSnapshots, replay};
 use crate::types::{Index, Position, Term, Version};
 
 /// A server deletes all but its newest snapshots.
@@ -145,6 +145,10 @@ impl Checkpoints for Later<'_> {
             || self.chosen.upgrades().any(|first| since < first && first <= snapshot)
     }
 
+    fn snapshots(&self) -> &[Snapshot] {
+        &self.evidence.snapshots
+    }
+
     fn note_mismatch(&mut self, mismatch: StateMismatch) {
         self.mismatches.push(mismatch);
     }
@@ -159,7 +163,15 @@ impl Checkpoints for Later<'_> {
             None => Base::Empty,
         };
         let (mut fsm, start) = at(self.evidence, base, &self.chosen.rules_at(entry), ()).ok()?;
-        let reached = replay(&*self.evidence.log, &mut fsm, start, entry.prev(), &mut (), &mut []).ok()?;
+        let reached = replay(
+            &*self.evidence.log,
+            &mut fsm,
+            start,
+            entry.prev(),
+            &mut UncomparedSnapshots(self.snapshots()),
+            &mut [],
+        )
+        .ok()?;
         reached.stopped_by.is_none().then(|| fsm.into_state())
     }
 }

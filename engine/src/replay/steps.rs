@@ -7,11 +7,15 @@ use crate::entry::message::Message;
 use crate::entry::message_type::is_enterprise;
 use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
+use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, Record, Scanned};
 use crate::fsm::Fsm;
+use crate::fsm::doubt::ReplayDoubt;
+use crate::fsm::lookup::{EvidenceLookup, NoEvidence};
 use crate::fsm::outcome::{FsmStep, Outcome};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch, differences};
+use crate::replay::lookup::LogLookup;
 use crate::replay::net::Net;
 use crate::replay::{ahead, unreplayed};
 use crate::types::{Index, Position, Term};
@@ -29,7 +33,14 @@ pub struct Replayed<'a> {
 }
 
 impl Replayed<'_> {
-    /// The reason for the outcome. Unlike [`Outcome::detail`], it recognises entries of Nomad Enterprise.
+    /// Returns what the replay could not decide about this entry.
+    #[doc(hidden)]
+    pub fn doubt(&self) -> Option<&ReplayDoubt> {
+        self.state.doubt_about(self.record.index)
+    }
+
+    /// The reason for the outcome. Unlike [`Outcome::detail`], it recognises entries of Nomad Enterprise, and says what
+    /// the replay could not decide.
     pub fn detail(&self) -> Option<String> {
         match (&self.step.outcome, enterprise_type(self.record)) {
             (Outcome::UnknownType { ignored }, Some(number)) => {
@@ -39,6 +50,7 @@ impl Replayed<'_> {
                      a community server {reaction} it"
                 ))
             }
+            (Outcome::Applied, _) => self.doubt().map(ToString::to_string),
             (outcome, _) => outcome.detail(self.rules),
         }
     }
@@ -57,7 +69,7 @@ pub struct Rebased<'a> {
     pub state: &'a State,
     pub index: Index,
     pub term: Term,
-    /// Where the two disagree; empty after a hole or an upgrade.
+    /// Where the two disagree; empty after a hole, an upgrade or an entry whose effect was in doubt.
     pub differences: &'a [String],
 }
 
@@ -129,9 +141,25 @@ pub trait Checkpoints {
     /// The one that was loaded last disagrees with the replay.
     #[doc(hidden)]
     fn note_mismatch(&mut self, _mismatch: StateMismatch) {}
+
+    /// Returns all snapshots of the evidence. A few entries depend on fields that rows leave there.
+    #[doc(hidden)]
+    fn snapshots(&self) -> &[Snapshot] {
+        &[]
+    }
 }
 
 impl Checkpoints for () {}
+
+/// Lets a replay read rows from these snapshots, without being compared with them.
+#[doc(hidden)]
+pub struct UncomparedSnapshots<'e>(pub &'e [Snapshot]);
+
+impl Checkpoints for UncomparedSnapshots<'_> {
+    fn snapshots(&self) -> &[Snapshot] {
+        self.0
+    }
+}
 
 /// How far a replay came, and what makes its answers unsure.
 #[derive(Clone, Debug, Default)]
@@ -283,7 +311,7 @@ fn run(
             if let Some(state) = checkpoints.upgraded_state(record.index) {
                 fsm.reload(state);
             }
-            match apply(fsm, &record, message, subscribers) {
+            match apply_with(fsm, &record, message, &LogLookup::new(log, checkpoints.snapshots()), subscribers) {
                 Outcome::Undecodable(_) | Outcome::Empty => reached.undecodable.push(record.index),
                 Outcome::UnknownType { ignored: false } => {
                     reached.unknown_type.push(record.index);
@@ -320,14 +348,24 @@ fn after(hole: &Damage, last: Index, checkpoints: &mut dyn Checkpoints) -> Optio
     None
 }
 
-/// The only place that steps the state machine.
+/// Applies one entry that belongs to no log, and tells the subscribers of it.
 pub fn apply<'a>(
     fsm: &mut Fsm,
     record: &Record<'a>,
     message: Option<&Decoded<Message<'a>>>,
     subscribers: &mut [&mut dyn Subscriber],
 ) -> Outcome {
-    let step = fsm.apply(record, message);
+    apply_with(fsm, record, message, &NoEvidence, subscribers)
+}
+
+fn apply_with<'a>(
+    fsm: &mut Fsm,
+    record: &Record<'a>,
+    message: Option<&Decoded<Message<'a>>>,
+    lookup: &dyn EvidenceLookup,
+    subscribers: &mut [&mut dyn Subscriber],
+) -> Outcome {
+    let step = fsm.apply_with(record, message, lookup);
     let net = Net::of(&step, fsm.state());
     let (state, rules) = (fsm.state(), fsm.rules());
     let entry = Replayed { record, message, step: &step, net: &net, state, rules };
@@ -341,7 +379,10 @@ fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subsc
     while checkpoints.next().is_some_and(|next| next <= index) {
         let here = checkpoints.next() == Some(index);
         let Some((mut state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
-        let Some(mismatch) = fsm.state().mismatch(&state, index, fsm.rules()) else { continue };
+        let mismatch = fsm.state().mismatch(&state, index, fsm.rules());
+        let is_explained = mismatch.as_ref().is_some_and(|mismatch| fsm.state().doubts_explain(mismatch));
+        fsm.settle_doubts();
+        let Some(mismatch) = mismatch else { continue };
         let is_expected = checkpoints.spans_upgrade(index);
         if !is_expected {
             checkpoints.note_mismatch(mismatch);
@@ -352,7 +393,12 @@ fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subsc
             // Statuses and counts agree, so subscribers have nothing to correct.
             fsm.go_on_from(state);
         } else {
-            go_on_from((state, index, term), if is_expected { &[] } else { &differences }, fsm, subscribers);
+            go_on_from(
+                (state, index, term),
+                if is_expected || is_explained { &[] } else { &differences },
+                fsm,
+                subscribers,
+            );
         }
     }
 }

@@ -10,6 +10,15 @@ wire_struct! {
     PolicyUpsert {
         policies: Vec<NamedBody<'a>> = "Policies",
     }
+    #[doc(hidden)]
+    PolicyWorkload {
+        job: PolicyJob<'a> = "JobACL",
+    }
+    #[doc(hidden)]
+    PolicyJob {
+        namespace: WireText<'a> = "Namespace",
+        id: WireText<'a> = "JobID",
+    }
     TokenBody {
         accessor_id: WireText<'a> = "AccessorID",
     }

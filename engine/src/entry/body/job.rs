@@ -77,6 +77,10 @@ wire_struct! {
         source: WireText<'a> = "Source",
         /// Allocations that replace each other stay with one volume (1.10 and newer).
         sticky: bool = "Sticky",
+        #[doc(hidden)]
+        label: WireText<'a> = "Name",
+        #[doc(hidden)]
+        per_alloc: bool = "PerAlloc",
     }
     /// A reschedule policy, as far as deleting evaluations by filter asks (docs/nomad/fsm.md 2.9).
     RescheduleBody {

@@ -18,6 +18,10 @@ wire_struct! {
     NamespaceUpsert {
         namespaces: Vec<NamedBody<'a>> = "Namespaces",
     }
+    #[doc(hidden)]
+    NamespaceQuota {
+        quota: WireText<'a> = "Quota",
+    }
     NamespaceDelete {
         namespaces: Vec<WireText<'a>> = "Namespaces",
     }

@@ -112,5 +112,7 @@ wire_struct! {
     }
     VolumeClaimDelete {
         claim_id: WireText<'a> = "ClaimID",
+        #[doc(hidden)]
+        namespace: WireText<'a> = "Namespace",
     }
 }

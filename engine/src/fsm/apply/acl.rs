@@ -3,7 +3,7 @@
 use super::*;
 use crate::entry::body::acl::{
     self, AuthMethodBody, AuthMethodUpsert, BindingRuleBody, BindingRuleUpsert, OneTimeTokenExpire, PolicyUpsert,
-    RoleBody, RoleUpsert, TokenBootstrap, TokenUpsert,
+    PolicyWorkload, RoleBody, RoleUpsert, TokenBootstrap, TokenUpsert,
 };
 use crate::entry::content::WithContent;
 
@@ -14,21 +14,33 @@ pub(super) const UNCHANGED: &str = "everything it carries stands so already";
 impl Txn<'_> {
     pub(super) fn acl_policy_upsert(&mut self, request: &PolicyUpsert<'_>) -> Applied {
         for body in &request.policies {
+            let PolicyWorkload { job, .. } = self.read_at(body.at);
+            let names_only_namespace = !job.namespace.is_empty() && job.id.is_empty();
+            if names_only_namespace && self.switch(|r| r.policies_of_jobs() && !r.policies_of_namespaces()) {
+                refuse!("upserting policy failed: policy {:?} names a namespace, but no job", body.name);
+            }
+        }
+        for body in &request.policies {
             self.upsert_row(TableName::AclPolicies, &global(&body.name), self.made(body.at, Detail::Nothing));
         }
         self.applied("acl_policy")
     }
 
     /// ACLPolicyDelete (20) and ACLTokenDelete (22). The table's index moves even if nothing was deleted.
-    pub(super) fn acl_delete(&mut self, table: TableName, index: &'static str, ids: &[WireText<'_>]) -> Applied {
-        let deleted = ids.iter().filter(|id| self.delete_row(table, &global(id))).count();
+    pub(super) fn acl_delete(&mut self, table: TableName, index: &'static str, keys: &[RowKey]) -> Applied {
+        let deleted = keys.iter().filter(|key| self.delete_row(table, key)).count();
         self.bump(index);
         Ok(Outcome::applied_if(deleted > 0, "none of what it names exists"))
     }
 
+    pub(super) fn acl_token_delete(&mut self, accessors: &[WireText<'_>]) -> Applied {
+        let keys: Vec<RowKey> = accessors.iter().map(|accessor| token_key(accessor)).collect();
+        self.acl_delete(TableName::AclTokens, "acl_token", &keys)
+    }
+
     pub(super) fn acl_token_upsert(&mut self, request: &TokenUpsert<'_>) -> Applied {
         for body in &request.tokens {
-            self.upsert_row(TableName::AclTokens, &global(&body.accessor_id), self.made(body.at, Detail::Nothing));
+            self.upsert_row(TableName::AclTokens, &token_key(&body.accessor_id), self.made(body.at, Detail::Nothing));
         }
         self.applied("acl_token")
     }
@@ -43,7 +55,7 @@ impl Txn<'_> {
             }
             _ => {}
         }
-        self.put_row(TableName::AclTokens, &global(&body.accessor_id), self.made(body.at, Detail::Nothing));
+        self.put_row(TableName::AclTokens, &token_key(&body.accessor_id), self.made(body.at, Detail::Nothing));
         self.bump("acl_token");
         self.applied(BOOTSTRAP)
     }
@@ -74,19 +86,19 @@ impl Txn<'_> {
     }
 
     pub(super) fn acl_auth_method_upsert(&mut self, request: &AuthMethodUpsert<'_>) -> Applied {
-        // Nomad looks up the default method of each type as it was before the entry.
-        let defaults: Vec<(Arc<str>, Arc<str>)> = self
-            .state
-            .rows(TableName::AclAuthMethods)
-            .filter_map(|(key, row)| Some((key.id.clone(), row.auth_method().filter(|m| m.default)?.kind.clone())))
-            .collect();
+        // Nomad looks up the default method as it was before the entry.
+        let is_default = |row: &TableRow| row.auth_method().is_some_and(|method| method.default);
+        let default = self.state.rows(TableName::AclAuthMethods).find(|(_, row)| is_default(row));
+        let default = default.map(|(key, _)| key.id.clone());
         self.atomically(|t| {
             let mut changed = 0;
             for method in &request.methods {
                 let body = &method.body;
-                let other = defaults.iter().find(|(name, kind)| **kind == *body.kind && **name != *body.name);
-                if let Some((other, kind)) = other.filter(|_| body.default) {
-                    refuse!("{other:?} is the default auth method of type {kind} already");
+                if let Some(other) = &default
+                    && body.default
+                    && **other != *body.name
+                {
+                    refuse!("default ACL auth method already exists: {other}");
                 }
                 changed += t.upsert_changed(TableName::AclAuthMethods, &global(&body.name), t.auth_method_row(method));
             }
@@ -158,7 +170,7 @@ impl Txn<'_> {
             refuse!("a one-time token must have an end");
         }
         let row = self.made(body.at, Detail::OneTimeToken(body.expires_at));
-        self.put_row(TableName::OneTimeTokens, &global(&body.accessor_id), row);
+        self.put_row(TableName::OneTimeTokens, &token_key(&body.accessor_id), row);
         self.applied("one_time_token")
     }
 
@@ -169,7 +181,7 @@ impl Txn<'_> {
     }
 
     pub(super) fn one_time_token_delete(&mut self, ids: &[WireText<'_>]) -> Applied {
-        let deleted = ids.iter().filter(|id| self.delete_row(TableName::OneTimeTokens, &global(id))).count();
+        let deleted = ids.iter().filter(|id| self.delete_row(TableName::OneTimeTokens, &token_key(id))).count();
         self.applied_if("one_time_token", deleted, "no one-time token goes")
     }
 }

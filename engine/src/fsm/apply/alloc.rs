@@ -74,7 +74,9 @@ impl Txn<'_> {
             if self.switch_and(Rules::services_outlast_node, has_services) {
                 self.drop_services_of(&row.id);
             }
-            self.claim_sticky_volumes(&row);
+            if before.is_none() {
+                self.claim_sticky_volumes(&row)?;
+            }
             self.write_alloc(row);
         }
         self.set_job_statuses(due, false)

@@ -4,7 +4,7 @@ use super::*;
 use crate::entry::body::volume::{
     CsiVolumeBody, CsiVolumeClaim, CsiVolumeClaimBatch, CsiVolumeDeregister, CsiVolumeRegister,
 };
-use crate::fsm::csi::{Refreshed, Volume};
+use crate::fsm::csi::{Refreshed, TAKEN, Volume};
 
 const TABLE: TableName = TableName::CsiVolumes;
 
@@ -88,6 +88,9 @@ impl Txn<'_> {
         self.release_ended(&mut volume);
         volume.rebuilt = true;
         let alloc = Id::new(&request.allocation_id);
+        if alloc.is_empty() && request.state == TAKEN && self.switch(Rules::claim_needs_alloc) {
+            refuse!("Unknown allocation: the claim on volume {key} names none");
+        }
         // Without an allocation the write only wakes those that watch the volume.
         if !alloc.is_empty() {
             let exists = self.state.alloc(&alloc).is_some() || self.blind;

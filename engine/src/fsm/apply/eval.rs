@@ -126,46 +126,4 @@ impl Txn<'_> {
         self.set_job_statuses(due, true)?;
         Ok(evals + allocs)
     }
-
-    /// Deletes a page of unneeded evaluations, oldest first. Job statuses and the table's index stay as they are.
-    fn delete_evals_by_filter(&mut self, request: &EvalDelete<'_>) -> Applied {
-        let matches = eval_filter::parse(&request.filter).map_err(Refusal)?;
-        let mut rows: Vec<Arc<Eval>> = self.state.evals().cloned().collect();
-        rows.sort_by(|a, b| (a.indexes.create, &a.id).cmp(&(b.indexes.create, &b.id)));
-        let from = Id::new(&request.next_token);
-        // An allocation counts for the evaluation that it names, even if that is about another job.
-        let mut allocs_of: HashMap<Id, Vec<Arc<Alloc>>> = HashMap::new();
-        for alloc in self.state.allocs() {
-            allocs_of.entry(alloc.eval_id.clone()).or_default().push(alloc.clone());
-        }
-        let mut deleted = 0;
-        for eval in rows {
-            if deleted >= request.per_page {
-                break;
-            }
-            let allocs = allocs_of.get(&eval.id).map(Vec::as_slice).unwrap_or_default();
-            if eval.id >= from && self.may_be_deleted(&eval, allocs) && matches(&eval) {
-                self.state.put_eval(&eval.id, None);
-                deleted += 1;
-            }
-        }
-        Ok(Outcome::applied_if(deleted > 0, "no evaluation matches"))
-    }
-
-    /// The job is gone or dead, or none of the evaluation's allocations runs or counts towards a reschedule policy.
-    fn may_be_deleted(&self, eval: &Eval, allocs: &[Arc<Alloc>]) -> bool {
-        let Some(job) = self.state.job(&eval.job).filter(|job| !job.stop && job.status != "dead") else {
-            return true;
-        };
-        allocs.iter().all(|alloc| match alloc.client_status.as_str() {
-            "running" | "unknown" => false,
-            "failed" => {
-                let group = job.groups.iter().find(|g| g.name == alloc.task_group);
-                let is_replaced = !alloc.next.is_empty() && self.state.was_rescheduled(alloc);
-                !group.is_some_and(|g| g.reschedules)
-                    || (is_replaced && !self.state.reschedules_without_limit(job, &alloc.task_group))
-            }
-            _ => true,
-        })
-    }
 }

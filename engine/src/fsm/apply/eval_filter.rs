@@ -1,179 +1,100 @@
-//! The filter expressions with which operators delete evaluations (docs/nomad/fsm.md 2.9). They are a part of
-//! HashiCorp's go-bexpr: comparisons joined by `and`, `or`, `not` and parentheses.
+//! Deletes evaluations by a filter (docs/nomad/fsm.md 2.9). The leader has checked the filter, so it is never a reason
+//! to refuse the entry.
 
-use crate::fsm::row::Eval;
+use serde_json::Value;
 
-pub(super) type EvalTest = Box<dyn Fn(&Eval) -> bool>;
+use super::*;
+use crate::entry::body::eval::EvalDelete;
+use crate::filter_expression::FilterExpression;
+use crate::types::shapes;
 
-type EvalField = fn(&Eval) -> String;
+const STRUCT: &str = "Evaluation";
 
-/// The fields of an evaluation that a row keeps.
-const FIELDS: &[(&str, EvalField)] = &[
-    ("ID", |eval| eval.id.to_string()),
-    ("Namespace", |eval| eval.job.namespace.to_string()),
-    ("JobID", |eval| eval.job.id.to_string()),
-    ("Type", |eval| eval.kind.to_string()),
-    ("TriggeredBy", |eval| eval.triggered_by.to_string()),
-    ("Status", |eval| eval.status.to_string()),
-    ("Priority", |eval| eval.priority.to_string()),
-    ("NodeID", |eval| eval.node_id.to_string()),
-    ("DeploymentID", |eval| eval.deployment_id.to_string()),
+/// The leader writes another entry after this many matches.
+const FULL_PAGE: i64 = 728;
+
+type KeptField = (&'static str, fn(&Eval) -> Value);
+
+/// The fields that a row keeps. The usual filters need no others, and so read no evidence.
+const KEPT_FIELDS: &[KeptField] = &[
+    ("ID", |eval| eval.id.to_string().into()),
+    ("Namespace", |eval| (*eval.job.namespace).into()),
+    ("JobID", |eval| (*eval.job.id).into()),
+    ("Type", |eval| eval.kind.as_str().into()),
+    ("TriggeredBy", |eval| eval.triggered_by.as_str().into()),
+    ("Status", |eval| eval.status.as_str().into()),
+    ("Priority", |eval| eval.priority.into()),
+    ("NodeID", |eval| eval.node_id.to_string().into()),
+    ("DeploymentID", |eval| eval.deployment_id.to_string().into()),
 ];
 
-const SYMBOLS: [&str; 4] = ["==", "!=", "(", ")"];
-
-/// Limits the recursion over parentheses.
-const MAX_DEPTH: usize = 64;
-
-/// The error says what is not understood.
-pub(super) fn parse(text: &str) -> Result<EvalTest, String> {
-    let tokens = tokens(text)?;
-    let mut parser = Parser { tokens: &tokens, text };
-    let test = parser.or(0)?;
-    match parser.next() {
-        None => Ok(test),
-        token => Err(parser.wrong(token)),
-    }
+/// Returns the fields that a filter reads, or `None` if a row lacks one of them.
+fn kept_fields(filter: &FilterExpression) -> Option<Vec<&'static KeptField>> {
+    let read = shapes::named(STRUCT)?.fields.iter().filter(|field| filter.reads(field.name));
+    read.map(|field| KEPT_FIELDS.iter().find(|(name, _)| *name == field.name)).collect()
 }
 
-/// Symbols, words, and strings with their quotes.
-fn tokens(text: &str) -> Result<Vec<&str>, String> {
-    let mut out = Vec::new();
-    let mut rest = text.trim_start();
-    while let Some(first) = rest.chars().next() {
-        let length = if let Some(symbol) = SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
-            symbol.len()
-        } else if matches!(first, '"' | '`') {
-            let end = rest[1..].find(first).ok_or_else(|| format!("a text is not closed in the filter {text:?}"))?;
-            end + 2
-        } else {
-            rest.find(|c: char| c.is_whitespace() || "()=!\"`".contains(c)).unwrap_or(rest.len())
+impl Txn<'_> {
+    /// Deletes a page of unneeded evaluations, oldest first. Job statuses and the table's index stay as they are.
+    pub(super) fn delete_evals_by_filter(&mut self, request: &EvalDelete<'_>) -> Applied {
+        // The limit is the number of matches that the leader has counted, so it is a check on our own count.
+        let limit = request.per_page;
+        let Ok(filter) = FilterExpression::parse(&request.filter) else {
+            return self.in_doubt(ReplayDoubt::UnknownFilter { limit });
         };
-        if length == 0 {
-            return Err(format!("{first:?} is not understood in the filter {text:?}"));
+        let kept = kept_fields(&filter);
+        let mut rows: Vec<Arc<Eval>> = self.state.evals().cloned().collect();
+        rows.sort_by(|a, b| (a.indexes.create, &a.id).cmp(&(b.indexes.create, &b.id)));
+        let from = Id::new(&request.next_token);
+        // An allocation counts for the evaluation that it names, even if that is about another job.
+        let mut allocs_of: HashMap<Id, Vec<Arc<Alloc>>> = HashMap::new();
+        for alloc in self.state.allocs() {
+            allocs_of.entry(alloc.eval_id.clone()).or_default().push(alloc.clone());
         }
-        let (token, after) = rest.split_at(length);
-        out.push(token);
-        rest = after.trim_start();
-    }
-    Ok(out)
-}
-
-fn unquoted(token: &str) -> &str {
-    let inner = |quote| token.strip_prefix(quote)?.strip_suffix(quote);
-    inner('"').or_else(|| inner('`')).unwrap_or(token)
-}
-
-struct Parser<'t> {
-    tokens: &'t [&'t str],
-    text: &'t str,
-}
-
-impl<'t> Parser<'t> {
-    fn wrong(&self, token: Option<&str>) -> String {
-        match token {
-            Some(token) => format!("{:?} is not understood in the filter {:?}", unquoted(token), self.text),
-            None => format!("the filter {:?} ends early", self.text),
+        let mut deleted = 0;
+        for eval in rows {
+            if deleted >= limit && limit >= FULL_PAGE {
+                break;
+            }
+            let allocs = allocs_of.get(&eval.id).map(Vec::as_slice).unwrap_or_default();
+            if eval.id >= from && self.may_be_deleted(&eval, allocs) && self.matches(&eval, &filter, kept.as_deref()) {
+                if deleted >= limit {
+                    return self.in_doubt(ReplayDoubt::MoreMatches { limit });
+                }
+                self.state.put_eval(&eval.id, None);
+                deleted += 1;
+            }
         }
-    }
-
-    fn next(&mut self) -> Option<&'t str> {
-        let (first, rest) = self.tokens.split_first()?;
-        self.tokens = rest;
-        Some(first)
-    }
-
-    fn take(&mut self, words: &[&'t str]) -> bool {
-        let rest = self.tokens.strip_prefix(words);
-        self.tokens = rest.unwrap_or(self.tokens);
-        rest.is_some()
-    }
-
-    fn or(&mut self, depth: usize) -> Result<EvalTest, String> {
-        let mut tests = vec![self.and(depth)?];
-        while self.take(&["or"]) {
-            tests.push(self.and(depth)?);
+        if deleted < limit {
+            return self.in_doubt(ReplayDoubt::FewerMatches { deleted, limit });
         }
-        Ok(Box::new(move |eval| tests.iter().any(|test| test(eval))))
+        Ok(Outcome::applied_if(deleted > 0, "no evaluation matches"))
     }
 
-    fn and(&mut self, depth: usize) -> Result<EvalTest, String> {
-        let mut tests = vec![self.unary(depth)?];
-        while self.take(&["and"]) {
-            tests.push(self.unary(depth)?);
-        }
-        Ok(Box::new(move |eval| tests.iter().all(|test| test(eval))))
-    }
-
-    fn unary(&mut self, depth: usize) -> Result<EvalTest, String> {
-        if depth > MAX_DEPTH {
-            return Err(format!("the filter nests deeper than {MAX_DEPTH}"));
-        }
-        if self.take(&["not"]) {
-            let test = self.unary(depth + 1)?;
-            return Ok(Box::new(move |eval| !test(eval)));
-        }
-        if self.take(&["("]) {
-            let inner = self.or(depth + 1)?;
-            return match self.next() {
-                Some(")") => Ok(inner),
-                other => Err(self.wrong(other)),
-            };
-        }
-        self.comparison()
-    }
-
-    fn field(&self, token: Option<&str>) -> Result<fn(&Eval) -> String, String> {
-        let field = FIELDS.iter().find(|(name, _)| Some(*name) == token);
-        field.map(|(_, field)| *field).ok_or_else(|| self.wrong(token))
-    }
-
-    fn value(&self, token: Option<&str>) -> Result<String, String> {
-        let value = token.filter(|token| !SYMBOLS.contains(token));
-        value.map(|token| unquoted(token).to_owned()).ok_or_else(|| self.wrong(token))
-    }
-
-    /// `Field == value`, `!=`, `contains`, `not contains`, `is empty`, `is not empty`, `value in Field`,
-    /// `value not in Field`.
-    fn comparison(&mut self) -> Result<EvalTest, String> {
-        let first = self.next();
-        let field = self.field(first);
-        if self.take(&["is"]) {
-            let (field, wanted) = (field?, !self.take(&["not"]));
-            return match self.next() {
-                Some("empty") => Ok(Box::new(move |eval| field(eval).is_empty() == wanted)),
-                other => Err(self.wrong(other)),
-            };
-        }
-        let wanted = !self.take(&["not"]);
-        let (operator, second) = (self.next(), self.next());
-        let (field, value) = match operator {
-            Some("in") => (self.field(second), self.value(first)?),
-            Some("contains") => (field, self.value(second)?),
-            Some("==" | "!=") if wanted => (field, self.value(second)?),
-            _ => return Err(field.err().unwrap_or_else(|| self.wrong(operator))),
+    /// An error, such as an unknown field, spares the evaluation.
+    fn matches(&self, eval: &Eval, filter: &FilterExpression, kept: Option<&[&KeptField]>) -> bool {
+        let row = match kept {
+            Some(fields) => Some(fields.iter().map(|(name, value)| (*name, value(eval))).collect()),
+            None => self.lookup.whole_eval(eval),
         };
-        let field = field?;
-        Ok(match operator {
-            Some("==") => Box::new(move |eval| field(eval) == value),
-            Some("!=") => Box::new(move |eval| field(eval) != value),
-            _ => Box::new(move |eval| field(eval).contains(&value) == wanted),
+        let Some(row) = row else { return false };
+        filter.matches_struct(STRUCT, &row, &|| self.switch(Rules::filter_allows_missing_key)) == Ok(true)
+    }
+
+    /// The job is gone or dead, or none of the evaluation's allocations runs or counts towards a reschedule policy.
+    fn may_be_deleted(&self, eval: &Eval, allocs: &[Arc<Alloc>]) -> bool {
+        let Some(job) = self.state.job(&eval.job).filter(|job| !job.stop && job.status != "dead") else {
+            return true;
+        };
+        allocs.iter().all(|alloc| match alloc.client_status.as_str() {
+            "running" | "unknown" => false,
+            "failed" => {
+                let group = job.groups.iter().find(|g| g.name == alloc.task_group);
+                let is_replaced = !alloc.next.is_empty() && self.state.was_rescheduled(alloc);
+                !group.is_some_and(|g| g.reschedules)
+                    || (is_replaced && !self.state.reschedules_without_limit(job, &alloc.task_group))
+            }
+            _ => true,
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn an_error_names_what_is_not_understood() {
-        for (text, word) in [
-            ("Colour == red", "Colour"),
-            ("Status ~ x", "~"),
-            ("Status ==", "ends early"),
-            ("(Status == a", "ends early"),
-        ] {
-            let error = super::parse(text).err().unwrap();
-            assert!(error.contains(word), "{text}: {error}");
-        }
     }
 }

@@ -1,8 +1,12 @@
 //! Dynamic host volumes, and the claims of task groups that always get the same one (docs/nomad/state-rows.md 8).
 
 use super::*;
+use crate::entry::body::job::JobBody;
+use crate::entry::body::misc::NamedBody;
 use crate::entry::body::node::NodeBody;
 use crate::entry::body::volume::{HostVolumeBody, HostVolumeDelete, HostVolumeRegister, VolumeClaimDelete};
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
 
 const TABLE: TableName = TableName::HostVolumes;
 const CLAIMS: TableName = TableName::TaskGroupHostVolumeClaims;
@@ -13,7 +17,7 @@ impl Txn<'_> {
         if self.lacks(TableName::Namespaces, &body.namespace) {
             refuse!("host volume {} is in nonexistent namespace {:?}", body.id, body.namespace);
         }
-        let key = RowKey::new(&*body.namespace, &*body.id);
+        let key = TABLE.row_key(&body.namespace, &body.id);
         let mut volume = host_volume_of(body);
         match self.state.node(&volume.node_id) {
             Some(node) => {
@@ -30,18 +34,43 @@ impl Txn<'_> {
         self.applied("host_volumes")
     }
 
-    /// HostVolumeDelete (76): refused while a live allocation on its node asks for it.
     pub(super) fn host_volume_delete(&mut self, request: &HostVolumeDelete<'_>) -> Applied {
-        let key = RowKey::new(or_default(&request.namespace), &*request.volume_id);
-        if let Some(volume) = self.state.row(TABLE, &key).and_then(|r| r.host_volume()) {
-            let asks_for_it = |alloc: &Alloc| requests(alloc).iter().any(|wanted| wanted.source == volume.name);
-            let allocs = self.state.allocs().filter(|a| a.node_id == volume.node_id && !a.is_terminal());
-            if let Some(id) = allocs.filter(|a| asks_for_it(a)).map(|a| &a.id).min() {
-                refuse!("host volume {key} is in use by allocation {id}");
-            }
-            self.delete_row(TABLE, &key);
-        }
+        self.delete_host_volume(&TABLE.row_key(or_default(&request.namespace), &request.volume_id))?;
         self.applied("host_volumes")
+    }
+
+    /// Refuses while an allocation uses the volume, even one of another namespace or one that was told to stop.
+    fn delete_host_volume(&mut self, key: &RowKey) -> Done {
+        let Some(volume) = self.state.row(TABLE, key).and_then(|row| row.host_volume()) else { return Ok(()) };
+        let allocs = self.state.allocs().filter(|alloc| alloc.node_id == volume.node_id && !alloc.is_client_terminal());
+        if let Some(id) = allocs.filter(|alloc| self.uses_volume(alloc, &volume.name)).map(|alloc| &alloc.id).min() {
+            refuse!("could not delete volume {} in use by alloc {id}", key.id);
+        }
+        self.delete_row(TABLE, key);
+        Ok(())
+    }
+
+    /// Rows keep only the sources of requests. Without the evidence, each label is taken to equal its source.
+    fn uses_volume(&self, alloc: &Alloc, name: &str) -> bool {
+        if requests(alloc).is_empty() {
+            return false;
+        }
+        self.job_names_volume(alloc, name)
+            .unwrap_or_else(|| requests(alloc).iter().any(|wanted| *wanted.source == *name))
+    }
+
+    fn job_names_volume(&self, alloc: &Alloc, name: &str) -> Option<bool> {
+        let job = self.lookup.value(alloc.job.as_ref()?.origin)?;
+        let job = JobBody::read(&mut Reader::new(&job)).ok()?;
+        let wanted = &job.groups.iter().find(|group| group.name == *alloc.task_group)?.host_volumes.0;
+        let body = self.lookup.value(alloc.origin)?;
+        let alloc_name = NamedBody::read(&mut Reader::new(&body)).ok()?.name;
+        let suffix = alloc_name.rfind('[').map_or("", |at| &alloc_name[at..]);
+        let by_label = wanted.iter().any(|request| request.label == name);
+        let by_source = wanted
+            .iter()
+            .any(|request| name.strip_prefix(&*request.source) == Some(if request.per_alloc { suffix } else { "" }));
+        Some(self.switch(|r| if r.volume_in_use_by_source() { by_source } else { by_label }))
     }
 
     /// When a node registers, its volumes follow what it reports (docs/nomad/state-rows.md 6.9).
@@ -68,28 +97,35 @@ impl Txn<'_> {
     }
 
     /// When a node is deleted. Its volumes stay, unless it has asked otherwise.
-    pub(super) fn delete_host_volumes_of(&mut self, node: &Id) {
-        if !self.state.nodes_with_volume_gc.contains(node) || !self.rules.volumes_end_with_node() {
-            return;
+    pub(super) fn delete_host_volumes_of(&mut self, node: &Id) -> Done {
+        if !self.state.nodes_with_volume_gc.contains(node) || !self.switch(Rules::volumes_end_with_node) {
+            return Ok(());
         }
         let is_on_node = |row: &TableRow| row.host_volume().is_some_and(|volume| volume.node_id == *node);
-        if self.delete_rows(TABLE, |_, row| is_on_node(row)) > 0 {
+        let keys: Vec<RowKey> =
+            self.state.rows(TABLE).filter(|(_, row)| is_on_node(row)).map(|(key, _)| key.clone()).collect();
+        for key in &keys {
+            self.delete_host_volume(key)?;
             self.bump("host_volumes");
         }
+        Ok(())
     }
 
     /// Since 1.10, a new allocation claims the sticky volumes of its group, or takes over its predecessor's claims.
-    pub(super) fn claim_sticky_volumes(&mut self, alloc: &Alloc) {
-        if !self.rules.sticky_volumes || alloc.is_terminal() {
-            return;
+    pub(super) fn claim_sticky_volumes(&mut self, alloc: &Alloc) -> Done {
+        let mut sticky = requests(alloc).iter().filter(|volume| volume.sticky).peekable();
+        if sticky.peek().is_none() || alloc.is_terminal() || !self.switch(|r| r.sticky_volumes) {
+            return Ok(());
         }
-        for wanted in requests(alloc).iter().filter(|volume| volume.sticky) {
-            let Some(node) = self.state.node(&alloc.node_id).cloned() else { continue };
-            let on_node = node.host_volumes.iter().find(|(name, id)| *name == wanted.source && !id.is_empty());
-            if let Some((name, volume_id)) = on_node {
-                self.claim_host_volume(alloc, name, volume_id);
+        let Some(node) = self.state.node(&alloc.node_id).cloned() else { return Ok(()) };
+        for wanted in sticky {
+            let Some((name, id)) = node.host_volumes.iter().find(|(name, _)| *name == wanted.source) else { continue };
+            if id.is_empty() {
+                refuse!("the sticky volume {name:?} cannot be claimed, because it is static and so has no ID");
             }
+            self.claim_host_volume(alloc, name, id);
         }
+        Ok(())
     }
 
     fn claim_host_volume(&mut self, alloc: &Alloc, name: &Arc<str>, volume_id: &Arc<str>) {
@@ -117,15 +153,14 @@ impl Txn<'_> {
 
     /// Each server gave the claim its own random ID, so a replay cannot know which one it is.
     pub(super) fn volume_claim_delete(&mut self, request: &VolumeClaimDelete<'_>) -> Applied {
-        // Only sticky volumes are claimed. Snapshots leave claims out, so the table's index shows if there ever was one.
-        if !self.blind && !self.state.table_indexes().contains_key("task_volume") {
+        let namespace = or_default(&request.namespace);
+        let can_be_meant =
+            |key: &RowKey| *key.namespace == *namespace || !self.switch(Rules::claim_delete_checks_namespace);
+        if !self.blind && !self.state.may_lack_claims && !self.state.rows(CLAIMS).any(|(key, _)| can_be_meant(key)) {
             refuse!("Task group volume claim does not exist ({})", request.claim_id);
         }
         self.bump("task_volume");
-        Ok(Outcome::AppliedWithout(format!(
-            "which claim has the ID {} cannot be told: servers make these IDs by chance",
-            request.claim_id
-        )))
+        self.in_doubt(ReplayDoubt::DeletedClaim)
     }
 }
 

@@ -144,7 +144,7 @@ impl Txn<'_> {
     pub(super) fn job_stability(&mut self, request: &JobStability<'_>) -> Applied {
         let key = JobKey::new(&*request.namespace, &*request.job_id);
         let changed = self.atomically(|t| t.set_stability(&key, request.job_version, request.stable))?;
-        Ok(Outcome::applied_if(changed, "the version does not exist or is as asked already"))
+        Ok(Outcome::applied_if(changed || self.doubt.is_some(), "the version does not exist or is as asked already"))
     }
 
     pub(super) fn job_version_tag(&mut self, request: &JobApplyTag<'_>) -> Applied {
@@ -156,7 +156,19 @@ impl Txn<'_> {
             };
             version = job.version;
         }
-        let mut row = Job::clone(&*self.version_to_tag(&key, request, version)?);
+        let version = self.version_to_tag(&key, request, version)?;
+        if self.may_have_kept(&key, version) {
+            self.state.pruning.note(&key, version, request.tag.as_ref().map(|tag| (*tag.name).into()));
+            return self.in_doubt(ReplayDoubt::TagOfPrunedVersion { job: key, version });
+        }
+        let Some(row) = self.state.version(&fold(&key), version).filter(|row| row.key.id == key.id) else {
+            refuse!("job {:?} version {version} not found", key.id);
+        };
+        let mut row = Job::clone(row);
+        // Nomad refuses the tag if a version that it has kept has the same one.
+        if let Some(version) = request.tag.as_ref().and_then(|tag| self.state.pruning.tagged(&key, &tag.name)) {
+            self.doubt = Some(ReplayDoubt::TagOfPrunedVersion { job: key.clone(), version });
+        }
         row.tag = request.tag.as_ref().map(|t| Tag { name: (*t.name).into(), origin: self.origin(t.at) });
         row.indexes.modify = self.index;
         let row = Arc::new(row);
@@ -184,13 +196,14 @@ impl Txn<'_> {
         self.applied("restart")
     }
 
-    fn version_to_tag(&self, key: &JobKey, request: &JobApplyTag<'_>, version: u64) -> Done<Arc<Job>> {
+    fn version_to_tag(&self, key: &JobKey, request: &JobApplyTag<'_>, version: u64) -> Done<u64> {
         let folded = fold(key);
         let rows = || self.state.versions(&folded).iter().filter(|j| j.key.id == key.id);
         let has = |j: &Job, name: &str| j.tag.as_ref().is_some_and(|t| *t.name == *name);
         let Some(tag) = &request.tag else {
-            return match rows().rfind(|j| has(j, &request.name)) {
-                Some(row) => Ok(row.clone()),
+            let stored = rows().rfind(|j| has(j, &request.name)).map(|row| row.version);
+            return match stored.or(self.state.pruning.tagged(key, &request.name)) {
+                Some(version) => Ok(version),
                 None => refuse!("tag {:?} not found on job {:?}", request.name, key.id),
             };
         };
@@ -198,9 +211,6 @@ impl Txn<'_> {
             let (tag, job, version) = (&tag.name, &key.id, other.version);
             refuse!("tag {tag:?} already exists on a different version of job {job:?} (version {version})");
         }
-        match rows().find(|j| j.version == version) {
-            Some(row) => Ok(row.clone()),
-            None => refuse!("job {:?} version {version} not found", key.id),
-        }
+        Ok(version)
     }
 }

@@ -26,6 +26,7 @@ mod variable;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use super::doubt::ReplayDoubt;
 use super::id::{Id, Word};
 use super::outcome::{Done, Outcome, Refusal};
 use super::row::*;
@@ -72,7 +73,7 @@ impl Txn<'_> {
             Message::DeploymentAllocHealth(m) => self.deployment_alloc_health(m),
             Message::DeploymentDelete(m) => self.deployment_delete(m),
             Message::ReconcileJobSummaries(_) => self.reconcile_job_summaries(),
-            Message::NamespaceUpsert(m) => self.named_upsert(TableName::Namespaces, "namespaces", &m.namespaces),
+            Message::NamespaceUpsert(m) => self.namespace_upsert(&m.namespaces),
             Message::NamespaceDelete(m) => self.namespace_delete(m),
             Message::NodePoolUpsert(m) => self.named_upsert(TableName::NodePools, "node_pools", &m.pools),
             Message::NodePoolDelete(m) => self.node_pool_delete(m),
@@ -84,9 +85,9 @@ impl Txn<'_> {
             Message::SiAccessorRegister(m) => self.accessors(TableName::SiTokenAccessors, m, true),
             Message::SiAccessorDeregister(m) => self.accessors(TableName::SiTokenAccessors, m, false),
             Message::AclPolicyUpsert(m) => self.acl_policy_upsert(m),
-            Message::AclPolicyDelete(m) => self.acl_delete(TableName::AclPolicies, "acl_policy", &m.names),
+            Message::AclPolicyDelete(m) => self.acl_delete(TableName::AclPolicies, "acl_policy", &keys(&m.names)),
             Message::AclTokenUpsert(m) => self.acl_token_upsert(m),
-            Message::AclTokenDelete(m) => self.acl_delete(TableName::AclTokens, "acl_token", &m.accessor_ids),
+            Message::AclTokenDelete(m) => self.acl_token_delete(&m.accessor_ids),
             Message::AclTokenBootstrap(m) => self.acl_bootstrap(m),
             Message::AclRoleUpsert(m) => self.acl_role_upsert(m),
             Message::AclRoleDelete(m) => self.delete_known(TableName::AclRoles, "acl_roles", &keys(&m.ids)),

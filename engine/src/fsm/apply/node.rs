@@ -6,6 +6,7 @@ use crate::entry::body::node::{
     UpsertNodeEvents,
 };
 use crate::entry::body::volume::CsiInfoBody;
+use crate::entry::wire::NotEmpty;
 
 const EVENTS_KEPT: usize = 10;
 
@@ -91,28 +92,24 @@ impl Txn<'_> {
         row
     }
 
-    /// NodeDeregister (1) and NodeBatchDeregister (31). If one node does not exist, or is named twice, none is deleted;
-    /// since 1.0 without an error.
+    /// NodeDeregister (1) and NodeBatchDeregister (31). If one node cannot be deleted, none is; since 1.0 without an
+    /// error.
     pub(super) fn node_deregister(&mut self, ids: &[&WireText<'_>]) -> Applied {
-        let ids: Vec<Id> = ids.iter().map(|id| Id::new(id)).collect();
-        let mut seen = BTreeSet::new();
-        let missing = ids.iter().find(|id| self.state.node(id).is_none()).map(|id| format!("node not found ({id})"));
-        let twice = || ids.iter().find(|id| !seen.insert(*id)).map(|id| format!("node {id} is named twice"));
-        match missing.or_else(twice) {
-            Some(why) if self.switch(|r| r.node_delete_errors_dropped) => return Ok(Outcome::NoEffect(why)),
-            Some(why) => refuse!("{why}"),
-            None => {}
-        }
         if ids.is_empty() {
             return Ok(Outcome::NoEffect("it names no node".into()));
         }
-        for id in &ids {
-            let Some(node) = self.state.node(id).cloned() else { continue };
-            self.state.put_node(id, None);
-            self.remove_node_from_plugins(&node);
-            self.delete_host_volumes_of(id);
+        match self.atomically(|t| ids.iter().try_for_each(|id| t.delete_node(id))) {
+            Ok(()) => self.applied("nodes"),
+            Err(Refusal(why)) if self.switch(|r| r.node_delete_errors_dropped) => Ok(Outcome::NoEffect(why)),
+            Err(refusal) => Err(refusal),
         }
-        self.applied("nodes")
+    }
+
+    fn delete_node(&mut self, id: &str) -> Done {
+        let node = self.known_node(id)?;
+        self.state.put_node(&node.id, None);
+        self.remove_node_from_plugins(&node);
+        self.delete_host_volumes_of(&node.id)
     }
 
     fn known_node(&self, id: &str) -> Done<Node> {
@@ -203,7 +200,9 @@ impl Txn<'_> {
             (Some(_), Some(last)) => last,
         };
         last.updated_at = now;
-        last.meta = meta.or(last.meta);
+        if change.meta.0.is_some_and(|at| self.read_at::<NotEmpty>(at).0) {
+            last.meta = meta;
+        }
         if !change.updated_by.is_empty() {
             last.accessor_id = (*change.updated_by).into();
         }

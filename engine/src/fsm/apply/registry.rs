@@ -1,7 +1,7 @@
 //! Namespaces and node pools.
 
 use super::*;
-use crate::entry::body::misc::{NamedBody, NamesBody, NamespaceDelete};
+use crate::entry::body::misc::{NamedBody, NamesBody, NamespaceDelete, NamespaceQuota};
 
 impl Txn<'_> {
     pub(super) fn named_upsert(&mut self, table: TableName, index: &'static str, bodies: &[NamedBody<'_>]) -> Applied {
@@ -10,6 +10,21 @@ impl Txn<'_> {
             self.bump(index);
         }
         Ok(Outcome::Applied)
+    }
+
+    /// Only Nomad Enterprise has quotas. The replay does not know them, so there it takes each one to exist.
+    pub(super) fn namespace_upsert(&mut self, bodies: &[NamedBody<'_>]) -> Applied {
+        for body in bodies {
+            let NamespaceQuota { quota, .. } = self.read_at(body.at);
+            if !quota.is_empty() && !self.blind && !self.may_be_enterprise() {
+                refuse!("namespace {:?} using non-existent quota {quota:?}", body.name);
+            }
+        }
+        self.named_upsert(TableName::Namespaces, "namespaces", bodies)
+    }
+
+    fn may_be_enterprise(&mut self) -> bool {
+        *self.state.may_be_enterprise.get_or_insert_with(|| self.lookup.may_be_enterprise())
     }
 
     /// NamespaceDelete (65). Before #19609, Nomad returned no error.

@@ -223,6 +223,7 @@ impl Txn<'_> {
         };
         self.count_purged_child(&job)?;
         self.state.put_job(key, None);
+        self.state.pruning.forget_job(key);
         let folded = fold(key);
         let versions = self.state.versions(&folded).iter().filter(|row| row.key.id == key.id);
         for version in versions.map(|row| row.version).collect::<Vec<_>>() {
@@ -279,6 +280,9 @@ impl Txn<'_> {
     /// Marks a version as stable or not. Nomad then makes that version the job's row, even if a newer one exists. It
     /// also ignores the case of the job ID here.
     pub(super) fn set_stability(&mut self, key: &JobKey, version: u64, stable: bool) -> Done<bool> {
+        if self.may_have_kept(key, version) {
+            self.doubt = Some(ReplayDoubt::StabilityOfPrunedVersion { job: key.clone(), version });
+        }
         let Some(row) = self.state.version(&fold(key), version).filter(|row| row.stable != stable) else {
             return Ok(false);
         };

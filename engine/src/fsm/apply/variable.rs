@@ -19,6 +19,10 @@ impl Txn<'_> {
             // Without new data the variable keeps its own.
             "lock-acquire" if body.data.0 == 0 && exists => self.set_lock(&key, body, true),
             "lock-acquire" => self.var_set(&key, body),
+            "lock-release" if !exists && !self.blind => refuse!("variable doesn't exist ({key})"),
+            "lock-release" if self.variable(&key).is_some_and(|variable| variable.lock_id.is_empty()) => {
+                refuse!("variable doesn't hold a lock ({key})")
+            }
             "lock-release" => self.set_lock(&key, body, false),
             other => refuse!("{other:?} is no operation on variables"),
         };
@@ -83,9 +87,6 @@ impl Txn<'_> {
         // The leader releases a lock that has expired, and does not name it.
         let before = if take || body.lock.is_some() { self.unlocked(key, body)? } else { self.variable(key).cloned() };
         let Some(before) = before else { return Err(missing(key)) };
-        if !take && before.lock_id.is_empty() {
-            return Err(Outcome::NoEffect(format!("variable {key} holds no lock")));
-        }
         let (lock_id, lock) = if take { self.lock_of(body) } else { ("".into(), None) };
         self.change_row(TableName::Variables, key, Detail::Variable(Variable { lock_id, lock, ..before }));
         Ok(())

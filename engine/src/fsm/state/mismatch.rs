@@ -72,6 +72,14 @@ impl State {
     pub(crate) fn keep_unsaved_tables(&mut self, replayed: &State, rules: &Rules) {
         let unsaved = replayed.rows.iter().filter(|(table, _)| !rules.saves(**table));
         self.rows.extend(unsaved.map(|(table, rows)| (*table, rows.clone())));
+        self.may_lack_claims = replayed.may_lack_claims;
+    }
+
+    /// Returns true if a doubt since the last snapshot can explain wrong statuses or counts in `mismatch`.
+    pub(crate) fn doubts_explain(&self, mismatch: &StateMismatch) -> bool {
+        let open = self.doubts.iter().filter(|entry| !entry.is_settled);
+        let mut tables = open.filter_map(|entry| entry.doubt.affects_counts_through());
+        tables.any(|table| mismatch.tables.iter().any(|differing| differing.table == table))
     }
 
     fn differing_rows(&self, saved: &State, table: TableName) -> Vec<String> {

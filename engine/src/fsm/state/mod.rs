@@ -19,10 +19,12 @@ use std::sync::{Arc, OnceLock};
 
 use foldhash::fast::RandomState;
 
+use super::doubt::DoubtfulEntry;
 use super::id::Id;
 use super::outcome::{CountMove, RowChange};
 use super::row::{Alloc, Deployment, Eval, Indexes, Job, Node, Scaling, Summary};
 use super::table::{RowKey, TableName, TableRow, global};
+use super::versions::VersionPruning;
 use crate::evidence::coverage::StateCoverage;
 use crate::types::{Index, JobKey};
 
@@ -87,6 +89,13 @@ pub struct State {
     /// deletion can be undone.
     pub(super) nodes_with_volume_gc: Set<Id>,
     rescheduling: rescheduling::Rescheduling,
+    pub(super) pruning: VersionPruning,
+    /// True if the server may have claims on sticky volumes from before the snapshot.
+    pub(super) may_lack_claims: bool,
+    /// It is `None` until an entry depends on Nomad's edition, or shows it.
+    pub(super) may_be_enterprise: Option<bool>,
+    /// The entries so far whose effect the replay could not decide, in order.
+    pub(crate) doubts: Vec<DoubtfulEntry>,
     table_indexes: Map<Cow<'static, str>, Index>,
     /// `None` if every table is whole.
     coverage: Option<Arc<StateCoverage>>,

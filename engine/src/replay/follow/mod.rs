@@ -347,7 +347,8 @@ impl Replay {
         let (log, at, last) = (&*self.evidence.log, (self.reached.index, self.reached.term), *new.end());
         if self.has_current_state() {
             let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), SnapshotCache::default());
-            let checkpoints: &mut dyn Checkpoints = if has_hole { &mut later } else { &mut () };
+            let checkpoints: &mut dyn Checkpoints =
+                if has_hole { &mut later } else { &mut steps::UncomparedSnapshots(&self.evidence.snapshots) };
             self.reached.go_on_to(steps::resume(log, &mut self.fsm, at, last, checkpoints, subscribers)?);
         } else {
             unreplayed::scan(log, new, subscribers)?;

@@ -14,7 +14,7 @@ use crate::fsm::Fsm;
 use crate::fsm::state::differences;
 use crate::replay::base::Base;
 use crate::replay::snapshots::SnapshotCache;
-use crate::replay::{self, Checkpoints, Replay, start};
+use crate::replay::{self, Checkpoints, Replay, UncomparedSnapshots, start};
 use crate::types::{Index, Position};
 
 /// Up to this many bytes, a snapshot decodes too fast to delay an entry.
@@ -66,7 +66,8 @@ impl Renewal {
         let (mut fsm, at) = decoding.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
         // The previous snapshot stays, so that a replay that starts over can be compared with this one.
         let previous = std::mem::replace(&mut self.checked, at.0);
-        let reached = replay::replay(&*replay.evidence.log, &mut fsm, at, replay.range.1, &mut (), &mut [])?;
+        let snapshots = &mut UncomparedSnapshots(&replay.evidence.snapshots);
+        let reached = replay::replay(&*replay.evidence.log, &mut fsm, at, replay.range.1, snapshots, &mut [])?;
         if reached.stopped_by.is_some() {
             // A restore or a gap has outdated the snapshot.
             return Ok(true);

@@ -14,6 +14,7 @@ use std::ops::ControlFlow;
 
 use super::ahead;
 use super::base::{Base, Holdings};
+use super::lookup::LogLookup;
 use super::rules::{Chosen, OldWriter, RulesFrom, VersionStretch, distinct, releases};
 use super::snapshots::SnapshotCache;
 use crate::entry::body::restart;
@@ -275,7 +276,7 @@ impl Inference<'_> {
             ahead::scan(&*self.evidence.log, at.next()..=last, rules, &mut |scanned, message| {
                 match scanned {
                     Scanned::Entry(record) => {
-                        probe.entry(&record, message);
+                        probe.entry(&record, message, &LogLookup::new(&*self.evidence.log, &self.evidence.snapshots));
                         at = record.index;
                     }
                     Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => {}

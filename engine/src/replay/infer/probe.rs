@@ -7,6 +7,7 @@ use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::fsm::Fsm;
+use crate::fsm::lookup::EvidenceLookup;
 use crate::fsm::outcome::{FsmStep, Outcome, RowChange};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, differences};
@@ -57,14 +58,14 @@ impl Probe {
         }
     }
 
-    pub fn entry(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>) {
+    pub fn entry(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>, lookup: &dyn EvidenceLookup) {
         let counts = record.index >= self.first;
         if counts && let Some(Ok(message)) = message {
             witnesses(message, |witness| self.hear(record.index, witness));
         }
         let mut steps = Vec::with_capacity(self.branches.len());
         while let Some(branch) = self.branches.get_mut(steps.len()) {
-            let step = branch.fsm.apply(record, message);
+            let step = branch.fsm.apply_with(record, message, lookup);
             if let Some(fsm) = branch.fsm.split_off(&step) {
                 let answers = branch.answers.clone();
                 self.branches.push(Branch { fsm, answers });

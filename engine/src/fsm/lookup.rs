@@ -1,0 +1,33 @@
+//! Gives the state machine the values that only rare entries need. Rows would be too large if they kept them.
+
+use serde_json::Value;
+
+use super::row::{Eval, Origin};
+
+pub(crate) trait EvidenceLookup {
+    /// Returns bytes that begin with the msgpack value at `origin`.
+    fn value(&self, origin: Origin) -> Option<Vec<u8>>;
+
+    /// Returns an evaluation with all its fields.
+    fn whole_eval(&self, eval: &Eval) -> Option<Value>;
+
+    /// Returns true if the evidence has an entry or a record of Nomad Enterprise, or cannot be searched for one.
+    fn may_be_enterprise(&self) -> bool;
+}
+
+/// Serves a caller who has only the entry that it applies.
+pub(crate) struct NoEvidence;
+
+impl EvidenceLookup for NoEvidence {
+    fn value(&self, _: Origin) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn whole_eval(&self, _: &Eval) -> Option<Value> {
+        None
+    }
+
+    fn may_be_enterprise(&self) -> bool {
+        false
+    }
+}
