@@ -135,8 +135,8 @@ impl ObjectWrite {
 /// The rows that the request at `index` asks to write or delete.
 pub(crate) fn writes(message: &Message<'_>, index: Index) -> Vec<ObjectWrite> {
     use ObjectKind as K;
-    let write = |kind, namespace: &str, id: &str, at: Option<u64>| ObjectWrite {
-        id: ObjectId { kind, key: RowKey::new(namespace, id) },
+    let write = |kind: K, namespace: &str, id: &str, at: Option<u64>| ObjectWrite {
+        id: ObjectId { kind, key: kind.table().row_key(namespace, id) },
         value: at.map(|offset| Origin { source: Source::Entry(index), offset }),
     };
     let put = |kind, id: &str, at| write(kind, "", id, Some(at));

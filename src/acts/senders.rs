@@ -18,7 +18,7 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Job, Origin, Source};
 use crate::fsm::state::State;
-use crate::fsm::table::{RowKey, TableName};
+use crate::fsm::table::{RowKey, TableName, token_key};
 use crate::model::statuses::NodeStatus;
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
@@ -220,7 +220,7 @@ impl<'b> Senders<'b> {
                 }
             }
             Message::AclTokenDelete(delete) => {
-                self.deleted.extend(delete.accessor_ids.iter().map(|accessor| RowKey::new("", &**accessor)));
+                self.deleted.extend(delete.accessor_ids.iter().map(|accessor| token_key(accessor)));
             }
             _ => {}
         }
@@ -240,19 +240,23 @@ impl<'b> Senders<'b> {
     }
 
     fn learn_name(&mut self, token: &NamedToken<'_>) {
-        let owner = TokenOwner { accessor: token.accessor.to_string(), name: token.name.to_string() };
+        let owner = TokenOwner { accessor: token.accessor.to_ascii_lowercase(), name: token.name.to_string() };
         self.namesakes.add(owner.shown(), &owner.accessor);
         self.owners.insert(owner.accessor.clone(), owner);
     }
 
     fn confirm(&mut self, token: &NamedToken<'_>, created: Index) {
         self.learn_name(token);
-        self.secrets.confirm(&token.secret, SecretHolder { accessor: token.accessor.to_string(), created });
+        self.secrets.confirm(&token.secret, SecretHolder { accessor: token.accessor.to_ascii_lowercase(), created });
     }
 
     fn suggest(&mut self, token: &NamedToken<'_>, created: Index) {
         let is_deleted = |accessor: &str| self.deleted.iter().any(|key| &*key.id == accessor);
-        self.secrets.suggest(&token.secret, SecretHolder { accessor: token.accessor.to_string(), created }, is_deleted);
+        self.secrets.suggest(
+            &token.secret,
+            SecretHolder { accessor: token.accessor.to_ascii_lowercase(), created },
+            is_deleted,
+        );
     }
 
     /// Learns a token from a snapshot that the replay does not read. What is already known takes precedence.
@@ -287,7 +291,7 @@ impl<'b> Senders<'b> {
     }
 
     pub fn by_accessor(&self, accessor: &str) -> Option<&TokenOwner> {
-        self.owners.get(accessor)
+        self.owners.get(accessor).or_else(|| self.owners.get(&accessor.to_ascii_lowercase()))
     }
 
     /// A token that was deleted is known by its accessor alone.

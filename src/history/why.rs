@@ -47,6 +47,7 @@ pub struct AppliedEntry {
     events: Vec<Event>,
     outcome: &'static str,
     detail: Option<String>,
+    doubt: Option<String>,
     touched: Vec<ChangedRow>,
     moves: Vec<CountMove>,
 }
@@ -128,6 +129,7 @@ impl<'b> EntryProbe<'b> {
             events,
             outcome: UNKNOWN_OUTCOME,
             detail: Some("the state before this entry is not in the evidence".into()),
+            doubt: None,
             touched: Vec::new(),
             moves: Vec::new(),
         }
@@ -165,6 +167,7 @@ impl Subscriber for EntryProbe<'_> {
             self.entry = Some(AppliedEntry {
                 outcome: entry.step.outcome.word(),
                 detail: if is_skipped { Some("--skip has left this entry out".into()) } else { entry.detail() },
+                doubt: entry.doubt().map(ToString::to_string),
                 touched: rows::touched(TableName::ALL, entry.step, entry.state),
                 moves: entry.step.moves.clone(),
                 ..self.kept(entry.record)
@@ -207,6 +210,8 @@ pub struct Explanation<'e> {
     outcome: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     detail: Option<&'e str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    doubt: Option<&'e str>,
     carries: Carried<'e>,
     /// The rows that it changed, field by field.
     pub changes: Vec<ChangeLine>,
@@ -324,6 +329,7 @@ impl<'e> Explanation<'e> {
             bytes: data.len(),
             outcome,
             detail: entry.detail.as_deref(),
+            doubt: entry.doubt.as_deref(),
             carries: Carried {
                 jobs: merged(facts.jobs),
                 evals: facts.evals,
@@ -345,7 +351,7 @@ impl<'e> Explanation<'e> {
         let detail = self.detail.iter().map(|detail| format!(": {detail}")).collect::<String>();
         let mut lines: Vec<String> = self.what.iter().take(SHOWN).cloned().collect();
         match self.what.len() {
-            0 if self.outcome == UNKNOWN_OUTCOME => {}
+            0 if self.outcome == UNKNOWN_OUTCOME || self.doubt.is_some() => {}
             0 => lines.push(format!("{}{detail}", self.outcome.replace('_', " "))),
             n if n > SHOWN => lines.push(format!("and {} more", n - SHOWN)),
             _ => {}
@@ -368,6 +374,8 @@ impl<'e> Explanation<'e> {
         }
         if self.outcome == UNKNOWN_OUTCOME {
             lines.push(format!("the rows that it changed are unknown{detail}"));
+        } else if let Some(doubt) = self.doubt {
+            lines.push(doubt.to_owned());
         } else if self.changes.is_empty() {
             lines.push("it changed nothing".to_owned());
         }

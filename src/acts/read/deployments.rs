@@ -22,8 +22,10 @@ impl ActReader<'_> {
     /// `eval` is the evaluation that the same request carries.
     fn deployment(&self, id: &str, eval: Option<&EvalBody<'_>>, request: &Request<'_>) -> JobPart {
         let id = Id::new(id);
-        let stored = request.state().and_then(|state| state.deployment(&id)).map(|deployment| &deployment.job);
-        let job = stored.or_else(|| self.recall.owners.get(&id)).cloned();
+        if let Some(stored) = request.state().and_then(|state| state.deployment(&id)) {
+            return JobPart::of(&stored.id, &stored.job);
+        }
+        let job = self.recall.owners.get(&id).cloned();
         JobPart { job: job.or_else(|| eval.map(|eval| job_key(&eval.namespace, &eval.job_id))), id }
     }
 

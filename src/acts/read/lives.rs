@@ -23,8 +23,10 @@ use crate::rows::StateRow;
 impl ActReader<'_> {
     pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
         let id = Id::new(id);
-        let stored = request.state().and_then(|state| state.alloc(&id)).map(|alloc| &alloc.job_key);
-        JobPart { job: stored.or_else(|| self.recall.owners.get(&id)).cloned(), id }
+        match request.state().and_then(|state| state.alloc(&id)) {
+            Some(stored) => JobPart::of(&stored.id, &stored.job_key),
+            None => JobPart { job: self.recall.owners.get(&id).cloned(), id },
+        }
     }
 
     pub(super) fn lives(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {

@@ -79,6 +79,8 @@ impl ActReader<'_> {
     }
 
     pub fn node(&self, id: &Id) -> NodeTarget {
+        // A request can spell the ID in another case than the node does.
+        let id = self.nodes.get_key_value(id).map_or(id, |(known, _)| known);
         let name = self.nodes.get(id).filter(|name| !name.is_empty());
         NodeTarget { id: id.clone(), name: name.cloned().unwrap_or_else(|| short(id)) }
     }

@@ -5,7 +5,7 @@ use super::requests::Request;
 use crate::acts::message::message;
 use crate::acts::object::ClusterObject;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, NodeAction, ObjectAction, ObjectRef, node_changes};
+use crate::acts::{Act, Action, Effect, NodeAction, ObjectAction, ObjectRef, node_changes};
 use crate::entry::body::node::{NodeBody, NodeUpdateDrain, NodeUpdateStatus};
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::RowChange;
@@ -88,6 +88,9 @@ impl ActReader<'_> {
     }
 
     pub(super) fn node_removed(&mut self, id: &str, action: NodeAction, request: &Request<'_>) {
+        if self.effect == Effect::Nothing {
+            return self.node_act(id, action, request);
+        }
         self.recall.nodes.remove(&Id::new(id));
         self.lost_nodes.remove(&Id::new(id));
         self.node_act(id, action, request);

@@ -165,6 +165,7 @@ impl Recall {
         match self.later(at).and_then(|later| later.objects.get(&write.id)) {
             Some(row) if row.create == at || row.modify == at => return Effect::Applied,
             Some(row) if row.modify < at || (write.value.is_none() && row.create < at) => return Effect::Nothing,
+            None if self.should_exist_later(write, at) => return Effect::Nothing,
             _ => {}
         }
         let before = self.object_before(&write.id, at);
@@ -203,9 +204,20 @@ impl Recall {
                 check_and_set(set.config.modify_index)
             }
             // These fail while the object is in use.
-            Message::NamespaceDelete(_) | Message::CsiVolumeDeregister(_) => Effect::Unknown,
+            Message::NamespaceDelete(_) | Message::CsiVolumeDeregister(_) | Message::HostVolumeDelete(_) => {
+                Effect::Unknown
+            }
             _ => Effect::Applied,
         }
+    }
+
+    /// Returns true if the next snapshot would have to hold the written object, because nothing has deleted it since.
+    /// Only a request deletes these kinds, and the state machine can refuse to write them.
+    fn should_exist_later(&self, write: &ObjectWrite, at: Index) -> bool {
+        let Some(later) = self.later(at) else { return false };
+        write.value.is_some()
+            && matches!(write.id.kind, ObjectKind::Namespace | ObjectKind::Policy | ObjectKind::AuthMethod)
+            && later.deletions.get(&write.id).is_none_or(|deleted| *deleted < at)
     }
 
     pub fn wrote_object(&mut self, write: &ObjectWrite, effect: Effect) {

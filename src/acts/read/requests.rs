@@ -56,6 +56,14 @@ impl ActReader<'_> {
         };
         match &entry.step.outcome {
             Outcome::Applied | Outcome::AppliedWithout(_) | Outcome::PartiallyApplied(_) => {
+                // A deployment that marks a pruned version as stable succeeds in any case.
+                let is_own_request = matches!(
+                    request.message,
+                    Message::JobVersionTag(_) | Message::JobStability(_) | Message::VolumeClaimDelete(_)
+                );
+                if is_own_request && entry.doubt().is_some_and(|doubt| doubt.concerns_outcome()) {
+                    self.effect = Effect::Unknown;
+                }
                 self.asked(request);
                 self.dropped_volumes(request, entry);
                 self.lives(request, entry);
@@ -105,7 +113,14 @@ impl ActReader<'_> {
         let sender = self.sender(request);
         // The part of a request that was applied already has a line.
         let is_by_user = !matches!(entry.step.outcome, Outcome::PartiallyApplied(_))
-            && (sender.is_user() || matches!(request.message, Message::JobRegister(_) | Message::JobDeregister(_)));
+            && (sender.is_user()
+                || matches!(
+                    request.message,
+                    Message::JobRegister(_)
+                        | Message::JobDeregister(_)
+                        | Message::HostVolumeDelete(_)
+                        | Message::NamespaceUpsert(_)
+                ));
         let error = error.to_string();
         self.add(sender, Action::Refused(RefusedRequest { error, job, object, is_by_user, is_stale_scaling }));
     }
@@ -143,7 +158,7 @@ impl ActReader<'_> {
             Message::DeploymentPromote(promote) => self.promote(promote, request),
             Message::DeploymentAllocHealth(health) => self.deployment_health(health, request),
             Message::ReconcileJobSummaries(_) => self.sent(request, Action::Cluster(ClusterAction::Reconciled)),
-            Message::EvalDelete(delete) if delete.user_initiated => {
+            Message::EvalDelete(delete) if delete.user_initiated || !delete.filter.is_empty() => {
                 self.sent(request, Action::Cluster(ClusterAction::EvalsDeleted));
             }
             Message::NodeRegister(register) => register.node.iter().for_each(|node| self.node_register(node, request)),

@@ -15,7 +15,7 @@ use crate::evidence::{LogType, Record};
 use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
-use crate::fsm::table::TableName;
+use crate::fsm::table::{TableName, token_key};
 use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, insert, int};
 use crate::replay::Replayed;
@@ -72,7 +72,7 @@ impl LedgerWriter<'_> {
                 tokens.try_for_each(|token| self.write_token(idx, &token.accessor, &token.name, &token.secret))
             }
             Some(Ok(Message::AclTokenDelete(delete))) => {
-                delete.accessor_ids.iter().try_for_each(|id| self.end_token(idx, id))
+                delete.accessor_ids.iter().try_for_each(|id| self.end_token(idx, &token_key(id).id))
             }
             _ => Ok(()),
         }
@@ -87,6 +87,7 @@ impl LedgerWriter<'_> {
     fn write_token(&self, idx: i64, accessor: &str, name: &str, secret: &str) -> Sqlite<()> {
         let sql = "INSERT INTO token (idx, accessor, name, secret_hash) VALUES (?1, ?2, ?3, ?4)
                    ON CONFLICT DO UPDATE SET idx = ?1, secret_hash = ?4 WHERE idx > ?1";
+        let accessor = &*token_key(accessor).id;
         let hash = hash(secret);
         if self.ledger.conn.run(sql, params![idx, accessor, name, hash])? > 0 {
             self.name_token(&hash)?;
