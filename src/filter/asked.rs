@@ -1,7 +1,6 @@
 //! What a name before PATH, `--namespace` and `--by` add to a filter, and which acts pass one.
 
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, launcher};
-use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Subject, TargetKind};
 use crate::coverage::QuestionScope;
 use crate::error::Error;
@@ -54,6 +53,32 @@ impl Filter {
     #[doc(hidden)]
     pub fn without_subject(&self) -> Filter {
         Filter { subject: Default::default(), ..self.clone() }
+    }
+
+    pub(crate) fn without_sender(&self) -> Filter {
+        let mut rest = self.clone();
+        rest.conditions.retain(|condition| condition.key != Key::By);
+        rest
+    }
+
+    /// Returns the conditions that remain to be checked if the name is that of a token, a volume or the like.
+    pub(crate) fn conditions_beside_object(&self) -> Option<Filter> {
+        let has_namespace = match self.subject()? {
+            Subject::Token(..) => false,
+            Subject::Object(object) => !object.key.namespace.is_empty(),
+            _ => return None,
+        };
+        // An object outside all namespaces is visible from each of them.
+        let mut rest = self.without_subject();
+        rest.conditions.retain(|condition| has_namespace || condition.key != Key::Namespace);
+        Some(rest)
+    }
+
+    /// False if the filter asks about a node, a sender or another object that need not have anything to do with a count.
+    pub(crate) fn expects_counts(&self) -> bool {
+        let mut positive = self.conditions.iter().filter(|condition| !condition.negated);
+        matches!(self.subject(), None | Some(Subject::Job(_)))
+            && !positive.any(|condition| condition.key.is_id() || condition.key == Key::By)
     }
 
     /// Whether it lets through every row of the job, node or object that it names.
@@ -151,12 +176,7 @@ impl Filter {
         if !target.namespace.is_empty() {
             facts.add_job(job_fact(&target.namespace, &target.job));
         }
-        let (name, accessor) = match &act.sender {
-            Sender::Token(owner) => (owner.shown().to_owned(), Some(&*owner.accessor).filter(|id| !id.is_empty())),
-            other => (other.to_string(), None),
-        };
-        self.learn_sender(&name, accessor);
-        facts.sender = Some(accessor.unwrap_or(&name).into());
+        facts.sender = Some(self.shown_sender(&act.sender.to_string(), act.sender.accessor()));
         self.matches(&facts, last)
     }
 }

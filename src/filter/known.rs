@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use super::parse::list_advice;
+use super::senders::{KnownSecret, identity_name};
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
 use crate::acts::{decode, senders};
 use crate::coverage::of_unknown_name;
@@ -28,6 +29,11 @@ use crate::types::{Index, Term, Version, suggest};
 type SenderToken = [String; 3];
 
 const TOKEN_FIELDS: [&str; 3] = ["AccessorID", "Name", "SecretID"];
+
+/// A token without a name goes by its accessor.
+fn is_meant(value: &Value, [accessor, name, _]: &SenderToken) -> bool {
+    value.fits_sender(if name.is_empty() { accessor } else { name }, Some(accessor))
+}
 
 /// What a filter wants and nothing had so far.
 struct Sought<'f> {
@@ -106,7 +112,7 @@ impl Filter {
         named
             .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
             .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
-            .filter(|(condition, value)| condition.key != Key::By || !value.is_tokenless_sender())
+            .filter(|(condition, value)| condition.key != Key::By || !value.fits_tokenless_sender())
             .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
             .collect()
     }
@@ -114,20 +120,34 @@ impl Filter {
     fn check_names(&self, evidence: &Evidence) -> Result<(), Error> {
         let mut sought = self.sought();
         let mut tokens = Vec::new();
+        self.token_secrets.borrow_mut().clear();
+        // The log has every entry before this one. A token that none of them creates cannot have sent any of them.
+        let mut first_missing = Index(1);
         let needs_tokens = self.conditions.iter().any(|condition| condition.key == Key::By);
         let (mut nodes, needs_nodes) = (BTreeSet::new(), !self.node_names().is_empty());
         let is_done = |sought: &[Sought<'_>]| sought.is_empty() && !needs_tokens && !needs_nodes;
         if let Some((first, last)) = evidence.log.bounds().filter(|_| !is_done(&sought)) {
             evidence.log.scan(first..=last, &mut |scanned| {
                 if let Scanned::Entry(record) = scanned {
+                    if record.index == first_missing {
+                        first_missing = first_missing.next();
+                    }
                     let facts = carried::facts(&record).0;
                     sought.retain_mut(|sought| sought.is_missing_in(&facts));
+                    if needs_tokens && facts.sender.is_some() {
+                        let name = identity_name(&record);
+                        sought
+                            .retain_mut(|sought| sought.condition.key != Key::By || sought.is_still_missing([&*name]));
+                    }
                     if needs_nodes && !facts.nodes.is_empty() {
                         nodes.extend(registered_node(&record));
                     }
                     // Upserts and the bootstrap of ACL tokens.
                     if needs_tokens && matches!(facts.kind, EntryType::Command(21 | 23)) {
-                        tokens.extend(tokens_of(&record));
+                        for token in tokens_of(&record) {
+                            self.learn_secret(&token, record.index.min(first_missing));
+                            tokens.push(token);
+                        }
                     }
                 }
                 if is_done(&sought) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -147,7 +167,9 @@ impl Filter {
             }
             for (_, token) in rows::all(TableName::AclTokens, fsm.state()).iter().filter(|_| needs_tokens) {
                 let row = token.build(&bodies)?;
-                tokens.push(TOKEN_FIELDS.map(|field| row.text(field).to_owned()));
+                let token = TOKEN_FIELDS.map(|field| row.text(field).to_owned());
+                self.learn_secret(&token, snapshot.info().index.min(first_missing));
+                tokens.push(token);
             }
         }
         nodes.iter().for_each(|(id, name)| self.learn_node(id, name));
@@ -155,9 +177,7 @@ impl Filter {
         sought.retain_mut(|sought| {
             sought.condition.key != Key::Node || sought.is_still_missing(names.iter().map(String::as_str))
         });
-        self.token_secrets.replace(tokens.iter().map(|[.., secret]| secret.clone()).collect());
-        let is_meant = |value: &Value, [accessor, name, _]: &SenderToken| value.fits(name) || value.begins(accessor);
-        for condition in self.conditions.iter().filter(|condition| condition.key == Key::By) {
+        for condition in self.sender_conditions() {
             let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
             condition.learned.replace(meant.map(|[.., secret]| secret.clone()).collect());
         }
@@ -183,12 +203,10 @@ impl Filter {
         Err(Error::Usage(missing.complaint(limit)))
     }
 
-    /// Lets `by` match a row whose [`Facts::sender`] is the accessor, or without one the name, in place of a secret.
-    pub(crate) fn learn_sender(&self, name: &str, accessor: Option<&str>) {
-        let is_meant = |value: &Value| value.fits(name) || accessor.is_some_and(|accessor| value.begins(accessor));
-        for condition in self.conditions.iter().filter(|c| c.key == Key::By && c.values.iter().any(is_meant)) {
-            condition.learned.borrow_mut().insert(accessor.unwrap_or(name).to_owned());
-        }
+    fn learn_secret(&self, [.., secret]: &SenderToken, since: Index) {
+        let mut secrets = self.token_secrets.borrow_mut();
+        let known = secrets.entry(secret.to_ascii_lowercase()).or_insert(KnownSecret { secret: secret.clone(), since });
+        known.since = known.since.min(since);
     }
 
     /// True if the filter selects a snapshot as a moment. It counts as an entry that carries all its objects, but
@@ -226,7 +244,7 @@ fn registered_node(record: &Record<'_>) -> Option<(String, String)> {
     Some((node.id.to_string(), senders::text_at(record.data, node.at, b"Name")?.to_string()))
 }
 
-fn tokens_of(record: &Record<'_>) -> Vec<SenderToken> {
+pub(super) fn tokens_of(record: &Record<'_>) -> Vec<SenderToken> {
     let body = record.data.get(1..).unwrap_or_default();
     // A token that cannot be decoded has no name either.
     let TokenNames { token, tokens, .. } = TokenNames::read(&mut Reader::new(body)).unwrap_or_default();

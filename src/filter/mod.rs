@@ -20,7 +20,7 @@
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
 
@@ -87,7 +87,12 @@ impl Key {
     }
 
     fn fits(self, value: &Value, text: &str) -> bool {
-        value.fits(text) || self.is_id() && value.begins(text)
+        if !self.is_id() {
+            return value.fits(text);
+        }
+        let fits = |id: &str| value.fits(id) || value.begins(id);
+        // A request can spell a UUID in capitals.
+        fits(text) || (text.bytes().any(|byte| byte.is_ascii_uppercase()) && fits(&text.to_ascii_lowercase()))
     }
 
     fn fits_job(self, value: &Value, job: &JobFact<'_>) -> bool {
@@ -236,8 +241,9 @@ pub struct Filter {
     subject: OnceCell<Subject>,
     /// The subject can be a token, a volume or the like.
     takes_objects: bool,
-    /// The secrets of all ACL tokens in the evidence, once a condition on `by` was checked.
-    token_secrets: RefCell<BTreeSet<String>>,
+    /// The secrets of all ACL tokens in the evidence, once a condition on `by` was checked. The keys are in lower
+    /// case, because Nomad ignores the case of a secret.
+    token_secrets: RefCell<BTreeMap<String, senders::KnownSecret>>,
 }
 
 impl Filter {

@@ -1,19 +1,58 @@
-//! Lets `by=` select the entries of servers and clients, which carry no ACL token.
+//! Decides which senders `by=` selects.
+//!
+//! A value is compared with the sender as rows show it: the name of a token, a workload identity, `server`, `client` or
+//! `unknown token`. The beginning of an accessor also selects its token. No value selects a row without a sender.
 
 use std::borrow::Cow;
 
-use super::{Filter, Key, TOKENLESS_SENDERS, Value};
+use super::known::tokens_of;
+use super::{Condition, EntryType, Filter, Key, TOKENLESS_SENDERS, Value, carried};
 use crate::acts::ActReader;
-use crate::acts::senders::token;
+use crate::acts::senders::{Sender, Senders, is_internal, token};
 use crate::evidence::Record;
+use crate::types::Index;
+
+const TOKEN_UPSERT: EntryType = EntryType::Command(21);
+
+/// The secret of an ACL token, as the evidence spells it.
+#[derive(Clone, Debug)]
+pub(super) struct KnownSecret {
+    pub secret: String,
+    /// An earlier entry that carries the secret was sent by an unknown token.
+    pub since: Index,
+}
 
 impl Value {
-    pub(super) fn is_tokenless_sender(&self) -> bool {
-        matches!(self.pieces(), Some([name]) if TOKENLESS_SENDERS.contains(&name.as_str()))
+    pub(super) fn fits_sender(&self, name: &str, accessor: Option<&str>) -> bool {
+        self.fits(name) || accessor.is_some_and(|accessor| self.begins(accessor))
+    }
+
+    pub(super) fn fits_tokenless_sender(&self) -> bool {
+        TOKENLESS_SENDERS.iter().any(|name| self.fits(name))
     }
 }
 
+/// Returns the name of the identity that an entry carries. An ACL token gives `unknown token`.
+pub(super) fn identity_name(record: &Record<'_>) -> String {
+    Senders::default().name(record.data)
+}
+
+/// Returns the secret of the token that a login creates. The leader writes that entry, but it counts as the token's own.
+fn secret_of_login(record: &Record<'_>) -> Option<String> {
+    let is_login = carried::entry_type(record) == TOKEN_UPSERT
+        && !is_internal(record.data)
+        && ActReader::sender_without_context(record) == Sender::Server;
+    if !is_login {
+        return None;
+    }
+    tokens_of(record).into_iter().next().map(|[.., secret]| secret)
+}
+
 impl Filter {
+    pub(super) fn sender_conditions(&self) -> impl Iterator<Item = &Condition> {
+        self.conditions.iter().filter(|condition| condition.key == Key::By)
+    }
+
     /// Returns what [`Facts::sender`](super::Facts::sender) must be for a row about this entry. It reads the entry
     /// only if the filter has a condition on `by`.
     #[doc(hidden)]
@@ -21,11 +60,17 @@ impl Filter {
         if !self.needs_sender() {
             return None;
         }
-        let secret = token(record.data);
-        let conditions = self.conditions.iter().filter(|condition| condition.key == Key::By);
-        let needs_role = conditions.flat_map(|condition| &condition.values).any(Value::is_tokenless_sender);
-        if !needs_role || secret.as_ref().is_some_and(|secret| self.token_secrets.borrow().contains(secret)) {
-            return secret.map(Cow::Owned);
+        for secret in [token(record.data), secret_of_login(record)].into_iter().flatten() {
+            if let Some(known) = self.token_secrets.borrow().get(&secret.to_ascii_lowercase())
+                && known.since <= record.index
+            {
+                return Some(known.secret.clone().into());
+            }
+        }
+        // Only a decoded entry tells a server from a client, and decoding is slow.
+        let mut values = self.sender_conditions().flat_map(|condition| &condition.values);
+        if !values.any(Value::fits_tokenless_sender) {
+            return Some(self.shown_sender(&identity_name(record), ""));
         }
         Some(self.shown_sender(&ActReader::sender_without_context(record).to_string(), ""))
     }
@@ -39,5 +84,19 @@ impl Filter {
             self.learn_sender(name, accessor);
         }
         accessor.unwrap_or(name).to_owned().into()
+    }
+
+    /// Lets `by` match a row whose sender is the accessor, or without one the name, in place of a secret.
+    pub(crate) fn learn_sender(&self, name: &str, accessor: Option<&str>) {
+        for condition in self.sender_conditions() {
+            if condition.values.iter().any(|value| value.fits_sender(name, accessor)) {
+                condition.learned.borrow_mut().insert(accessor.unwrap_or(name).to_owned());
+            }
+        }
+    }
+
+    /// Checks only the conditions on `by`. `sender` has the form of [`Facts::sender`](super::Facts::sender).
+    pub(crate) fn matches_sender(&self, sender: &str) -> bool {
+        self.sender_conditions().all(|condition| condition.learned.borrow().contains(sender) != condition.negated)
     }
 }
