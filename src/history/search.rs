@@ -11,6 +11,7 @@ use crate::entry::message::Message;
 use crate::error::Error;
 use crate::evidence::Record;
 use crate::evidence::coverage::StateCoverage;
+use crate::filter::attribution::roster::JobRoster;
 use crate::filter::{EntryType, JobFact, carried};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
@@ -45,6 +46,8 @@ pub(crate) struct Search<'t> {
     /// The log that was searched. The user may not know which it is, because PATH has a default.
     path: Option<String>,
     coverage: Option<StateCoverage>,
+    /// The jobs of a log. They are gathered on the way, which saves another pass through it.
+    pub roster: JobRoster,
 }
 
 impl<'t> Search<'t> {
@@ -58,6 +61,7 @@ impl<'t> Search<'t> {
             is_backup: false,
             path: None,
             coverage: None,
+            roster: JobRoster::default(),
         }
     }
 
@@ -103,6 +107,7 @@ impl<'t> Search<'t> {
     }
 
     fn state(&mut self, state: &State, bodies: &LogBodies<'_>) -> Result<(), Error> {
+        self.roster.add_state(state);
         state.jobs().for_each(|job| self.job(&job.key.namespace, &job.key.id));
         // A printed state can have the summaries without their jobs.
         for (job, _) in state.summaries().filter(|(job, _)| state.job(job).is_none()) {
@@ -134,6 +139,7 @@ impl<'t> Search<'t> {
         let is_job = facts.kind == EntryType::Command(JOB_REGISTER);
         let Some(message) = (facts.evals.is_empty() || is_job).then(|| decode(record)).flatten() else { return };
         if let Message::JobRegister(register) = &message {
+            self.roster.add_registration(register);
             let tasks = register.job.iter().flat_map(|job| &job.groups).flat_map(|group| &group.csi_tasks.0);
             tasks.for_each(|task| self.object(ClusterObject::plugin(&task.id)));
         }

@@ -4,6 +4,7 @@ use super::Event;
 use super::search::Search;
 pub use crate::acts::Subject;
 use crate::error::{Error, RoomError};
+use crate::filter::attribution::roster::JobRoster;
 use crate::replay::Replay;
 use crate::types::JobKey;
 
@@ -53,4 +54,18 @@ pub fn find_token(text: &str, haystack: Haystack<'_>) -> Result<String, Error> {
 
 pub fn find_job(text: &str, namespace: Option<&str>, haystack: Haystack<'_>) -> Result<JobKey, Error> {
     Search::through(haystack, text, namespace)?.job_key()
+}
+
+/// The answer of [`find_job`], with the jobs that the search has passed.
+#[doc(hidden)]
+pub struct JobLookup {
+    pub job: Result<JobKey, Error>,
+    pub roster: JobRoster,
+}
+
+impl JobLookup {
+    pub fn in_log(text: &str, namespace: Option<&str>, replay: &Replay) -> Result<Self, Error> {
+        let search = Search::through(Haystack::Log(replay), text, namespace)?;
+        Ok(JobLookup { job: search.job_key(), roster: search.roster })
+    }
 }

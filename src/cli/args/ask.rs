@@ -1,5 +1,6 @@
 //! The one way to ask: `[NAME] [PATH]`, `--namespace`, `--by` and `--filter`, of a log or a ledger.
 
+use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -10,18 +11,16 @@ use raftscope::error::Error;
 use raftscope::evidence;
 use raftscope::filter::Filter;
 use raftscope::filter::attribution::roster::JobRoster;
-use raftscope::history::subject::{self, Haystack, Subject};
+use raftscope::history::subject::{self, Haystack, JobLookup, Subject};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Replay};
 use raftscope::types::{JobKey, suggest};
 use raftscope::words::first_of;
 
+use super::mistake::OperandMistake;
 use super::operands::Operands;
 use crate::cli::args::paths::one_path;
-
-/// In an error, these words come before the one name that was probably meant.
-pub(super) const DID_YOU_MEAN: &str = "; did you mean ";
 
 #[derive(Args, Debug, Default)]
 pub struct NamespaceFlag {
@@ -50,9 +49,10 @@ pub struct AskFlags {
 pub struct AskedName {
     pub text: String,
     /// What to say if nothing has the name, where it looks like a misplaced path, moment or filter.
-    mistake: Option<String>,
+    mistake: Option<OperandMistake>,
     /// True if the command selects only jobs.
     pub(super) is_job: bool,
+    roster: OnceCell<JobRoster>,
 }
 
 /// A name that no object has, and that only a diagnosis can show to be the ID of a page, an incident or a problem.
@@ -60,31 +60,58 @@ pub struct AskedName {
 pub struct AskedId {
     pub prefix: IdPrefix,
     /// What to say if it is no such ID either.
-    pub complaint: String,
+    complaint: String,
+    /// This is set if the name also looks like a misplaced moment.
+    mistake: Option<OperandMistake>,
+}
+
+impl AskedId {
+    /// Returns the error for a name that is no such ID either.
+    pub fn refusal(&self) -> Error {
+        match &self.mistake {
+            Some(mistake) => mistake.clone().into(),
+            None => Error::Usage(self.complaint.clone()),
+        }
+    }
 }
 
 impl AskedName {
     pub fn new(command: &str, name: &Path) -> Result<Self, Error> {
         let text = name.to_str().ok_or_else(|| Error::Usage(format!("{command}: {} is not text", name.display())))?;
-        Ok(AskedName { text: text.to_owned(), mistake: None, is_job: false })
+        Ok(AskedName { text: text.to_owned(), mistake: None, is_job: false, roster: OnceCell::new() })
     }
 
     /// Limits the lookup to jobs. `mistake` is the error for a name that is not the whole name of a job.
-    pub fn of_job(self, mistake: Option<String>) -> Self {
-        AskedName { mistake: self.mistake.or(mistake), is_job: true, text: self.text }
+    pub fn of_job(self, mistake: Option<OperandMistake>) -> Self {
+        AskedName { mistake: self.mistake.or(mistake), is_job: true, ..self }
+    }
+
+    /// Returns the jobs of the log in which JOB was looked up.
+    pub fn roster(&self) -> Option<&JobRoster> {
+        self.roster.get()
+    }
+
+    /// Takes the name for an ID, if it can be one and `error` only says that no object has the name.
+    pub(super) fn as_id(&self, error: &Error) -> Option<AskedId> {
+        let mistake = match error {
+            Error::Usage(_) => None,
+            Error::Room(cause) => Some(cause.downcast_ref::<OperandMistake>()?.clone()),
+            _ => return None,
+        };
+        Some(AskedId { prefix: IdPrefix::parse(&self.text)?, complaint: error.to_string(), mistake })
     }
 
     pub(super) fn find_in_log(&self, namespace: Option<&str>, replay: &Replay) -> Result<Subject, Error> {
-        let found = self.confirm(if self.is_job {
-            subject::find_job(&self.text, namespace, Haystack::Log(replay)).map(Subject::Job)
-        } else {
-            subject::find(&self.text, namespace, Haystack::Log(replay))
-        });
-        match found {
-            Err(Error::Usage(mistake)) if self.can_be_mistyped_job() => {
-                Err(Error::Usage(mistake + &self.hint(namespace, &JobRoster::of(replay)?)))
-            }
-            found => found,
+        if !self.is_job {
+            return self.confirm(subject::find(&self.text, namespace, Haystack::Log(replay)));
+        }
+        let JobLookup { job, roster } = JobLookup::in_log(&self.text, namespace, replay)?;
+        let roster = self.roster.get_or_init(|| roster);
+        let found = job.map(Subject::Job);
+        match self.mistake_in(&found) {
+            Some(mistake) if self.can_be_mistyped_job() => Err(self.with_hint(mistake, namespace, roster).into()),
+            Some(mistake) => Err(mistake.into()),
+            None => found,
         }
     }
 
@@ -94,8 +121,8 @@ impl AskedName {
         self.is_job && self.mistake.is_some() && !operand.exists() && !is_misplaced_option(operand)
     }
 
-    /// Returns a clause that names the jobs with a similar name, or empty text.
-    fn hint(&self, namespace: Option<&str>, roster: &JobRoster) -> String {
+    /// Adds the jobs with a similar name to a mistake.
+    fn with_hint(&self, mistake: OperandMistake, namespace: Option<&str>, roster: &JobRoster) -> OperandMistake {
         const LISTED: usize = 5;
         let is_in_scope = |job: &&JobKey| namespace.is_none_or(|wanted| wanted == "*" || *job.namespace == *wanted);
         let jobs = roster.submitted.iter().filter(is_in_scope);
@@ -106,10 +133,11 @@ impl AskedName {
             similar.extend(jobs.filter(|job| Some(&*job.id) == nearest));
         }
         match similar[..] {
-            [] => String::new(),
-            [only] => format!("{DID_YOU_MEAN}`{}`?", job_name(only)),
+            [] => mistake,
+            [only] => mistake.suggesting(&self.text, job_name(only)),
             _ => {
-                format!("; give one of {}", first_of(&Vec::from_iter(similar.iter().map(ToString::to_string)), LISTED))
+                let names = Vec::from_iter(similar.iter().map(ToString::to_string));
+                mistake.with_advice(format!("give one of {}", first_of(&names, LISTED)))
             }
         }
     }
@@ -118,21 +146,24 @@ impl AskedName {
         if !self.is_job {
             return self.confirm(ledger.find(&self.text, namespace));
         }
-        let found = ledger.find_job(&self.text, namespace);
-        let hint = match &found {
-            Ok(job) => format!("{DID_YOU_MEAN}`{}`?", job_name(job)),
-            Err(error) => format!("; {error}"),
-        };
-        match self.confirm(found.map(Subject::Job)) {
-            Err(Error::Usage(mistake)) if self.can_be_mistyped_job() => Err(Error::Usage(mistake + &hint)),
-            found => found,
-        }
+        let found = ledger.find_job(&self.text, namespace).map(Subject::Job);
+        let Some(mistake) = self.mistake_in(&found) else { return found };
+        Err(Error::from(match found {
+            Ok(Subject::Job(job)) if self.can_be_mistyped_job() => mistake.suggesting(&self.text, job_name(&job)),
+            Err(error) if self.can_be_mistyped_job() => mistake.with_advice(error.to_string()),
+            _ => mistake,
+        }))
     }
 
     fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, Error> {
+        self.mistake_in(&found).map_or(found, |mistake| Err(mistake.into()))
+    }
+
+    /// Returns `None` if the result of a lookup stands, even if it is an error.
+    fn mistake_in(&self, found: &Result<Subject, Error>) -> Option<OperandMistake> {
         const SHORT_ID: usize = 8;
         // `70` is more likely an index than the beginning of an ID.
-        let is_meant = match &found {
+        let is_meant = match found {
             Ok(Subject::Job(key)) => {
                 let spellings = [key.id.to_string(), key.to_string(), format!("{}@{}", key.id, key.namespace)];
                 spellings.iter().any(|name| *name == self.text || self.text.strip_prefix("job:") == Some(name))
@@ -141,10 +172,7 @@ impl AskedName {
             Ok(_) => self.text.len() >= SHORT_ID,
             Err(error) => !matches!(error, Error::Usage(_)),
         };
-        if !is_meant && let Some(mistake) = &self.mistake {
-            return Err(Error::Usage(mistake.clone()));
-        }
-        found
+        if is_meant { None } else { self.mistake.clone() }
     }
 }
 
@@ -158,7 +186,7 @@ pub(super) fn name_and_path(command: &str, operands: &[PathBuf]) -> Result<Opera
         paths => return Ok(Operands::new(None, one_path(command, paths)?)),
     };
     let is_misplaced = name.exists() || is_misplaced_option(name);
-    let mistake = if is_misplaced { one_path(command, &operands).err().map(|error| error.to_string()) } else { None };
+    let mistake = if is_misplaced { one_path(command, &operands).err() } else { None };
     Ok(Operands::new(Some(AskedName { mistake, ..AskedName::new(command, name)? }), path))
 }
 

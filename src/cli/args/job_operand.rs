@@ -9,6 +9,7 @@ use clap::Args;
 use raftscope::error::Error;
 
 use super::ask::{self, AskedName};
+use super::mistake::{OperandFlaw, OperandMistake};
 use super::operands::Operands;
 use crate::cli::args::paths::{all_different, one_path};
 
@@ -40,9 +41,9 @@ pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Ope
             let mut mistake = neither_path_nor_job(job);
             if ask::is_misplaced_option(job)
                 && let Some(path) = paths.first()
-                && let Err(advice) = one_path(command, &[job.clone(), path.clone()])
+                && let Err(surplus) = one_path(command, &[job.clone(), path.clone()])
             {
-                mistake = advice.to_string();
+                mistake = surplus;
             }
             (Some(AskedName::new(command, job)?.of_job(Some(mistake))), paths)
         }
@@ -52,6 +53,8 @@ pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Ope
     Ok(Operands { name, paths: paths.to_vec() })
 }
 
-fn neither_path_nor_job(operand: &Path) -> String {
-    format!("{}: no such file or directory, and it is not the whole name of exactly one job", operand.display())
+fn neither_path_nor_job(operand: &Path) -> OperandMistake {
+    let operand = operand.display().to_string();
+    let complaint = format!("{operand}: no such file or directory, and it is not the whole name of exactly one job");
+    OperandMistake { kind: OperandFlaw::Unknown(operand), complaint, advice: None }
 }

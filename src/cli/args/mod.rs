@@ -5,6 +5,7 @@ pub mod flags;
 pub mod guess;
 pub mod help;
 pub mod job_operand;
+pub mod mistake;
 pub mod operands;
 pub mod paths;
 pub mod range;

@@ -7,6 +7,8 @@ use raftscope::error::Error;
 use raftscope::replay::range::LogMoment;
 use raftscope::shell::quote;
 
+use super::mistake::{OperandFlaw, OperandMistake};
+
 #[derive(Args, Debug)]
 pub struct PathArg {
     /// PATH is a server's data directory, a copy of its log, a backup or a printed state. It defaults to the current directory.
@@ -25,12 +27,12 @@ impl PathArg {
 
     /// The one path that `command` takes.
     pub fn one(&self, command: &str) -> Result<PathBuf, Error> {
-        one_path(command, &self.paths)
+        Ok(one_path(command, &self.paths)?)
     }
 }
 
 /// The one path that `command` takes; `.` where none is given.
-pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
+pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, OperandMistake> {
     let [first, second, ..] = paths else {
         return Ok(paths.first().cloned().unwrap_or_else(|| PathBuf::from(".")));
     };
@@ -44,21 +46,21 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
     };
     let filter = first.to_str().and_then(|text| text.split_once('='));
     let missing = [first, second].into_iter().find(|path| !path.exists() && path.as_os_str() != "-");
-    let text = if is_index(first) && is_index(second) && has_option("since") {
-        format!("no moments before the path; write --since {a} --until {b}")
+    let (takes, advice) = if is_index(first) && is_index(second) && has_option("since") {
+        ("no moments before the path".to_owned(), Some(format!("write --since {a} --until {b}")))
     } else if is_index(first) && has_option("until") {
-        format!("no moment before the path; write --until {a} {b}")
+        ("no moment before the path".to_owned(), Some(format!("write --until {a} {b}")))
     } else if let Some((key, value)) = filter
         && !first.exists()
         && has_option("filter")
     {
-        format!("one PATH; to filter, write --filter {}={} {b}", quote(key), quote(value))
+        ("one PATH".to_owned(), Some(format!("to filter, write --filter {}={} {b}", quote(key), quote(value))))
     } else if let Some(missing) = missing {
-        format!("one PATH, and `{}` is not a file or directory", quote(&missing.to_string_lossy()))
+        (format!("one PATH, and `{}` is not a file or directory", quote(&missing.to_string_lossy())), None)
     } else {
-        format!("one PATH, but `{a}` and `{b}` are given; run it once for each")
+        (format!("one PATH, but `{a}` and `{b}` are given"), Some("run it once for each".to_owned()))
     };
-    Err(Error::Usage(format!("{command} takes {text}")))
+    Err(OperandMistake { kind: OperandFlaw::Surplus, complaint: format!("{command} takes {takes}"), advice })
 }
 
 /// Checks that no path of several is another one once more.

@@ -4,7 +4,6 @@ use std::cell::OnceCell;
 
 use clap::builder::TypedValueParser;
 use clap::{ArgMatches, Args};
-use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner, TOKENLESS_SENDERS};
@@ -188,13 +187,14 @@ impl Selection {
 
     /// Narrows the rows to what was `found` under a name.
     fn require(&self, name: &AskedName, found: Result<Subject, Error>) -> Result<(), Error> {
-        match (found, IdPrefix::parse(&name.text)) {
-            (Err(Error::Usage(complaint)), Some(prefix)) if self.takes_ids => {
-                self.id.get_or_init(|| AskedId { prefix, complaint });
-                Ok(())
-            }
-            (found, _) => self.filter.require_subject(found?),
+        if self.takes_ids
+            && let Err(error) = &found
+            && let Some(id) = name.as_id(error)
+        {
+            self.id.get_or_init(|| id);
+            return Ok(());
         }
+        self.filter.require_subject(found?)
     }
 
     /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.

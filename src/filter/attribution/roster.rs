@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::owners::key_in;
 use super::survey::JOB_REGISTER;
 use crate::acts::{Subject, decode};
+use crate::entry::body::job::JobRegister;
 use crate::entry::message::Message;
 use crate::evidence::{EvidenceError, Record};
 use crate::filter::{Filter, JobFact, Key, carried, launcher};
@@ -13,7 +14,7 @@ use crate::replay::Replay;
 use crate::types::{Index, JobKey};
 
 /// The jobs that exist at some time in a log.
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub struct JobRoster {
     /// The jobs that have children, or can have them.
     pub parents: BTreeSet<JobKey>,
@@ -35,7 +36,7 @@ impl JobRoster {
         Ok(roster)
     }
 
-    fn add_state(&mut self, state: &State) {
+    pub(crate) fn add_state(&mut self, state: &State) {
         for job in state.jobs() {
             self.add(job.key.clone(), &job.parent_id, job.is_parent());
         }
@@ -44,8 +45,13 @@ impl JobRoster {
     fn add_entry(&mut self, record: &Record<'_>) {
         if carried::entry_type(record) == JOB_REGISTER
             && let Some(Message::JobRegister(request)) = decode(record)
-            && let Some(job) = &request.job
         {
+            self.add_registration(&request);
+        }
+    }
+
+    pub(crate) fn add_registration(&mut self, request: &JobRegister<'_>) {
+        if let Some(job) = &request.job {
             let is_parent = job.periodic.is_some() || (job.parameterized.0.is_some() && !job.dispatched);
             self.add(key_in(&job.namespace, &job.id), &job.parent_id, is_parent);
         }

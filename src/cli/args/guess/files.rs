@@ -5,15 +5,16 @@ use std::path::Path;
 
 use clap::Command;
 use raftscope::error::Error;
+use raftscope::evidence::EvidenceError;
 use raftscope::replay::range::LogMoment;
 use raftscope::shell::quote;
 
 use super::line::{TypedLine, TypedOption, declared, is_accepted, is_short_id};
 use super::{can_be_name, words};
-use crate::cli::args::ask::{DID_YOU_MEAN, is_misplaced_option};
+use crate::cli::args::ask::is_misplaced_option;
+use crate::cli::args::mistake::{OperandFlaw, OperandMistake};
 use crate::cli::args::source::is_log_or_ledger;
 use crate::cli::args::source::live::is_url;
-use crate::cli::output::exit::Exit;
 
 /// These commands list what happened at each entry. The others answer for the moment at which their range ends.
 const LISTING_COMMANDS: [&str; 3] = ["logs", "timeline", "history"];
@@ -100,34 +101,47 @@ fn option_for_moment(command: &str, moment: &str) -> TypedOption {
 /// Adds the command that works to an error about an operand that is a moment, a filter or a part of a job's name.
 pub fn correct_operand(error: Error, args: &[OsString], program: &Command) -> Error {
     let line = TypedLine::split(args, program);
-    if Exit::from(&error) != Exit::Failure || line.has("live") {
+    if line.has("live") {
         return error;
     }
-    let text = error.to_string();
-    let corrected = match text.rsplit_once(DID_YOU_MEAN) {
-        Some((_, meant)) => with_whole_name(&text, meant, line, program),
-        None => with_options(&text, line, program),
+    let Some(mistake) = mistake_behind(&error) else { return error };
+    let corrected = match &mistake.kind {
+        OperandFlaw::Misspelt { typed, meant } => {
+            with_whole_name(typed, meant, line, program).map(|advice| format!("{mistake} If so, {advice}"))
+        }
+        OperandFlaw::Unknown(operand) if !is_misplaced(operand) => None,
+        OperandFlaw::Unknown(_) | OperandFlaw::Surplus => {
+            with_options(line, program).map(|advice| format!("{}; {advice}", mistake.complaint))
+        }
     };
     corrected.map_or(error, Error::Usage)
 }
 
-fn is_about_missing(complaint: &str, operand: &str) -> bool {
-    complaint.starts_with(&format!("{operand}: no such file"))
-}
-
-fn with_whole_name(complaint: &str, meant: &str, mut line: TypedLine, program: &Command) -> Option<String> {
-    let operand = line.operands.iter_mut().find(|operand| is_about_missing(complaint, operand))?;
-    meant.strip_prefix('`')?.strip_suffix("`?")?.clone_into(operand);
-    Some(format!("{complaint} If so, {}", advice(&line, program)?))
-}
-
-fn with_options(complaint: &str, mut line: TypedLine, program: &Command) -> Option<String> {
-    let command = line.command.clone().filter(|command| !COMMANDS_WITH_OWN_OPERANDS.contains(&command.as_str()))?;
-    let is_misplaced = |operand: &mut String| can_be_name(operand) && is_misplaced_option(Path::new(operand));
-    let misplaced = Vec::from_iter(line.operands.extract_if(.., is_misplaced));
-    let is_cause = |operand: &String| is_about_missing(complaint, operand);
-    if misplaced.is_empty() || !(misplaced.iter().any(is_cause) || complaint.starts_with(&format!("{command} takes ")))
+/// A lone operand is taken for PATH, so a mistake in it shows only when it is opened.
+fn mistake_behind(error: &Error) -> Option<OperandMistake> {
+    let Error::Room(cause) = error else { return None };
+    if let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref()
+        && matches!(Path::new(path).try_exists(), Ok(false))
     {
+        let complaint = format!("{path}: no such file or directory");
+        return Some(OperandMistake { kind: OperandFlaw::Unknown(path.clone()), complaint, advice: None });
+    }
+    cause.downcast_ref().cloned()
+}
+
+fn is_misplaced(operand: &str) -> bool {
+    can_be_name(operand) && is_misplaced_option(Path::new(operand))
+}
+
+fn with_whole_name(typed: &str, meant: &str, mut line: TypedLine, program: &Command) -> Option<String> {
+    meant.clone_into(line.operands.iter_mut().find(|operand| *operand == typed)?);
+    advice(&line, program)
+}
+
+fn with_options(mut line: TypedLine, program: &Command) -> Option<String> {
+    let command = line.command.clone().filter(|command| !COMMANDS_WITH_OWN_OPERANDS.contains(&command.as_str()))?;
+    let misplaced = Vec::from_iter(line.operands.extract_if(.., |operand| is_misplaced(operand)));
+    if misplaced.is_empty() {
         return None;
     }
     // Without a log, eight digits are more likely the ID of an object in a running cluster.
@@ -145,7 +159,7 @@ fn with_options(complaint: &str, mut line: TypedLine, program: &Command) -> Opti
         _ => return None,
     }
     let purpose = if moments.is_empty() { "to filter" } else { "for that part of the log" };
-    Some(format!("{}; {purpose}, {}", complaint.split("; ").next()?, advice(&line, program)?))
+    Some(format!("{purpose}, {}", advice(&line, program)?))
 }
 
 fn lacks_evidence(line: &TypedLine) -> bool {

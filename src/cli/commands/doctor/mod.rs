@@ -216,7 +216,7 @@ impl DoctorCommand {
         diagnosis.report.gate = self.gate.clone();
         let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
-            return Err(Error::Usage(id.complaint.clone()));
+            return Err(id.refusal());
         }
         let has_line = matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
         if let Some(limits) =
