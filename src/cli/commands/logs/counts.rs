@@ -12,6 +12,7 @@ use raftscope::filter::{Filter, JobFact};
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::replay::base::Base;
+use raftscope::replay::notes::{Level, Notes};
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::{Index, JobKey};
 use raftscope::words::{counted, first_of};
@@ -225,14 +226,35 @@ pub(super) enum RowFate {
     BeforeRange,
 }
 
-/// Says so if the counts depend on a version that was only inferred.
-pub(super) fn note_version(replay: &Replay, reporter: &Reporter) {
-    let mut replayed = replay.chosen.stretches.iter().filter(|stretch| stretch.first_index <= replay.reached.index);
-    let Some(stretch) = replayed.find(|stretch| stretch.rivals_in_words().is_some()) else { return };
-    if reporter.is_verbose() {
-        reporter.note(format!("{}, which needs --resolve", replay.chosen));
-    } else {
-        reporter.note(format!("replaying as Nomad {}; other versions that fit may differ (see -v)", stretch.version));
+/// Keeps the notes of a replay that nobody asked for. They matter only if the table turns out to have counts.
+pub(super) struct DeferredNotes {
+    notes: Vec<String>,
+    is_verbose: bool,
+}
+
+impl DeferredNotes {
+    pub fn new(reporter: &Reporter) -> Self {
+        DeferredNotes { notes: Vec::new(), is_verbose: reporter.is_verbose() }
+    }
+
+    pub fn report(&mut self, replay: &Replay, reporter: &Reporter) {
+        take(&mut self.notes).iter().for_each(|note| reporter.note(note));
+        if self.is_verbose && !replay.chosen.also_possible.is_empty() {
+            reporter.note("`logs` takes --rules together with --resolve");
+        }
+    }
+}
+
+impl Notes for DeferredNotes {
+    /// The listing has its own warnings about damage and about a missing state.
+    fn add(&mut self, level: Level, text: String) {
+        if level == Level::Note {
+            self.notes.push(text);
+        }
+    }
+
+    fn wants_details(&self) -> bool {
+        self.is_verbose
     }
 }
 

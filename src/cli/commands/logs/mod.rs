@@ -17,7 +17,7 @@ use raftscope::replay::rules::RulesName;
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::Index;
 
-use crate::cli::args::ask::NamespaceFlag;
+use crate::cli::args::ask::{AskedName, NamespaceFlag};
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
@@ -119,7 +119,12 @@ impl LogsCommand {
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
             evidence::check_empty(log, &evidence.window.path)?;
-            reporter.note(format!("{}: the log is empty", evidence.window.path));
+            let hint = if evidence.snapshots.is_empty() {
+                ""
+            } else {
+                ", because this is only a state; `raftscope state` prints it"
+            };
+            reporter.note(format!("{}: the log is empty{hint}", evidence.window.path));
             return out.finish().map(|()| Exit::Success);
         };
         let Some((from, to)) = self.selection.range.resolve(log, first, last, reporter)? else {
@@ -174,11 +179,6 @@ impl LogsCommand {
 
     fn needs_replay(&self) -> bool {
         self.resolve || self.selection.filter.needs_jobs()
-    }
-
-    /// Messages about the replay are printed only if the user asked for a replay.
-    fn replay_reporter(&self, reporter: &Reporter) -> Reporter {
-        if self.resolve { reporter.clone() } else { reporter.muted() }
     }
 }
 
@@ -243,7 +243,10 @@ impl<'p> Pass<'p> {
         if self.command.output.style.format != Format::Table || self.command.salvage || !can_select_parents(filter) {
             return Ok(());
         }
-        let mut parents = JobRoster::of(replay)?.parents;
+        let mut parents = match self.command.selection.name.as_ref().and_then(AskedName::roster) {
+            Some(roster) => roster.parents.clone(),
+            None => JobRoster::of(replay)?.parents,
+        };
         parents.retain(|parent| selects_parent(filter, parent));
         let (fields, only_parent) = match parents.len() {
             0 => return Ok(()),

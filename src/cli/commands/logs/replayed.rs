@@ -9,7 +9,7 @@ use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Rebased, Replay, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
 
-use super::counts::{self, RowFate};
+use super::counts::{self, DeferredNotes, RowFate};
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
@@ -18,6 +18,7 @@ use crate::cli::output::terminal::Reporter;
 pub(super) struct ListedLog {
     pub evidence: Arc<Evidence>,
     replay: Option<Replay>,
+    notes: DeferredNotes,
 }
 
 impl ListedLog {
@@ -29,21 +30,27 @@ impl ListedLog {
         let can_have_jobs = has_entries || !evidence.snapshots.is_empty();
         let needs_lookup = selection.name.is_some() && selection.filter.subject().is_none() && can_have_jobs;
         let needs_replay = needs_lookup || (command.needs_replay() && has_entries);
+        let mut notes = DeferredNotes::new(reporter);
         if !needs_replay {
-            return Ok(ListedLog { evidence: Arc::new(evidence), replay: None });
+            return Ok(ListedLog { evidence: Arc::new(evidence), replay: None, notes });
         }
         let path = evidence.window.path.clone();
         let plan = command
             .replay_flags()
             .plan(&Selection::within(Range::default(), &command.selection.types), Purpose::History)?;
         let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
-        let Some(mut replay) = source.replay_whole_log(&plan, &command.replay_reporter(reporter))? else {
+        let replay = if command.resolve {
+            source.replay_whole_log(&plan, reporter)?
+        } else {
+            source.replay_whole_log(&plan, &mut notes)?
+        };
+        let Some(mut replay) = replay else {
             return Err(Error::OutOfEvidence(format!("{path}: the log has no entry to replay")));
         };
         if needs_lookup {
             selection.look_up_name(&mut replay)?;
         }
-        Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay) })
+        Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay), notes })
     }
 
     /// Prints the entries from `from` to `to`, also those that the replay cannot reach.
@@ -60,7 +67,7 @@ impl ListedLog {
             replay.run_to(to, &mut [&mut progress, &mut listing])?;
             drop(progress);
             if has_counts && !is_replay_asked_for {
-                counts::note_version(replay, reporter);
+                self.notes.report(replay, reporter);
             }
             if has_counts || is_replay_asked_for {
                 replay.warn_of_mismatches(reporter);
