@@ -191,10 +191,7 @@ impl Suspect<'_> {
         let carried = register.job.as_ref().map(|job| &*job.status).unwrap_or_default();
         let kept = self.entry.rules.new_job_status_kept;
         let (rule, detail) = if kept && slot(carried).is_some_and(|slot| delta[slot] < 0) {
-            let detail = format!(
-                "Entry {index} registered the child {name} with status {carried:?} already set. Nomad then subtracted a \
-                 {carried} child that it had never counted."
-            );
+            let detail = format!("Entry {index} {}. {}", registered_with_status(name, carried), never_counted(carried));
             (Rule::RegisterWithStatus, detail)
         } else if !kept && register.eval.is_some() && delta[0] > 0 {
             let detail = format!(
@@ -237,6 +234,16 @@ impl Cause {
             self.detail += &sent_with(self.at.index, owner);
         }
     }
+}
+
+/// Says what an entry of [`Rule::RegisterWithStatus`] did. The phrase follows the entry as its subject.
+pub(super) fn registered_with_status(child: &str, status: &str) -> String {
+    format!("registered the child {child} with status {status:?} already set")
+}
+
+/// Returns the sentence that says why such a registration breaks a count.
+pub(super) fn never_counted(status: &str) -> String {
+    format!("Nomad then subtracted a {status} child that it had never counted.")
 }
 
 /// The sentence that names the sender of an entry, with a space before it.

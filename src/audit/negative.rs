@@ -135,6 +135,16 @@ impl NegativeTracker {
         clause_of(&finding.parent_key()?, finding.counter?, finding.value?, at, self.children_of(finding)?)
     }
 
+    /// Words a negative count for a text that has just named its entry and the child `named`. Returns `None` unless the
+    /// entry subtracted only that child.
+    pub(super) fn sequel(&self, finding: &Finding, named: &str) -> Option<String> {
+        let [child] = self.children_of(finding)? else { return None };
+        if *child.job != *named {
+            return None;
+        }
+        Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
+    }
+
     /// Returns `None` unless the finding is a negative count of children that began with a replayed entry.
     pub fn children_of(&self, finding: &Finding) -> Option<&[SubtractedChild]> {
         if finding.kind != FindingKind::Negative {

@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 
-use super::cause::entry_with_sender;
+use super::cause::{entry_with_sender, never_counted, registered_with_status};
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Cause, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
+use super::negative::NegativeTracker;
 use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::removal::is_collection;
@@ -39,19 +40,15 @@ pub struct FaultWords {
 impl FaultWords {
     /// `like` is a job whose fault has the same cause and was explained already.
     pub fn of(fault: &Fault, like: Option<&str>) -> Self {
+        FaultWords::with_negatives(fault, like, &NegativeTracker::default())
+    }
+
+    fn with_negatives(fault: &Fault, like: Option<&str>, negatives: &NegativeTracker) -> Self {
         let (headline, since) = (headline(fault), since(fault).to_string());
-        if let Some(like) = like {
-            let same = if fault.wrong_now && !fault.is_harmless() { "cause and the repair are" } else { "cause is" };
-            let mut explanation = vec![format!("{} The {same} the same as for {like}.", in_short(fault))];
-            add_negatives(&mut explanation, fault);
+        let mut explanation = explanation(fault, like, negatives);
+        if like.is_some() {
             return FaultWords { headline, since, explanation, remedy: Vec::new() };
         }
-        let mut explanation: Vec<String> = fault.causes.iter().flat_map(|cause| of_cause(cause, fault)).collect();
-        if explanation.is_empty() {
-            let index = fault.since.at.index;
-            explanation.push(format!("{} `raftscope why {index}` shows what entry {index} changed.", in_short(fault)));
-        }
-        add_negatives(&mut explanation, fault);
         if fault.findings.iter().all(|finding| finding.kind == FindingKind::Negative) {
             explanation.push("A count below zero is wrong even without a recount.".to_owned());
         }
@@ -70,6 +67,15 @@ impl FaultWords {
 
 /// The words for several faults. Those with one cause share its explanation.
 pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault, FaultWords)> {
+    of_all_with(faults, &NegativeTracker::default())
+}
+
+/// Does what [`of_all`] does. With the children behind the negative counts, an explanation can name its entry just once.
+#[doc(hidden)]
+pub fn of_all_with<'f>(
+    faults: impl IntoIterator<Item = &'f Fault>,
+    negatives: &NegativeTracker,
+) -> Vec<(&'f Fault, FaultWords)> {
     let (mut told, mut said) = (Vec::<&Fault>::new(), HashSet::new());
     let words = |fault: &'f Fault| {
         let is_like = |known: &&&Fault| has_same_causes(known, fault) && known.remedy == fault.remedy;
@@ -77,7 +83,7 @@ pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault
         if like.is_none() && can_share(fault) {
             told.push(fault);
         }
-        let mut words = FaultWords::of(fault, like.as_deref());
+        let mut words = FaultWords::with_negatives(fault, like.as_deref(), negatives);
         // The repair itself is always named, and what else is to be said of it only once.
         let mut is_first = true;
         words.remedy.retain(|sentence| said.insert(sentence.clone()) | std::mem::take(&mut is_first));
@@ -205,6 +211,58 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
     negatives.filter(|finding| seen.insert(finding.counter)).filter_map(negative_sentence).collect()
 }
 
+/// Returns the paragraphs about the causes of a fault and about its first negative counts.
+fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeTracker) -> Vec<String> {
+    let merged = cause_with_negative(fault, like.is_some(), negatives);
+    let mut paragraphs = Vec::new();
+    match (like, fault.causes.as_slice()) {
+        (Some(like), causes) => {
+            let same = if fault.wrong_now && !fault.is_harmless() { "cause and the repair are" } else { "cause is" };
+            let account = match (&merged, causes) {
+                (Some(merged), [first, ..]) => format!("{merged}{}", again(first)),
+                _ => in_short(fault),
+            };
+            paragraphs.push(format!("{account} The {same} the same as for {like}."));
+        }
+        (None, [first, later @ ..]) => {
+            paragraphs.extend(of_cause(merged.as_ref().unwrap_or(&first.explanation), first, fault));
+            paragraphs.extend(later.iter().flat_map(|cause| of_cause(&cause.explanation, cause, fault)));
+        }
+        (None, []) => {
+            let index = fault.since.at.index;
+            paragraphs.push(format!("{} `raftscope why {index}` shows what entry {index} changed.", in_short(fault)));
+        }
+    }
+    if merged.is_none() {
+        add_negatives(&mut paragraphs, fault);
+    }
+    paragraphs
+}
+
+/// One registration can begin a fault, cause it and take its count below zero. The line before the explanation has then
+/// named that entry, so these sentences repeat neither the entry nor its child. Returns `None` for any other fault.
+fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeTracker) -> Option<String> {
+    let cause = &fault.causes.first()?.first;
+    // Only the stored explanation has the accessor of a sender's token.
+    if cause.rule != Rule::RegisterWithStatus || cause.by.is_some() {
+        return None;
+    }
+    let finding = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
+    let is_one_entry = cause.at.index == fault.since.at.index && finding.at.index == cause.at.index;
+    if !is_one_entry || fault.until.is_some() || first_negatives(fault).len() != 1 {
+        return None;
+    }
+    let child = cause.job.as_deref()?;
+    let status = cause.status.as_deref()?;
+    let mut sentences =
+        vec![format!("This entry {}.", registered_with_status(negative::child_name(&fault.key(), child), status))];
+    if !is_brief {
+        sentences.push(never_counted(status));
+    }
+    sentences.push(negatives.sequel(finding, child)?);
+    Some(sentences.join(" "))
+}
+
 /// Adds the first negative counts to the explanation of a fault.
 fn add_negatives(explanation: &mut Vec<String>, fault: &Fault) {
     if let Some(first) = explanation.first_mut()
@@ -260,10 +318,7 @@ pub(crate) fn entry_clause(cause: &Cause, fault: &Fault) -> Option<String> {
     };
     let deed = match rule {
         Rule::Base | Rule::Unexplained => return None,
-        Rule::RegisterWithStatus => {
-            let status = cause.status.as_deref().unwrap_or_default();
-            format!("registered the child {child} with status {status:?} already set")
-        }
+        Rule::RegisterWithStatus => registered_with_status(child, cause.status.as_deref().unwrap_or_default()),
         Rule::DoublePending => format!("registered the child {child} together with its evaluation"),
         Rule::ParentRecreated => {
             let removed = if is_collection(&cause.at) { "garbage-collected" } else { "purged" };
@@ -299,12 +354,12 @@ fn again(cause: &FaultCause) -> String {
     }
 }
 
-/// What happened, and what is known about it.
-fn of_cause(cause: &FaultCause, fault: &Fault) -> Vec<String> {
+/// Adds what is known about a cause to the `account` of what happened.
+fn of_cause(account: &str, cause: &FaultCause, fault: &Fault) -> Vec<String> {
     let proof = cause.first.proof.as_ref().map_or_else(String::new, |proof| {
         format!(" Confirmed: the count is correct in a replay with \"{}\".", proof.altered)
     });
-    let mut words = vec![format!("{}{}{proof}", cause.explanation, again(cause))];
+    let mut words = vec![format!("{account}{}{proof}", again(cause))];
     let bug = cause.first.rule.known_bug().map(|bug| format!("Known bug {bug}."));
     // Only this mechanism has to do with elections.
     let election = fault.leader_change.as_ref().filter(|_| cause.first.rule == Rule::RegisterWithStatus);

@@ -3,6 +3,13 @@
 
 use crate::support::commands::fixture;
 use crate::support::run::{Output, raftscope};
+use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::{Audit, words};
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::fsm::Fsm;
+use raftscope::fsm::rules::Rules;
+use raftscope::replay::{self, replay};
+use raftscope::types::{Index, Term, Version};
 use serde_json::{Value, json};
 
 /// Pending, Running, Dead of a parent in what `state` printed.
@@ -157,4 +164,19 @@ fn a_last_index_past_the_end_is_the_end_with_a_note() {
 fn a_last_index_further_back_than_the_first_is_out_of_the_evidence() {
     let state = raftscope(["state", "-last-index=-5000", &fixture("horizontal_hey")]).expect_code(3);
     assert_eq!(state.stdout, "");
+}
+
+#[test]
+fn the_words_for_one_guilty_entry_do_not_depend_on_stored_sentences() {
+    let evidence = replay::open(std::path::Path::new(&fixture("oracles/dispatch_running"))).unwrap();
+    let mut fsm = Fsm::new(Rules::for_version(Version::new(1, 0, 4)));
+    let mut audit = Audit::new(MessageTypes::new());
+    let mut negatives = NegativeTracker::default();
+    replay(&*evidence.log, &mut fsm, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut [&mut audit, &mut negatives])
+        .unwrap();
+    let mut fault = audit.finish(fsm.state()).faults.remove(0);
+    fault.causes[0].explanation.clear();
+    let paragraph = words::of_all_with([&fault], &negatives).remove(0).1.explanation.remove(0);
+    assert!(paragraph.starts_with("This entry registered the child dispatch-"), "{paragraph}");
+    assert!(paragraph.contains("counted. That took Running to -1: the child arrived as running and became pending."));
 }
