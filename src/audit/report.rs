@@ -1,5 +1,6 @@
 //! The audit as one document, with its verdict.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use clap::ValueEnum;
@@ -16,10 +17,10 @@ use crate::evidence::DamageKind;
 use crate::evidence::coverage::PartialSource;
 use crate::evidence::window::Window;
 use crate::filter::Filter;
-use crate::replay::Replay;
 use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{RulesFrom, VersionStretch};
+use crate::replay::{self, Replay};
 use crate::types::{Index, JobKey, Term, Version};
 
 const SCHEMA_VERSION: u32 = 2;
@@ -267,12 +268,29 @@ pub struct AuditPlan<'p> {
 
 impl AuditPlan<'_> {
     /// The report on a replay that has reached the end of its range.
-    pub fn report(
+    pub fn report(&self, audited: Audited, replay: &mut Replay, mut notes: impl Notes) -> Result<AuditReport, Error> {
+        let whole = self.unfiltered_report(audited, replay, &mut notes);
+        let report = self.filtered_report(whole, replay)?;
+        self.warn_of_filter(&report, replay.last(), notes);
+        Ok(report)
+    }
+
+    /// Finishes a report from [`AuditPlan::unfiltered_report`].
+    pub(crate) fn filtered_report(&self, whole: AuditReport, replay: &Replay) -> Result<AuditReport, Error> {
+        let mut report = self.narrow(whole, replay.since().unwrap_or_default(), replay)?;
+        if let Some(limits) = CoverageLimits::of_audit(replay.state(), self.filter.scope()) {
+            report.complete &= limits.is_complete;
+        }
+        Ok(report)
+    }
+
+    /// Returns a report with every fault and finding of the range.
+    pub(crate) fn unfiltered_report(
         &self,
         mut audited: Audited,
         replay: &mut Replay,
-        mut notes: impl Notes,
-    ) -> Result<AuditReport, Error> {
+        notes: impl Notes,
+    ) -> AuditReport {
         let from = replay.since().unwrap_or_default();
         let limits = CoverageLimits::of_audit(replay.state(), self.filter.scope());
         let is_answered = replay.reached.is_sure()
@@ -283,13 +301,12 @@ impl AuditPlan<'_> {
         let at = (replay.reached.index, replay.reached.term);
         remedy::find(&mut audited.faults, replay.fsm(), at);
         let whole = WholeAudit { summary: EvidenceSummary::of(replay, &audited), audited, from, is_answered };
-        let mut report = self.select(whole, &*replay, &mut notes)?;
-        report.complete &= limits.is_none_or(|limits| limits.is_complete);
+        let report = self.report_on_range(whole, notes);
         let restores =
             replay.holdings.holes.iter().map(|hole| hole.last).filter(|last| replay.evidence.restored_at(*last));
         let restores = restores.filter(|index| (from..=replay.range.1).contains(index)).collect();
         let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
-        Ok(AuditReport { versions, version_words, restores, ..report })
+        AuditReport { versions, version_words, restores, ..report }
     }
 }
 
@@ -323,6 +340,13 @@ impl AuditReport {
         }
     }
 
+    /// Returns the report on a log, or a range of it, without entries.
+    #[doc(hidden)]
+    pub fn of_nothing(path: &Path) -> Result<Self, Error> {
+        let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
+        Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
+    }
+
     /// Marks the findings that a baseline lists, and decides the verdict again. A fault is known if all its findings are.
     pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
         for finding in self.faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(&mut self.findings) {
@@ -332,6 +356,13 @@ impl AuditReport {
             fault.known |= fault.findings.iter().all(|finding| finding.known);
         }
         self.has_baseline = true;
+        self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
+    }
+
+    /// Renews the totals and the verdict after the lists have changed.
+    pub(super) fn judge_again(&mut self, fail_on: FailOn) {
+        self.wrong_now = self.faults.iter().filter(|fault| fault.wrong_now).count();
+        self.healed = self.faults.len() - self.wrong_now;
         self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::Audited;
 use super::fault::Fault;
-use super::finding::Finding;
+use super::finding::{Finding, FindingKind};
 use super::report::{AuditPlan, AuditReport, EvidenceSummary, NothingChecked};
 use crate::error::Error;
 use crate::evidence::Scanned;
@@ -44,8 +44,15 @@ impl AuditPlan<'_> {
         evidence: &dyn AuditedEvidence,
         mut notes: impl Notes,
     ) -> Result<AuditReport, Error> {
+        let from = whole.from;
+        let report = self.narrow(self.report_on_range(whole, &mut notes), from, evidence)?;
+        self.warn_of_filter(&report, evidence.last_index(), notes);
+        Ok(report)
+    }
+
+    pub(super) fn report_on_range(&self, whole: WholeAudit, mut notes: impl Notes) -> AuditReport {
         let WholeAudit { mut audited, summary, from, mut is_answered } = whole;
-        let Audited { faults, findings, parents, .. } = &mut audited;
+        let Audited { faults, findings, .. } = &mut audited;
         // Damage before the range is not listed, but a fault in the range could hide behind it.
         if let Some(finding) = findings.iter().find(|f| f.is_about_evidence() && f.at.index < from) {
             let (kind, index) = (finding.kind.name().replace('_', " "), finding.at.index);
@@ -53,42 +60,68 @@ impl AuditPlan<'_> {
             is_answered = false;
         }
         faults.retain(|fault| fault.findings.iter().any(|finding| finding.reaches(from)));
+        findings.retain(|finding| finding.reaches(from));
+        faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
+        AuditReport::new(summary, audited, self.fail_on, is_answered)
+    }
+
+    /// Applies the filter to the report on a range that begins at `from`.
+    pub(super) fn narrow(
+        &self,
+        mut report: AuditReport,
+        from: Index,
+        evidence: &dyn AuditedEvidence,
+    ) -> Result<AuditReport, Error> {
+        if self.filter.is_empty() {
+            return Ok(report);
+        }
+        let AuditReport { faults, findings, parents, .. } = &mut report;
         let is_hidden = |fault: &mut Fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, evidence));
         let hidden = Vec::from_iter(faults.extract_if(.., is_hidden));
-        findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, evidence)));
-        faults.sort_by_key(|fault| (!fault.wrong_now, fault.wrong_now && fault.is_harmless()));
-        let has_match = self.filter.is_empty()
-            || !faults.is_empty()
+        findings.retain(|finding| finding.is_about_evidence() || self.wants(finding, evidence));
+        let has_match = !faults.is_empty()
             || findings.iter().any(|finding| self.wants(finding, evidence))
             || evidence.matches_job_or_entry(self.filter)?;
         // A parent without a listed fault reads as a parent that has passed.
         let failed =
             BTreeSet::from_iter(hidden.iter().filter(|f| f.wrong_now || self.fail_on.fails_by(f)).map(Fault::key));
         parents.retain(|parent| has_match && !failed.contains(parent));
-        let mut report = AuditReport::new(summary, audited, self.fail_on, is_answered && has_match);
+        report.complete &= has_match;
+        report.judge_again(self.fail_on);
         report.wrong_outside_filter = hidden.iter().filter(|fault| fault.wrong_now).map(Fault::key).collect();
         if !has_match {
-            notes.warn("the filter matches nothing that the audit checks");
             report.nothing_checked = Some(NothingChecked::NoMatch);
         }
         Ok(report)
+    }
+
+    pub(super) fn warn_of_filter(&self, report: &AuditReport, last: Index, mut notes: impl Notes) {
+        if report.nothing_checked == Some(NothingChecked::NoMatch) {
+            notes.warn("the filter matches nothing that the audit checks");
+        }
+        if let Some(finding) = report.findings.iter().find(|f| f.is_about_evidence() && !self.selects_row(f, last)) {
+            let kind = finding.kind.name().replace('_', " ");
+            notes.warn(format!(
+                "{kind} at index {}, outside the filter: a matching fault could hide behind it",
+                finding.at.index
+            ));
+        }
     }
 
     /// A report keeps a fault whole if one of its findings matches. This says whether a finding also matches as a row of
     /// its own. `by` and `status` describe the cause, so they select all its findings. `last` is the end of the evidence.
     #[doc(hidden)]
     pub fn selects_row(&self, finding: &Finding, last: Index) -> bool {
-        finding.is_about_evidence()
-            || self.filter.needs_sender()
-            || self.filter.needs_status()
-            || self.filter.matches(&self.facts(finding), last)
+        if finding.is_about_evidence() {
+            // An unreadable entry can belong to any job or sender, and a gap can hide any entry.
+            let Facts { index, term, kind, .. } = self.facts(finding);
+            return finding.kind == FindingKind::Gap || self.filter.may_match(index, term, kind, last);
+        }
+        self.filter.needs_sender() || self.filter.needs_status() || self.filter.matches(&self.facts(finding), last)
     }
 
     /// Whether the filter lets a finding through: by its parent or job, or by the job of its cause.
     fn wants(&self, finding: &Finding, evidence: &dyn AuditedEvidence) -> bool {
-        if self.filter.is_empty() {
-            return true;
-        }
         let mut facts = self.facts(finding);
         if self.filter.needs_sender()
             && let Some(cause) = &finding.cause

@@ -11,6 +11,7 @@ use super::basis::{ReportBasis, checks_in_words};
 use super::review::PeriodReview;
 use crate::acts::object::ObjectKind;
 use crate::acts::{Act, Subject, Target, TargetKind};
+use crate::audit::report::{AuditReport, NothingChecked};
 use crate::doctor::{DoctorReport, LiveChecks, Mark, Problem, ProblemObject};
 use crate::filter::Filter;
 use crate::types::{Index, JobKey};
@@ -25,6 +26,8 @@ pub struct PostMortem {
     /// The report describes at most this many incidents, and as many wrong counts.
     pub(super) limit: usize,
     pub(super) subject: ReportSubject,
+    /// False if the report is about a node or the like, which has no counts.
+    expects_counts: bool,
     /// In order of index.
     pub(super) acts: Vec<PersonAct>,
     /// The first entry of the operation of each cause that is part of one.
@@ -173,6 +176,7 @@ impl PostMortem {
             unlisted,
             limit: usize::MAX,
             subject: ReportSubject::Cluster,
+            expects_counts: true,
             acts,
             operations_of_causes,
             start,
@@ -202,6 +206,7 @@ impl PostMortem {
     #[must_use]
     pub fn about(mut self, filter: &Filter, limit: Option<usize>) -> Self {
         self.limit = limit.unwrap_or(usize::MAX);
+        self.expects_counts = filter.expects_counts();
         self.subject = match (filter.subject(), filter.only_sender()) {
             (Some(Subject::Job(job)), _) if filter.has_only_names() => ReportSubject::Job(job.clone()),
             (_, Some(sender)) => ReportSubject::Sender(sender.to_owned()),
@@ -218,6 +223,15 @@ impl PostMortem {
             _ => stop.act.at.index >= first && asked.contains(&stop.act.at.index),
         });
         self
+    }
+
+    /// True if the audit has checked nothing, although the question is also about counts.
+    pub(super) fn lacks_counts(&self, audit: &AuditReport) -> bool {
+        match audit.nothing_checked {
+            Some(NothingChecked::NoEntries) => true,
+            Some(NothingChecked::NoMatch) => self.expects_counts,
+            None => false,
+        }
     }
 
     pub fn diagnosis(&self) -> &DoctorReport {

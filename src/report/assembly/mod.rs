@@ -17,8 +17,7 @@ use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
 use super::{LogView, ReportPage};
-use crate::audit::Audited;
-use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
+use crate::audit::report::{AuditPlan, AuditReport, FailOn};
 use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
 use crate::entry::message_type::MessageTypes;
@@ -28,7 +27,7 @@ use crate::history::Wanted;
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::replay::clock::EntryTime;
 use crate::replay::notes::Notes;
-use crate::replay::{self, Replay, Subscriber};
+use crate::replay::{Replay, Subscriber};
 use crate::rows::LogBodies;
 use crate::types::Index;
 pub use charts::ChartChoice;
@@ -107,7 +106,7 @@ impl ReportRequest<'_> {
             ReportEvidence::Replay(replay) => self.examine_replay(replay, driver)?,
             ReportEvidence::Ledger(ledger, span) => self.examine_ledger(ledger, span, driver)?,
         };
-        let reach = details.reach(mortem.diagnosis());
+        let reach = details.reach(&mortem);
         let text = match self.html {
             Some(options) => self.as_html(&mortem, details, options, driver)?,
             None => self.as_markdown(&mortem, details)?,
@@ -197,9 +196,7 @@ impl ReportRequest<'_> {
     ) -> Result<String, Error> {
         Ok(match details {
             EvidenceDetails::Nothing => {
-                let summary = EvidenceSummary::of_nothing(&replay::open(self.path)?.window);
-                let audit = AuditReport::new(summary, Audited::default(), FailOn::default(), true);
-                html::page(&ReportPage::new(audit, LogView::default()))
+                html::page(&ReportPage::new(AuditReport::of_nothing(self.path)?, LogView::default()))
             }
             EvidenceDetails::Replay { replay, audit } => {
                 let page = self.page_with_charts(*audit, mortem, replay, options, driver)?;
@@ -215,8 +212,9 @@ impl ReportRequest<'_> {
 }
 
 impl EvidenceDetails<'_> {
-    fn reach(&self, diagnosis: &DoctorReport) -> ReportReach {
-        let lacks_counts = matches!(self, EvidenceDetails::Replay { audit, .. } if audit.nothing_checked.is_some());
+    fn reach(&self, mortem: &PostMortem) -> ReportReach {
+        let diagnosis = mortem.diagnosis();
+        let lacks_counts = matches!(self, EvidenceDetails::Replay { audit, .. } if mortem.lacks_counts(audit));
         match self {
             EvidenceDetails::Nothing => ReportReach::NothingChecked,
             EvidenceDetails::Ledger { span, .. } if span.entries.is_none() => ReportReach::NothingChecked,

@@ -38,7 +38,7 @@ pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &Repo
     let (report, doctor) = (&page.report, &mortem.doctor);
     // A filter can select a wrong count as a problem, but not as a fault of the audit.
     let is_about_counts = mortem.is_about_counts() && report.wrong_now > 0;
-    let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
+    let is_unchecked = mortem.lacks_counts(report) && doctor.problems.is_empty();
     html! {
         @if let Some(caution) = mortem.basis().caution() { p.warn { (caution) } }
         @if is_unchecked || is_about_counts { (of_audit(page)) } @else { (diagnosis(page, mortem, &outline.title)) }

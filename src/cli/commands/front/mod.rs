@@ -23,7 +23,7 @@ use raftscope::shell;
 use raftscope::words::{counted, times};
 use serde::Serialize;
 
-use super::audit::{self, text};
+use super::audit::text;
 use super::doctor::text::ProblemText;
 use crate::cli::args::flags::MessageFlags;
 use crate::cli::args::operands::OperandForm;
@@ -82,7 +82,7 @@ impl FrontPage {
         line.warn_of_unused(&["unsafe-show-secrets"], "without a command; `raftscope history` takes it", reporter);
         let shown = pipe::heading(&path);
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, &reporter.quieter())? else {
-            let document = AuditDocument::from(audit::of_nothing(&path)?);
+            let document = AuditDocument::from(AuditReport::of_nothing(&path)?);
             match self.output.style.format {
                 Format::Table => {
                     self.output.ready_text(&text::report(&document, FailOn::default(), false, &self.output.style))?;
@@ -102,7 +102,8 @@ impl FrontPage {
         let log = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
         let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
         reporter.describe_end(&replay);
-        let (mut found, report) = (diagnosis.report, diagnosis.audit.map_or_else(|| audit::of_nothing(&path), Ok)?);
+        let (mut found, report) =
+            (diagnosis.report, diagnosis.audit.map_or_else(|| AuditReport::of_nothing(&path), Ok)?);
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
