@@ -1,5 +1,7 @@
 //! Answers "what is wrong?" from a log or a ledger, in one call and in one form.
 
+mod selection;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -22,6 +24,8 @@ use crate::replay::{Replay, Subscriber};
 use crate::rows::{self, LogBodies};
 use crate::types::{Index, JobKey};
 use crate::words::counted;
+#[doc(hidden)]
+pub use selection::ProblemSource;
 
 /// Runs a replay with the given subscribers, and with any of the caller's own.
 pub type ReplayRunner<'r> = dyn FnMut(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error> + 'r;
@@ -102,18 +106,14 @@ pub fn diagnose(
                 audited.prove(replay)?;
             }
             // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
-            let whole_audit = if plan.filter.is_empty() {
-                None
-            } else {
-                Some(AuditPlan { filter: &Filter::default(), ..*plan }.report(audited.clone(), replay, ())?)
-            };
-            let audit = plan.report(audited, replay, notes)?;
+            let whole_audit = plan.unfiltered_report(audited, replay, notes);
             let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
-            let mut report = doctor.report(replay, whole_audit.as_ref().unwrap_or(&audit), asked, question.path);
+            let mut report = doctor.report(replay, &whole_audit, asked, question.path);
+            let audit = plan.filtered_report(whole_audit, replay)?;
             doctor.forget_resolved();
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
-            let answer = question.answer(report, verdict, paged, Some(replay))?;
+            let answer = question.answer(report, verdict, paged, ProblemSource::Log(replay))?;
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
             let metrics = question.wants_metrics.then(observe);
             Ok(ClusterDiagnosis { since: replay.since(), audit: Some(audit), metrics, ..answer })
@@ -135,7 +135,7 @@ pub fn diagnose(
                 Some(subject) => Verdict::new(subject.clone(), ledger.standing(&subject, last)?),
                 None => None,
             };
-            let answer = question.answer(report, verdict, paged, None)?;
+            let answer = question.answer(report, verdict, paged, ProblemSource::Ledger(ledger))?;
             let observe = || Observation::of_ledger(answer.report.clone(), ledger);
             let metrics = question.wants_metrics.then(observe).transpose()?;
             Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
@@ -209,7 +209,7 @@ impl<'q> DiagnosisQuestion<'q> {
         mut report: DoctorReport,
         mut verdict: Option<Verdict>,
         paged: Option<Subject>,
-        replay: Option<&Replay>,
+        source: ProblemSource<'_>,
     ) -> Result<ClusterDiagnosis, Error> {
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let all_open = open(&report);
@@ -222,7 +222,7 @@ impl<'q> DiagnosisQuestion<'q> {
                 unmatched_id = Some(paged.map_or(UnmatchedId::Unknown, UnmatchedId::PageOf));
             }
         }
-        report.filter(self.filter, replay)?;
+        source.select(&mut report, self.filter)?;
         if let Some(verdict) = verdict {
             verdict.add_to(&mut report, self.filter.has_only_names());
         }

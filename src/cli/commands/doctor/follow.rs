@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use raftscope::audit::Audit;
+use raftscope::diagnosis::ProblemSource;
 use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
 use raftscope::error::Error;
 use raftscope::feed::ProblemFeed;
@@ -53,7 +54,7 @@ impl DoctorCommand {
                     audit.forget_settled(replay.state());
                 }
                 let mut report = watch.diagnose(&mut doctor, &faults, &replay);
-                report.filter(&rows.filter, Some(&replay))?;
+                ProblemSource::Log(&replay).select(&mut report, &rows.filter)?;
                 if let Some(server) = &server {
                     let observation = Observation::of_replay(report.clone(), &doctor, &replay, &rows.filter);
                     server.publish(Some(observation), following.failed_reads());
