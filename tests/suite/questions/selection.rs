@@ -131,3 +131,81 @@ fn spec_writes_a_folder_only_with_all() {
     has(&answer.stderr, "--output has no effect");
     assert!(!folder.exists());
 }
+
+#[test]
+fn by_selects_the_same_entries_in_logs_and_find() {
+    let indexes = |line: &str, key: &str| {
+        let rows = ask_of("reports/login-senders/raft.tar.gz", &format!("{line} --format ndjson")).ndjson();
+        Vec::from_iter(rows.iter().map(|row| row[key].clone()))
+    };
+    let changing = indexes("find --changes .Indexes", "index");
+    for filter in ["by=job scaler, task t, allocation f3990000", "by=job *", "by=s*", "by=JWT-corp", "by=*", "by!=*"] {
+        let mut listed = indexes(&format!("logs --filter '{filter}'"), "Index");
+        listed.retain(|index| changing.contains(index));
+        assert!(!listed.is_empty(), "{filter}");
+        assert_eq!(indexes(&format!("find --changes --filter '{filter}' .Indexes"), "index"), listed, "{filter}");
+    }
+    ask("logs --filter 'by=job *'").expect_code(2);
+}
+
+#[test]
+fn doctor_selects_a_wrong_count_by_the_sender_of_its_cause() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    let log = fixture("reports/parent-collected/raft.tar.xz");
+    raftscope(["audit", "--db", &ledger, &log]).expect_code(1);
+    for path in [&log, &ledger] {
+        for (filter, job) in
+            [("by=ines", "sweep"), ("by=9e06ca15", "sweep"), ("by!=9e06ca15", "convert"), ("by=server", "convert")]
+        {
+            let rows = raftscope(["doctor", "--all", "--format", "ndjson", "--filter", filter, path]).ndjson();
+            assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["object"])), [job], "{filter} {path}");
+        }
+    }
+}
+
+#[test]
+fn doctor_applies_a_filter_to_the_problems_of_a_volume() {
+    for (filter, count) in [("index=17", 1), ("namespace=default", 1), ("index!=17", 0), ("by=client", 0)] {
+        let line = format!("doctor --format ndjson --filter {filter} vol-keeps");
+        assert_eq!(
+            ask_of("reports/host-volume-kept/raft.tar.gz", &line).expect_code(0).ndjson().len(),
+            count,
+            "{filter}"
+        );
+    }
+}
+
+#[test]
+fn a_report_on_a_node_needs_no_count() {
+    for selection in ["node-a", "--filter node=node-a"] {
+        let report = ask(&format!("report -o - {selection}")).expect_code(0);
+        lacks(&report.stdout, "Nothing was checked");
+        lacks(&report.stderr, "warning");
+    }
+}
+
+#[test]
+fn an_answer_that_needs_entries_says_that_a_backup_has_none() {
+    for (line, message) in [
+        ("logs", "only a state"),
+        ("restarts", "cannot show past restarts"),
+        ("history --all", "give a job"),
+        ("diff --rules 1.11.3 --rules 2.0.5", "no entry follows"),
+    ] {
+        has(&ask_of("reports/purged-parents/backup.snap", line).expect_code(0).stderr, message);
+    }
+}
+
+#[test]
+fn a_token_is_unknown_before_the_restore_that_brings_it() {
+    let rows = ask_of("servers/disasters/one-server-new.tar.xz", "logs --filter 'by=unknown token' --format ndjson");
+    assert!(rows.ndjson().iter().any(|row| row["Index"] == 7));
+}
+
+#[test]
+fn audit_warns_of_an_unreadable_entry_that_the_filter_leaves_out() {
+    let rows = ask_of("oracles/unknown_types", "audit --all --filter index=12 --format ndjson");
+    assert_eq!(rows.ndjson().len(), 1);
+    has(&rows.stderr, "at index 15, outside the filter");
+}

@@ -195,6 +195,9 @@ impl DiffCommand {
         self.selection.filter.check(&replays[0].evidence)?;
         self.selection.look_up_name(&mut replays[0])?;
         let (base, last) = (replays[0].reached.index, replays[0].range.1);
+        if last <= base {
+            reporter.warn("no entry follows the state, so the two sets of rules were not put to any test");
+        }
         let mut progress = reporter.progress("replaying", base.next(), last);
         let tables = tables(&self.tables);
         let parting = Parting::of(&mut replays, &tables, &self.selection.types, |index| progress.tick(index))?;

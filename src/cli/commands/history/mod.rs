@@ -93,6 +93,11 @@ impl HistoryCommand {
         };
         let wanted = self.wanted_in_log(&replay)?;
         let subject = wanted.subject.clone();
+        if self.all && subject.is_none() && replay.evidence.log.bounds().is_none() {
+            reporter.note(
+                "without a log, --all lists only the versions of jobs; give a job to see its failures and runs too",
+            );
+        }
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering_with(&wanted, &replay, &bodies, self.output.secret_values());

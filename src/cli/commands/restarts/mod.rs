@@ -159,6 +159,9 @@ impl RestartsCommand {
         let Some((found, replay)) = self.find(source, reporter)? else {
             return self.print(&[]).map(|()| Exit::Success);
         };
+        if replay.evidence.log.bounds().is_none() {
+            reporter.warn("a state has no entries, so it cannot show past restarts; give a server's data directory");
+        }
         let RestartList { mut restarts, mut singles, notes, .. } = found;
         if self.single {
             restarts.append(&mut singles);
