@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::evals::filters;
 use super::jobs::unplaceable_job;
-use super::operator::{Manner, Operator, has_host_volumes};
+use super::operator::{Manner, Operator, Request, has_host_volumes};
 use crate::agent::{Agent, eventually, text};
 use crate::dice::Dice;
 use crate::identities::login_token;
@@ -39,6 +39,8 @@ pub fn record(version: &str, dice: Dice, dir: &Path) {
     }
     simulated_node::play(&mut operator);
     tokens_in_capitals(&mut operator);
+    key_in_capitals(&mut operator);
+    missing_objects(&mut operator);
     unusual_objects(&mut operator);
     for _ in 0..10 {
         operator.race_for_default_method();
@@ -73,6 +75,27 @@ fn tokens_in_capitals(operator: &mut Operator<'_>) {
         operator.send("change a token", method, &format!("acl/token/{}", text(&token, "AccessorID")), token);
     }
     operator.manner = Manner::Plain;
+}
+
+fn key_in_capitals(operator: &mut Operator<'_>) {
+    let answer = operator.send("rotate", "PUT", "operator/keyring/rotate", Value::Null);
+    operator.send("rotate", "PUT", "operator/keyring/rotate", Value::Null);
+    let key = text(&answer["Key"], "KeyID").to_uppercase();
+    let request = Request::new("remove a key", "DELETE", &format!("operator/keyring/key/{key}"), Value::Null);
+    operator.send_together(vec![request; 3]);
+}
+
+fn missing_objects(operator: &mut Operator<'_>) {
+    let id = "abcdef00-0000-4000-8000-000000000000";
+    let kinds = "acl/auth-method acl/binding-rule acl/policy acl/role acl/token job namespace node/pool \
+                 operator/keyring/key service/web var volume/csi";
+    for kind in kinds.split(' ') {
+        operator.send("delete a missing object", "DELETE", &format!("{kind}/{id}"), Value::Null);
+    }
+    for path in ["var/missing?cas=1", "var/missing?cas=0"] {
+        operator.send("check and delete", "DELETE", path, Value::Null);
+        operator.send("check and set", "PUT", path, json!({"Items": {"k": "a"}}));
+    }
 }
 
 fn unusual_objects(operator: &mut Operator<'_>) {
