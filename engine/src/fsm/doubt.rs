@@ -3,12 +3,12 @@
 //! An entry with a doubt counts as applied, because nothing shows that Nomad refused it. The doubt says what the
 //! replay has assumed.
 
+use std::collections::HashSet;
 use std::fmt;
 
 use super::Txn;
-use super::outcome::{Done, Outcome};
+use super::outcome::{Done, Outcome, RowChange};
 use super::state::State;
-use super::table::TableName;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,12 +35,6 @@ pub enum ReplayDoubt {
         job: JobKey,
         version: u64,
     },
-    /// A snapshot shows that the server keeps more versions than the default, but not how many.
-    VersionLimit {
-        job: JobKey,
-        version: u64,
-        at_least: usize,
-    },
     DeletedClaim,
 }
 
@@ -48,15 +42,6 @@ impl ReplayDoubt {
     /// Returns true if the request itself may have failed. Otherwise only some of its effects are in doubt.
     pub fn concerns_outcome(&self) -> bool {
         matches!(self, Self::TagOfPrunedVersion { .. } | Self::StabilityOfPrunedVersion { .. } | Self::DeletedClaim)
-    }
-
-    /// Returns the table through which this doubt can lead to wrong statuses or counts.
-    pub(crate) fn affects_counts_through(&self) -> Option<TableName> {
-        match self {
-            Self::UnknownFilter { .. } | Self::FewerMatches { .. } | Self::MoreMatches { .. } => Some(TableName::Evals),
-            Self::StabilityOfPrunedVersion { .. } => Some(TableName::Jobs),
-            Self::TagOfPrunedVersion { .. } | Self::VersionLimit { .. } | Self::DeletedClaim => None,
-        }
     }
 }
 
@@ -83,11 +68,6 @@ impl fmt::Display for ReplayDoubt {
                 "it is unknown whether Nomad still had version {version} of {job}, because the log does not hold \
                  the setting job_tracked_versions; the replay assumes that it did not"
             ),
-            Self::VersionLimit { job, version, at_least } => write!(
-                f,
-                "the replay drops version {version} of {job}, but Nomad may have kept it; the snapshot shows only \
-                 that job_tracked_versions is at least {at_least}"
-            ),
             Self::DeletedClaim => f.write_str(
                 "it is unknown which claim on a sticky volume Nomad deleted, if any, because each server gives \
                  claims random IDs; the replay keeps all claims",
@@ -105,6 +85,41 @@ pub(crate) struct DoubtfulEntry {
 }
 
 impl State {
+    /// Returns the first entry so far that Nomad may have refused, although the replay has not.
+    #[doc(hidden)]
+    pub fn first_doubtful_outcome(&self) -> Option<Index> {
+        self.doubts.iter().find(|entry| entry.doubt.concerns_outcome()).map(|entry| entry.index)
+    }
+
+    /// Removes the differences from a snapshot that the doubts since the previous snapshot can explain. A filter explains
+    /// which evaluations exist. Those decide the status of their job, and so the counts of its parent.
+    pub(super) fn remove_explained(&self, differences: &mut Vec<RowChange>, saved: &State) {
+        let mut jobs = HashSet::new();
+        let mut has_doubtful_filter = false;
+        for entry in self.doubts.iter().filter(|entry| !entry.is_settled) {
+            match &entry.doubt {
+                ReplayDoubt::StabilityOfPrunedVersion { job, .. } => _ = jobs.insert(job.clone()),
+                ReplayDoubt::UnknownFilter { .. }
+                | ReplayDoubt::FewerMatches { .. }
+                | ReplayDoubt::MoreMatches { .. } => has_doubtful_filter = true,
+                ReplayDoubt::TagOfPrunedVersion { .. } | ReplayDoubt::DeletedClaim => {}
+            }
+        }
+        if has_doubtful_filter {
+            differences.retain(|difference| {
+                let RowChange::Eval { id, .. } = difference else { return true };
+                let Some(eval) = self.eval(id).xor(saved.eval(id)) else { return true };
+                jobs.insert(eval.job.clone());
+                false
+            });
+        }
+        let parents: Vec<JobKey> = jobs.iter().filter_map(|job| self.job(job)?.parent()).collect();
+        jobs.extend(parents);
+        differences.retain(|difference| {
+            !matches!(difference, RowChange::Job { key, .. } | RowChange::Summary { key, .. } if jobs.contains(key))
+        });
+    }
+
     /// Returns the doubt about the entry at `index`, which must be the last one that was applied.
     pub(crate) fn doubt_about(&self, index: Index) -> Option<&ReplayDoubt> {
         self.doubts.last().filter(|entry| entry.index == index).map(|entry| &entry.doubt)

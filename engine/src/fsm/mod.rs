@@ -77,6 +77,7 @@ impl Fsm {
 
     /// Goes on from another state, and returns the old one.
     pub(crate) fn go_on_from(&mut self, mut state: State) -> State {
+        self.settle_doubts();
         state.doubts = std::mem::take(&mut self.state.doubts);
         std::mem::replace(&mut self.state, state)
     }
@@ -91,7 +92,10 @@ impl Fsm {
 
     /// Takes the state that a restarted server loads. What differs in it counts among the changes of the next entry.
     pub(crate) fn reload(&mut self, state: State) {
+        // That state comes from a replay of the same entries, so their doubts stay open.
+        let doubts = std::mem::take(&mut self.state.doubts);
         let before = self.go_on_from(state);
+        self.state.doubts = doubts;
         self.state.journal_changes_since(&before);
     }
 

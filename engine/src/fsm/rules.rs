@@ -225,6 +225,8 @@ switches! {
         filter_allows_missing_key: [(1, 5, 4), (1, 4, 9)], "";
         /// The setting job_tracked_versions says how many versions of a job are kept.
         tracked_versions_configurable: [(1, 6, 2)], "";
+        /// Deleting a root key that does not exist is no error. The first such release lies between 1.10.0 and 1.11.3.
+        key_delete_skips_missing: [(1, 10, 0)], "";
         /// An ACL policy can belong to all jobs of a namespace.
         policies_of_namespaces: [(1, 10, 2)], "";
         /// A host volume is in use if a request has its name as the source, and not as the label.

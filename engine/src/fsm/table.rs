@@ -33,7 +33,7 @@ impl TableName {
     #[doc(hidden)]
     pub fn row_key(self, namespace: &str, id: &str) -> RowKey {
         match self {
-            TableName::AclTokens | TableName::OneTimeTokens | TableName::HostVolumes => {
+            TableName::AclTokens | TableName::OneTimeTokens | TableName::HostVolumes | TableName::RootKeys => {
                 RowKey::new(namespace, id.to_ascii_lowercase())
             }
             _ => RowKey::new(namespace, id),

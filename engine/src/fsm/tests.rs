@@ -382,7 +382,8 @@ fn a_key_that_becomes_active_moves_the_others_on() {
     server.apply(62, key("four", "active", true));
     assert_eq!([state(&server, "one"), state(&server, "three")], [("rekeying".into(), 14), ("rekeying".into(), 14)]);
     assert_eq!(server.apply(52, json!({"KeyID": "none"})), "no_effect");
-    assert_eq!(server.apply(52, json!({"KeyID": "one"})), "applied");
+    assert_eq!(Server::new("1.9.7").apply(52, json!({"KeyID": "none"})), "refused");
+    assert_eq!(server.apply(52, json!({"KeyID": "ONE"})), "applied");
     assert_eq!(server.table("root_keys"), 16);
     let mut old = Server::new("1.6.2");
     old.apply(51, json!({"RootKeyMeta": {"KeyID": "one", "State": "active"}}));
@@ -816,7 +817,7 @@ fn a_snapshot_with_more_versions_raises_the_limit() {
     server.fsm.go_on_from(restore.finish().state);
     server.register(&job(json!({"Name": "g"})));
     assert!(server.fsm.state().versions(&shop()).iter().map(|row| row.version).eq(1..=9));
-    assert_eq!(server.doubt(), Some(&ReplayDoubt::VersionLimit { job: shop(), version: 0, at_least: 9 }));
+    assert_eq!(server.doubt(), None);
 }
 
 #[test]

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::Txn;
-use super::doubt::ReplayDoubt;
 use super::row::Job;
 use super::rules::Rules;
 use super::state::{State, fold};
@@ -77,9 +76,6 @@ impl Txn<'_> {
         let version = rows[limit].version;
         self.state.put_version(&folded, version, None);
         self.state.pruning.note(&job.key, version, None);
-        if limit > DEFAULT_LIMIT {
-            self.doubt.get_or_insert(ReplayDoubt::VersionLimit { job: job.key.clone(), version, at_least: limit });
-        }
     }
 
     fn version_limit(&self) -> usize {

@@ -5,16 +5,14 @@ use std::mem::discriminant;
 use super::Replay;
 use super::notes::Notes;
 use crate::fsm::doubt::DoubtfulEntry;
+use crate::types::Index;
 
 impl Replay {
-    /// Gives one warning for each kind of doubt that has arisen since the last call.
-    pub(super) fn warn_of_doubts(&mut self, mut notes: impl Notes) {
-        let all = &self.fsm.state().doubts;
-        let stated = all.partition_point(|entry| entry.index <= self.doubts_stated_up_to);
-        let mut left: Vec<&DoubtfulEntry> = all.iter().skip(stated).collect();
-        if let Some(last) = left.last() {
-            self.doubts_stated_up_to = last.index;
-        }
+    /// Returns one sentence for each kind of doubt about the entries after `since`.
+    #[doc(hidden)]
+    pub fn doubts_after(&self, since: Index) -> Vec<String> {
+        let mut left: Vec<&DoubtfulEntry> = self.state().doubts.iter().filter(|entry| entry.index > since).collect();
+        let mut sentences = Vec::new();
         while let Some(&DoubtfulEntry { index, doubt, .. }) = left.first() {
             let alike: Vec<_> =
                 left.extract_if(.., |entry| discriminant(&entry.doubt) == discriminant(doubt)).collect();
@@ -23,7 +21,18 @@ impl Replay {
                 [_, other] => format!(" (entry {} has a similar doubt)", other.index),
                 [.., last] => format!(" ({} more entries up to {} have similar doubts)", alike.len() - 1, last.index),
             };
-            notes.warn(format!("entry {index}: {doubt}{others}"));
+            sentences.push(format!("entry {index}: {doubt}{others}"));
+        }
+        sentences
+    }
+
+    /// Warns of the doubts that have arisen since the last call.
+    pub(super) fn warn_of_doubts(&mut self, mut notes: impl Notes) {
+        for sentence in self.doubts_after(self.doubts_stated_up_to) {
+            notes.warn(sentence);
+        }
+        if let Some(last) = self.fsm.state().doubts.last() {
+            self.doubts_stated_up_to = self.doubts_stated_up_to.max(last.index);
         }
     }
 }

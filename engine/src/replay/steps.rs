@@ -69,7 +69,7 @@ pub struct Rebased<'a> {
     pub state: &'a State,
     pub index: Index,
     pub term: Term,
-    /// Where the two disagree; empty after a hole, an upgrade or an entry whose effect was in doubt.
+    /// Where the two disagree; empty after a hole or an upgrade. It omits what a stated doubt explains.
     pub differences: &'a [String],
 }
 
@@ -379,26 +379,21 @@ fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subsc
     while checkpoints.next().is_some_and(|next| next <= index) {
         let here = checkpoints.next() == Some(index);
         let Some((mut state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
-        let mismatch = fsm.state().mismatch(&state, index, fsm.rules());
-        let is_explained = mismatch.as_ref().is_some_and(|mismatch| fsm.state().doubts_explain(mismatch));
-        fsm.settle_doubts();
-        let Some(mismatch) = mismatch else { continue };
+        let Some(mismatch) = fsm.state().mismatch(&state, index, fsm.rules()) else {
+            fsm.settle_doubts();
+            continue;
+        };
         let is_expected = checkpoints.spans_upgrade(index);
         if !is_expected {
             checkpoints.note_mismatch(mismatch);
         }
         state.keep_unsaved_tables(fsm.state(), fsm.rules());
-        let differences = differences(fsm.state(), &state);
-        if differences.is_empty() {
+        if differences(fsm.state(), &state).is_empty() {
             // Statuses and counts agree, so subscribers have nothing to correct.
             fsm.go_on_from(state);
         } else {
-            go_on_from(
-                (state, index, term),
-                if is_expected || is_explained { &[] } else { &differences },
-                fsm,
-                subscribers,
-            );
+            let unexplained = if is_expected { Vec::new() } else { fsm.state().unexplained_differences(&state) };
+            go_on_from((state, index, term), &unexplained, fsm, subscribers);
         }
     }
 }

@@ -34,7 +34,7 @@ impl Txn<'_> {
 
     pub(super) fn root_key_upsert(&mut self, body: Option<&RootKeyBody<'_>>, rekey: bool) -> Applied {
         let Some(body) = body else { refuse!("the request has no key") };
-        let key = global(&body.key_id);
+        let key = TableName::RootKeys.row_key("", &body.key_id);
         let before = self.state.row(TableName::RootKeys, &key).and_then(|row| row.root_key());
         let becomes_active = body.state == "active" && before.is_none_or(|state| *state != "active");
         if rekey && !becomes_active {
@@ -63,7 +63,11 @@ impl Txn<'_> {
     }
 
     pub(super) fn root_key_delete(&mut self, request: &RootKeyDelete<'_>) -> Applied {
-        if !self.delete_row(TableName::RootKeys, &global(&request.key_id)) {
+        if !self.delete_row(TableName::RootKeys, &TableName::RootKeys.row_key("", &request.key_id)) {
+            if !self.blind && !self.switch(Rules::key_delete_skips_missing) {
+                let row = if self.rules.wrapped_root_keys { "root key" } else { "root key metadata" };
+                refuse!("{row} not found ({})", request.key_id);
+            }
             return Ok(Outcome::NoEffect(format!("key {} does not exist", request.key_id)));
         }
         self.applied(self.root_keys_index())

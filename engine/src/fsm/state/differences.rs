@@ -12,6 +12,10 @@ use crate::types::JobKey;
 
 /// The rows in which two states differ, in words, jobs and summaries first.
 pub fn differences(ours: &State, theirs: &State) -> Vec<String> {
+    describe_all(&theirs.changes_since(ours), ours, theirs)
+}
+
+fn describe_all(changes: &[RowChange], ours: &State, theirs: &State) -> Vec<String> {
     let line = |table: &str, row: &dyn Display, text: &dyn Fn(&State) -> Option<String>| {
         let [ours, theirs] = [ours, theirs].map(|state| text(state).unwrap_or_else(|| "no row".into()));
         Some(format!("{table} {row}: {ours} here, {theirs} there"))
@@ -25,10 +29,17 @@ pub fn differences(ours: &State, theirs: &State) -> Vec<String> {
         RowChange::Alloc { id, .. } => line("Allocs", id, &|state| Some(alloc(state.alloc(id)?))),
         _ => None,
     };
-    theirs.changes_since(ours).iter().filter_map(describe).collect()
+    changes.iter().filter_map(describe).collect()
 }
 
 impl State {
+    /// Returns the differences from a snapshot's state that no doubt of this replay explains.
+    pub(crate) fn unexplained_differences(&self, saved: &State) -> Vec<String> {
+        let mut changes = saved.changes_since(self);
+        self.remove_explained(&mut changes, saved);
+        describe_all(&changes, self, saved)
+    }
+
     /// Whether another state agrees on the row that a change names.
     pub(crate) fn agrees_on(&self, change: &RowChange, other: &State) -> bool {
         match change {

@@ -75,13 +75,6 @@ impl State {
         self.may_lack_claims = replayed.may_lack_claims;
     }
 
-    /// Returns true if a doubt since the last snapshot can explain wrong statuses or counts in `mismatch`.
-    pub(crate) fn doubts_explain(&self, mismatch: &StateMismatch) -> bool {
-        let open = self.doubts.iter().filter(|entry| !entry.is_settled);
-        let mut tables = open.filter_map(|entry| entry.doubt.affects_counts_through());
-        tables.any(|table| mismatch.tables.iter().any(|differing| differing.table == table))
-    }
-
     fn differing_rows(&self, saved: &State, table: TableName) -> Vec<String> {
         match table {
             TableName::Allocs => differing(&self.allocs, &saved.allocs, |a, b| is_same_alloc(a, b)),

@@ -43,6 +43,8 @@ impl Replay {
         {
             let mut trial = self.fork();
             trial.run_to(next, &mut [])?;
+            // The replay itself states the doubts of its range.
+            trial.doubts_stated_up_to = next;
             trial.warn_of_mismatches(notes);
         }
         Ok(())

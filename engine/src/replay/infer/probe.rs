@@ -10,7 +10,7 @@ use crate::fsm::Fsm;
 use crate::fsm::lookup::EvidenceLookup;
 use crate::fsm::outcome::{FsmStep, Outcome, RowChange};
 use crate::fsm::rules::Rules;
-use crate::fsm::state::{State, differences};
+use crate::fsm::state::State;
 use crate::replay::rules::{Dissent, DissentKind};
 use crate::types::{Index, Version};
 
@@ -77,10 +77,10 @@ impl Probe {
         }
     }
 
-    /// Keeps the branches that reproduce a snapshot. If none does, all continue from it.
+    /// Keeps the branches that reproduce a snapshot. If none does, or after a doubt, all continue from it.
     pub fn snapshot(&mut self, index: Index, kept: &State) {
         let before = self.branches.len();
-        let judge = |branch: &Branch| match differences(branch.fsm.state(), kept).as_slice() {
+        let judge = |branch: &Branch| match branch.fsm.state().unexplained_differences(kept).as_slice() {
             [] => Testimony::Confirms,
             _ => Testimony::Contradicts,
         };
@@ -98,7 +98,8 @@ impl Probe {
             }
         }
         self.narrowed_by_snapshot |= self.branches.len() < before;
-        if !verdicts.contains(&Testimony::Confirms) {
+        let is_in_doubt = |branch: &Branch| branch.fsm.state().doubts.iter().any(|entry| !entry.is_settled);
+        if !verdicts.contains(&Testimony::Confirms) || self.branches.iter().any(is_in_doubt) {
             self.go_on_from(kept.clone());
         }
     }
