@@ -118,7 +118,7 @@ fn list_host(call: &ApiCall<'_>) -> ApiResult {
 }
 
 pub(super) fn read_host(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    let key = call.request.job_key(id);
+    let key = TableName::HostVolumes.row_key(&call.request.job_key(id).namespace, id);
     let volume = call.state.row(TableName::HostVolumes, &key).and_then(|row| row.host_volume());
     let volume = volume.ok_or(ApiError::NotFound("volume"))?;
     let users = call.state.allocs().filter(|alloc| alloc.job_key.namespace == key.namespace && mounts(alloc, volume));

@@ -19,7 +19,7 @@ impl Check for MissingVolume {
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let claim = row.volume_claim()?;
-        let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
+        let volume = TableName::HostVolumes.row_key(&key.namespace, &claim.volume_id);
         // The log does not show which claim a deletion removed, unless there was only one. If the group has
         // moved on to another volume, the doubt is not worth a warning.
         let may_be_deleted = cluster.tracker.claim_deleted > row.indexes.modify;

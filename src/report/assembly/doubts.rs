@@ -19,6 +19,7 @@ pub(super) fn of_replay(replay: &Replay, audit: &AuditReport, diagnosis: &Doctor
     } else if !diagnosis.is_answered() {
         doubts.push("a problem could hide in the part of the evidence that is missing or unreadable".to_owned());
     }
+    doubts.extend(replay.doubts_after(Index(0)));
     doubts.extend(not_listed_before(replay.base.index(), replay.since().unwrap_or_default()));
     doubts
 }

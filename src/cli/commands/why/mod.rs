@@ -334,6 +334,11 @@ fn no_such_error(request: &str, replay: &Replay) -> String {
     if let Some(evidence) = partial::name_without_log(&replay.evidence) {
         return format!("{evidence} does not show which requests were refused; give a server's log");
     }
+    if let Some(index) = replay.state().first_doubtful_outcome() {
+        return format!(
+            "no {request} is known to have ended with such an error, but the outcome of entry {index} is in doubt"
+        );
+    }
     match replay.base.index() {
         base if replay.range.0 < base => {
             format!("no {request} after entry {base} ended with such an error; how earlier ones ended is unknown")

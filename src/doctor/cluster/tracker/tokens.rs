@@ -55,7 +55,7 @@ impl TrackedTokens {
     fn learn(&mut self, token: &TokenDetails<'_>) {
         if !token.expires.is_zero() {
             let (name, expires) = (token.name.to_string(), Mark::of_go_time(Index(0), token.expires));
-            self.tokens.entry((*token.accessor).into()).or_insert(TrackedToken {
+            self.tokens.entry(token.accessor.to_ascii_lowercase().into()).or_insert(TrackedToken {
                 name,
                 expires,
                 uses: None,
@@ -69,7 +69,7 @@ impl Tracker {
     /// The token of a login expires by design.
     pub(super) fn token_written(&mut self, token: &TokenDetails<'_>, is_login: bool) {
         if let Some(namesake) =
-            self.tokens.by_name.get(&*token.name).filter(|other| ***other != *token.accessor).cloned()
+            self.tokens.by_name.get(&*token.name).filter(|other| !other.eq_ignore_ascii_case(&token.accessor)).cloned()
         {
             self.replace_token(&namesake);
         }
