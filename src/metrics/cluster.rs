@@ -171,9 +171,10 @@ fn add_jobs(families: &mut Families, jobs: &[&(JobKey, JobAvailability)]) {
     };
     let help = "The allocations that a service or system job asks for.";
     families.gauges("job_wanted_allocations", help, series(|job| job.capacity.wanted));
-    let help = "Those of them that run, with all their tasks started, and that the log does not show to have failed their checks.";
+    let help = "The wanted allocations that run, with all their tasks started, and that the log does not show to have failed their checks.";
     families.gauges("job_working_allocations", help, series(|job| job.capacity.working));
-    let help = "Those of them that may or may not work, because they are out of contact or have failed their checks.";
+    let help =
+        "The wanted allocations that may or may not work, because they are out of contact or have failed their checks.";
     families.gauges("job_unknown_allocations", help, series(|job| job.capacity.unknown));
     let help = "1 if a group of the job has no allocation that works or that may work.";
     families.gauges("job_down", help, series(|job| i64::from(job.state == ServiceState::Down)));
