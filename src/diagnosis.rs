@@ -122,9 +122,11 @@ pub fn diagnose(
             let (first, last) = span.entries.unwrap_or_default();
             // What is open depends on the last state alone.
             let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
-            let complete = span.entries.is_some() && span.gaps.is_empty() && unexamined.is_none();
-            let doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
+            let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
+            let mut doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
             doubts.iter().for_each(|doubt| notes.warn(doubt.clone()));
+            // The caller warns of these entries, as it does of the gaps.
+            doubts.extend(span.unreplayed.reasons());
             let mut report =
                 DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
             if question.wants_stops {

@@ -9,6 +9,7 @@ use raftscope::ledger::owner::{self, LogOwner, OwnerName};
 use raftscope::ledger::{Ledger, LedgerError, parquet};
 use raftscope::record::{self, LedgerOptions, Recorder};
 use raftscope::replay::Purpose;
+use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 
@@ -86,10 +87,11 @@ impl ExportCommand {
                 return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));
             }
             let info = file.info()?;
+            let all = file.event_span(&Range::default(), ())?;
             let (owner, last) =
                 (owner(info.cluster_id.and_then(|id| id.parse().ok())), info.last_index.unwrap_or_default());
             file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
-            return Ok(judge(&info.gaps, &self.replay, reporter));
+            return Ok(judge(&all, &self.replay, reporter));
         }
         let replay = source.replay(&Selection::within(self.range.get(), &self.types.0), Purpose::History, reporter)?;
         let Some(mut replay) = replay else {

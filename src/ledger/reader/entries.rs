@@ -8,6 +8,7 @@ use crate::error::Error;
 use crate::history::Wanted;
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, int, time_at};
+use crate::replay::Reached;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, Term};
 use crate::words::Event;
@@ -55,6 +56,7 @@ impl LedgerFile {
             self.undone_acts(&super::LedgerSpan {
                 entries: Some((Index(0), self.last)),
                 gaps: Vec::new(),
+                unreplayed: Reached::default(),
                 range: all,
                 cutoffs: [None; 2],
             })

@@ -17,6 +17,7 @@ mod standing;
 mod stops;
 mod summaries;
 mod times;
+mod unreplayed;
 mod whole;
 
 use std::path::Path;
@@ -29,6 +30,7 @@ use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
 use super::{LedgerError, LedgerProblem, file, older};
 use crate::error::Error;
+use crate::replay::Reached;
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogTimes, Range};
 use crate::types::{Index, IndexSpan};
@@ -53,10 +55,21 @@ pub struct LedgerSpan {
     pub entries: IndexSpan,
     /// The gaps that it touches.
     pub gaps: Vec<LedgerGap>,
+    /// Lists the entries of the range that could not be replayed.
+    #[doc(hidden)]
+    pub unreplayed: Reached,
     /// As it was asked for.
     range: Range,
     /// The last instant before the range and its own last instant, for the ends that were given as times.
     cutoffs: [Option<Timestamp>; 2],
+}
+
+impl LedgerSpan {
+    /// Returns true if the range has no gap, and no entry that could not be replayed.
+    #[doc(hidden)]
+    pub fn is_sure(&self) -> bool {
+        self.gaps.is_empty() && self.unreplayed.is_sure()
+    }
 }
 
 impl LedgerFile {
@@ -107,7 +120,9 @@ impl LedgerFile {
         let (asked, entries) = (*range, range.among(copy, oldest, self.last, &mut notes)?);
         let cutoffs = range.cutoffs(&times);
         let mut gaps = self.gaps_around_times(range, &times);
-        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps, range: asked, cutoffs }) };
+        let Some((from, to)) = entries else {
+            return Ok(LedgerSpan { entries, gaps, unreplayed: Reached::default(), range: asked, cutoffs });
+        };
         gaps.retain(|gap| gap.first_index > to);
         gaps.splice(0..0, self.gaps.iter().filter(|gap| gap.touches(from, to)).copied());
         if to < self.first {
@@ -115,7 +130,8 @@ impl LedgerFile {
         } else if range.since.is_some() && from < self.first {
             notes.note(format!("the ledger begins at entry {}", self.first));
         }
-        Ok(LedgerSpan { entries, gaps, range: asked, cutoffs })
+        let unreplayed = self.query(|conn| unreplayed::between(conn, from, to))?;
+        Ok(LedgerSpan { entries, gaps, unreplayed, range: asked, cutoffs })
     }
 
     /// As [`LedgerFile::read`], for what can only fail in SQLite.

@@ -18,3 +18,4 @@ mod recording;
 mod released;
 mod rows;
 mod times;
+mod unreplayed;

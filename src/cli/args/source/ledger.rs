@@ -1,7 +1,7 @@
 //! What commands share when they answer from a ledger.
 
 use raftscope::error::Error;
-use raftscope::ledger::{LedgerFile, LedgerGap, LedgerSpan, StoredCounts};
+use raftscope::ledger::{LedgerFile, LedgerSpan, StoredCounts};
 use raftscope::replay::range::{LogMoment, Range};
 
 use crate::cli::args::selection::Selection;
@@ -9,20 +9,25 @@ use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::Reporter;
 
-/// Names the gaps that an answer touches.
-pub fn judge(gaps: &[LedgerGap], flags: &ReplayFlags, reporter: &Reporter) -> Exit {
+/// Warns of the gaps in a range and of its entries that could not be replayed, and decides the exit code of an answer
+/// without findings.
+pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exit {
     const SHOWN: usize = 5;
+    span.unreplayed.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+    let gaps = &span.gaps;
     gaps.iter().take(SHOWN).for_each(|gap| reporter.warn(format!("the ledger lacks {gap}")));
     if gaps.len() > SHOWN {
         reporter.warn(format!("there are {} gaps; `raftscope info` lists them all", gaps.len()));
     }
-    if gaps.is_empty() || flags.allow_incomplete { Exit::Success } else { Exit::Incomplete }
+    if span.is_sure() || flags.allow_incomplete { Exit::Success } else { Exit::Incomplete }
 }
 
 /// Something was not found. That is no mistake of the user's if it can be in one of the gaps.
-pub fn unless_in_gap(error: Error, gaps: &[LedgerGap], flags: &ReplayFlags, reporter: &Reporter) -> Error {
+pub fn unless_in_gap(error: Error, span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Error {
     match error {
-        Error::Usage(text) if judge(gaps, flags, reporter) == Exit::Incomplete => Error::OutOfEvidence(text),
+        Error::Usage(text) if !span.gaps.is_empty() && judge(span, flags, reporter) == Exit::Incomplete => {
+            Error::OutOfEvidence(text)
+        }
         error => error,
     }
 }
@@ -38,7 +43,7 @@ pub fn committed(ledger: &LedgerFile, range: Range, flags: &ReplayFlags, reporte
     Ok(Range { until: Some(LogMoment::AtMost(proven.0)), ..range })
 }
 
-/// The range of a ledger that a selection covers. Warns of the gaps in it.
+/// The range of a ledger that a selection covers. Warns of what makes it unsure.
 pub fn asked_span(
     ledger: &LedgerFile,
     selection: &Selection,
@@ -46,7 +51,7 @@ pub fn asked_span(
     reporter: &Reporter,
 ) -> Result<LedgerSpan, Error> {
     let span = ledger.span(&committed(ledger, selection.range, flags, reporter)?, reporter)?;
-    judge(&span.gaps, flags, reporter);
+    judge(&span, flags, reporter);
     Ok(span)
 }
 

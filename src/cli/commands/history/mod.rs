@@ -156,11 +156,11 @@ impl HistoryCommand {
             reporter.warn(warning);
             if ledger.first_event()?.is_none() {
                 self.lines(Wanted::default()).finish()?;
-                return Ok(judge(&span.gaps, &self.replay, reporter));
+                return Ok(judge(&span, &self.replay, reporter));
             }
         }
         let wanted =
-            self.wanted_in_ledger(ledger).map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
+            self.wanted_in_ledger(ledger).map_err(|error| unless_in_gap(error, &span, &self.replay, reporter))?;
         ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.note(what));
         let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
         let namesakes = ledger.namesakes(&span)?;
@@ -179,6 +179,6 @@ impl HistoryCommand {
         })?;
         lines.print_operations(Index(u64::MAX), &namesakes)?;
         lines.finish()?;
-        Ok(judge(&span.gaps, &self.replay, reporter))
+        Ok(judge(&span, &self.replay, reporter))
     }
 }

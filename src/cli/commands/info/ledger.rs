@@ -3,6 +3,7 @@
 use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, LedgerInfo};
 use raftscope::render::Format;
+use raftscope::replay::range::Range;
 
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
@@ -15,12 +16,15 @@ const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_inde
 pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
     let info = ledger.info()?;
     ledger.unrecorded()?.into_iter().for_each(|warning| reporter.warn(warning));
+    let unreplayed = ledger.span(&Range::default(), ())?.unreplayed;
+    unreplayed.reasons().into_iter().for_each(|reason| reporter.warn(reason));
     match output.style.format {
         Format::Json => output.document(&info),
         Format::Ndjson | Format::Csv => output.records(COLUMNS, [&info]),
         _ => output.exact_text(&summary(&info)),
     }?;
-    Ok(if info.complete { Exit::Success } else { Exit::Incomplete })
+    // As in a log, an entry of an unknown type is not damage.
+    Ok(if info.complete && unreplayed.undecodable.is_empty() { Exit::Success } else { Exit::Incomplete })
 }
 
 fn summary(info: &LedgerInfo) -> String {

@@ -196,12 +196,11 @@ impl SpecCommand {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
-        let span = ledger.event_span(
+        let mut span = ledger.event_span(
             &crate::cli::args::source::ledger::committed(ledger, self.selection.range, &self.replay, reporter)?,
             reporter,
         )?;
-        let missing =
-            |error| crate::cli::args::source::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
+        let missing = |error| crate::cli::args::source::ledger::unless_in_gap(error, &span, &self.replay, reporter);
         let key = ledger.find_job(name, self.selection.namespace()).map_err(missing)?;
         let (_, mut until) = span.entries.unwrap_or_default();
         let (spec, unproven) = loop {
@@ -214,7 +213,8 @@ impl SpecCommand {
         // A ledger marks an unknown number with the highest one.
         self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), source, reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
-        let exit = crate::cli::args::source::ledger::judge(&doubts.gaps, &self.replay, reporter);
+        span.gaps = doubts.gaps;
+        let exit = crate::cli::args::source::ledger::judge(&span, &self.replay, reporter);
         if let Some(at) = unproven {
             reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
             return Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete });

@@ -2,6 +2,7 @@
 
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
+use raftscope::fsm::outcome::Outcome;
 use raftscope::history::senders::Namesakes;
 use raftscope::history::{Act, ActStanding, Wanted};
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
@@ -32,7 +33,7 @@ impl WhyCommand {
         let is_name = !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID);
         let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
         if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, source.path(), reporter)? {
-            return Ok(judge(&all.gaps, &self.replay, reporter));
+            return Ok(judge(&all, &self.replay, reporter));
         }
         match (subject, moment) {
             (Some(Ok(subject)), _) => {
@@ -53,7 +54,7 @@ impl WhyCommand {
             }
             (not_a_name, None) => {
                 if !self.print_acts(ledger.refusals(what)?, ledger, &namesakes)? {
-                    not_a_name.transpose().map_err(|error| unless_in_gap(error, &all.gaps, &self.replay, reporter))?;
+                    not_a_name.transpose().map_err(|error| unless_in_gap(error, &all, &self.replay, reporter))?;
                     let doubt = match ledger.has_unknown_outcomes()? {
                         true => "; how the entries that no run could replay ended is unknown",
                         false => "",
@@ -63,7 +64,7 @@ impl WhyCommand {
                 }
             }
         }
-        Ok(judge(&all.gaps, &self.replay, reporter))
+        Ok(judge(&all, &self.replay, reporter))
     }
 
     /// False if there are none.
@@ -81,7 +82,7 @@ impl WhyCommand {
         namesakes: &Namesakes,
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
-        let span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
+        let mut span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
         let Some((_, at)) = span.entries else {
             return Err(Error::OutOfEvidence("there is no entry to explain".into()));
         };
@@ -106,7 +107,9 @@ impl WhyCommand {
             _ => self.output.records(COLUMNS, [&entry])?,
         }
         reporter.note("a ledger has neither the body of an entry nor the rows that it changed; the log has both");
-        Ok(Exit::Success)
+        // An earlier gap does not change what the ledger has of this entry.
+        span.gaps.clear();
+        Ok(judge(&span, &self.replay, reporter))
     }
 }
 
@@ -115,6 +118,9 @@ fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
     if lines.is_empty() {
         let detail = entry.detail.iter().map(|detail| format!(": {detail}")).collect::<String>();
         lines.push(format!("outcome: {}{detail}", entry.outcome.replace('_', " ")));
+    } else if entry.outcome == Outcome::Applied.word() {
+        // The detail of an applied entry is a doubt, or names a part that Nomad dropped.
+        lines.extend(entry.detail.clone());
     }
     let time = entry.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
     let by = Some(namesakes.distinct(&entry.by, &entry.accessor)).filter(|by| !by.is_empty());

@@ -98,7 +98,7 @@ impl WhyCommand {
                 reporter.note(format!("the panic fits entry {}{}", only.index, self.known_since(only)));
                 self.stored_entry(LogMoment::At(only.index.0), ledger, &ledger.namesakes(&all)?, reporter)
             }
-            (several, _) => self.list(several, clue, reporter).map(|()| judge(&all.gaps, &self.replay, reporter)),
+            (several, _) => self.list(several, clue, reporter).map(|()| judge(&all, &self.replay, reporter)),
         }
     }
 

@@ -1,0 +1,34 @@
+//! Finds the entries that could not be replayed, because their type is unknown or they cannot be decoded.
+
+use rusqlite::{Connection, Result as Sqlite};
+
+use crate::entry::message_type::{MessageTypes, is_enterprise};
+use crate::ledger::sql::{CachedQueries, index, int};
+use crate::replay::Reached;
+use crate::types::Index;
+
+/// In every schema, each such entry has a finding. Unlike `entry.outcome`, the findings can be searched without reading
+/// all entries, and their severity shows the flag that lets a server ignore an unknown type.
+const UNREPLAYED: &str = "
+    SELECT DISTINCT idx, kind = 'undecodable_entry', coalesce(entry, '') FROM finding
+     WHERE idx BETWEEN ? AND ? AND idx > (SELECT min(idx) FROM snapshot)
+       AND (kind = 'undecodable_entry' OR (kind = 'unknown_type' AND severity != 'note'))
+     ORDER BY idx";
+
+/// Returns the entries as a replay lists them, so that a ledger and its log give the same warnings.
+pub(super) fn between(conn: &Connection, first: Index, last: Index) -> Sqlite<Reached> {
+    let rows: Vec<(i64, bool, String)> = conn.rows(UNREPLAYED, [int(first.0), int(last.0)], |row| row.try_into())?;
+    let types = MessageTypes::new();
+    let mut reached = Reached::default();
+    for (idx, is_undecodable, type_name) in rows {
+        if is_undecodable {
+            reached.undecodable.push(index(idx));
+            continue;
+        }
+        reached.unknown_type.push(index(idx));
+        if types.lookup(&type_name).is_some_and(is_enterprise) {
+            reached.enterprise.push(index(idx));
+        }
+    }
+    Ok(reached)
+}
