@@ -14,6 +14,8 @@ pub mod claims;
 pub mod contents;
 pub mod diff;
 pub mod find;
+#[doc(hidden)]
+pub mod identity;
 pub mod info;
 pub mod parting;
 pub mod spec;

@@ -22,7 +22,7 @@ use super::search::{CLOSED, SearchResult, search};
 use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
-use super::{pipe, wal};
+use super::{node_id, pipe, wal};
 
 /// A backup in a compressed tar in a zip is as deep as anybody packs.
 pub(super) const MOST_LAYERS: usize = 5;
@@ -38,12 +38,18 @@ pub struct Located {
     /// By index.
     pub snapshots: Vec<Snapshot>,
     pub remarks: Remarks,
+    pub(super) node_id: Option<String>,
 }
 
 impl Located {
     pub fn new(stores: impl Into<RaftStores>, snapshots: Vec<Snapshot>, remarks: Remarks) -> Self {
         let RaftStores { live, retired } = stores.into();
-        Located { store: live, retired, snapshots, remarks }
+        Located { store: live, retired, snapshots, remarks, node_id: None }
+    }
+
+    /// Adds the ID of the server to which the directory `raft` belongs.
+    pub(super) fn with_node_id(self, raft: &Dir) -> Self {
+        Located { node_id: node_id::beside(raft), ..self }
     }
 
     /// What the retired store adds to the log.
@@ -222,7 +228,7 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
 fn named_store(store: Store, raft: Option<Dir>, mut remarks: Remarks) -> Located {
     let Some(raft) = raft else { return Located::new(store, Vec::new(), remarks) };
     backend::note_if_retired(&store, &raft, &mut remarks);
-    Located::new(store, snapshot::beside(&raft), remarks)
+    Located::new(store, snapshot::beside(&raft), remarks).with_node_id(&raft)
 }
 
 /// The evidence below a directory, which may be one in a parcel.
@@ -234,7 +240,7 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
                 error: with_snapshots(error, &raft, &snapshots),
                 file: raft.file(RAFT_DB).and_then(|file| file.open().ok()),
             })?;
-            return Ok(Located::new(stores, snapshots, remarks));
+            return Ok(Located::new(stores, snapshots, remarks).with_node_id(&raft));
         }
     }
     if wal::is_wal(dir) {

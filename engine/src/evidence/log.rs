@@ -143,9 +143,19 @@ pub trait Log: Send + Sync {
     fn is_skipped(&self, _index: Index) -> bool {
         false
     }
+
+    /// The text of the file `node-id` in the log's data directory. A log that is altered or followed has none.
+    #[doc(hidden)]
+    fn node_id(&self) -> Option<&str> {
+        None
+    }
 }
 
 impl<P: Deref<Target: Log> + Send + Sync> Log for P {
+    fn node_id(&self) -> Option<&str> {
+        (**self).node_id()
+    }
+
     fn is_skipped(&self, index: Index) -> bool {
         (**self).is_skipped(index)
     }

@@ -47,6 +47,7 @@ mod log;
 mod loose;
 pub(crate) mod mirror;
 pub mod msgpack;
+mod node_id;
 mod omitted;
 pub mod parcel;
 mod pinned;
@@ -75,6 +76,7 @@ use joined::JoinedLog;
 use json::TypeNumber;
 use locate::{Located, locate};
 use log::DoubtfulLog;
+use node_id::IdentifiedLog;
 
 #[doc(hidden)]
 pub use listed::answers;
@@ -110,7 +112,11 @@ impl From<Located> for Evidence {
             log = Box::new(JoinedLog { live: log, retired: retired.into_log(false), fills });
         }
         let log = if doubts.is_empty() { log } else { Box::new(DoubtfulLog { log, doubts }) };
-        Evidence { log, snapshots: found.snapshots, window }.with_lost_entries()
+        let mut evidence = Evidence { log, snapshots: found.snapshots, window }.with_lost_entries();
+        if let Some(node_id) = found.node_id {
+            evidence.log = Box::new(IdentifiedLog { log: evidence.log, node_id });
+        }
+        evidence
     }
 }
 

@@ -164,7 +164,7 @@ impl Findings {
             ));
         }
         let snapshots = snapshot::beside(&raft);
-        Ok(Located::new(stores, snapshots, self.remarks))
+        Ok(Located::new(stores, snapshots, self.remarks).with_node_id(&raft))
     }
 
     fn only_bundle(mut self, root: &Dir) -> Result<Located, EvidenceError> {

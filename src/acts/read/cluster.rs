@@ -49,6 +49,7 @@ impl ActReader<'_> {
             }
             return self.restored(index, term, RestoreStates { before: None, after: state });
         }
+        self.servers = self.servers_in_snapshot(index);
         let (first, spans_election) = (self.at.index.next(), term > self.at.term);
         self.at = Stamp { index, term: self.at.term, time: None };
         if first > Index(1) {
@@ -59,6 +60,13 @@ impl ActReader<'_> {
             );
         }
         self.recall.forget_changes();
+    }
+
+    /// Returns the servers after the entry `index`, if a snapshot shows them.
+    pub(super) fn servers_in_snapshot(&self, index: Index) -> Option<Vec<Server>> {
+        let mut snapshots = self.evidence.as_ref()?.snapshots.iter().map(|snapshot| snapshot.info());
+        let next = snapshots.find(|snapshot| snapshot.index >= index && !snapshot.servers.is_empty())?;
+        (next.configuration_index <= index).then(|| next.servers.clone())
     }
 
     fn configuration(&mut self, record: &Record<'_>) {

@@ -315,6 +315,7 @@ impl Subscriber for ActReader<'_> {
             self.before_log(state, None);
         }
         self.skip_to(index, term, Some(state));
+        self.servers = self.servers_in_snapshot(index).or(self.servers.take());
         self.at.term = term;
     }
 

@@ -7,6 +7,7 @@ mod bundles;
 mod committed;
 mod forms;
 mod fuzzed;
+mod identity;
 mod in_use;
 mod info;
 mod input;

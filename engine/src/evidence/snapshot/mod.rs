@@ -2,8 +2,9 @@
 //!
 //! A snapshot is a `meta.json` and a `state.bin` in a directory or an archive, or a `state.bin` alone. `files` finds
 //! these files and reads the metadata, and `stream` splits `state.bin` into records. `Snapshot` combines the two, and
-//! can verify the snapshot's integrity.
+//! can verify the snapshot's integrity. `cluster_id` finds the cluster that it belongs to.
 
+mod cluster_id;
 mod files;
 pub mod stream;
 

@@ -6,6 +6,7 @@
 pub mod backup;
 mod commitment;
 pub mod flags;
+mod identity;
 pub mod ledger;
 pub mod live;
 pub mod live_past;
@@ -186,6 +187,8 @@ impl EvidenceSource {
         let source = EvidenceSource::new(line, flags, paths, content);
         if source.ledger().is_some() {
             source.check_options(SourceKind::Ledger, reporter)?;
+        } else if line.has("follow") {
+            identity::warn_before_following(source.path(), line, reporter);
         }
         Ok(source)
     }
@@ -308,6 +311,7 @@ impl EvidenceSource {
     pub fn open_to_carve(&self, reporter: &Reporter) -> Result<(Evidence, Option<Carver>), Error> {
         let (evidence, carver) = evidence::salvage::open(self.path(), number_of)?;
         evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        identity::warn(&evidence, &self.line, reporter);
         Ok((evidence, carver))
     }
 
@@ -318,10 +322,13 @@ impl EvidenceSource {
         Ok(servers)
     }
 
-    /// Checks that the command and its options suit the files that were opened.
+    /// Checks that the command and its options suit the files that were opened, and warns of a change of identity.
     fn accept(&self, evidence: &Evidence, reporter: &Reporter) -> Result<(), Error> {
         if !BUNDLE_COMMANDS.contains(&self.line.command.as_str()) {
             partial::require_specifications(evidence)?;
+        }
+        if !self.line.has("follow") {
+            identity::warn(evidence, &self.line, reporter);
         }
         let has_entries = evidence.log.bounds().is_some() || !self.flags.appended.append.is_empty();
         let is_state = !has_entries && !evidence.snapshots.is_empty();

@@ -131,6 +131,10 @@ impl SalvagedLog {
 }
 
 impl Log for SalvagedLog {
+    fn node_id(&self) -> Option<&str> {
+        self.live.node_id()
+    }
+
     fn bounds(&self) -> IndexSpan {
         self.bounds
     }

@@ -43,17 +43,21 @@ impl TrackedVoters {
         true
     }
 
-    /// Takes the configuration of a snapshot, if the entry that wrote it has not been seen.
+    /// Takes the configuration of a snapshot, unless a later entry has replaced it.
     pub fn load(&mut self, snapshot: &SnapshotInfo) {
-        if snapshot.configuration_index > self.written && !snapshot.servers.is_empty() {
+        if snapshot.servers.is_empty() {
+            return;
+        }
+        if snapshot.configuration_index > self.written {
             self.configure(&snapshot.servers, Mark::at(snapshot.configuration_index, 0).at_the_latest());
+        } else if snapshot.index >= self.written {
+            // A snapshot of another cluster can have other voters, although its configuration has a lower index.
+            self.voters = voters_among(&snapshot.servers);
         }
     }
 
     fn configure(&mut self, servers: &[Server], at: Mark) {
-        let voters = servers.iter().filter(|server| server.suffrage == "Voter");
-        let voters = voters.map(|server| (server.id.clone(), server.address.clone())).collect();
-        let old = std::mem::replace(&mut self.voters, voters);
+        let old = std::mem::replace(&mut self.voters, voters_among(servers));
         self.written = at.index;
         let (before, count) = (old.len(), self.count());
         if count < before {
@@ -63,4 +67,9 @@ impl TrackedVoters {
         // An odd number is what a cluster has after it was made smaller on purpose, or after a server was replaced.
         self.loss.take_if(|loss| count >= loss.before || (count >= 3 && count % 2 == 1));
     }
+}
+
+fn voters_among(servers: &[Server]) -> BTreeMap<String, String> {
+    let voters = servers.iter().filter(|server| server.suffrage == "Voter");
+    voters.map(|server| (server.id.clone(), server.address.clone())).collect()
 }

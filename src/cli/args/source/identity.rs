@@ -1,0 +1,39 @@
+//! Warns if the files of a server show a change of identity. The warnings change no exit code.
+
+use std::path::Path;
+
+use raftscope::evidence::Evidence;
+use raftscope::questions::identity::{ClusterChange, UnlistedServer};
+use raftscope::replay;
+
+use super::options::CommandLine;
+use crate::cli::output::terminal::Reporter;
+
+fn is_checked_by(line: &CommandLine) -> bool {
+    ["doctor", "audit", "info"].contains(&line.command.as_str())
+}
+
+/// An error is ignored here, because the command reports a log that it cannot read.
+pub(super) fn warn(evidence: &Evidence, line: &CommandLine, reporter: &Reporter) {
+    if !is_checked_by(line) {
+        return;
+    }
+    for change in ClusterChange::find_all(evidence).unwrap_or_default() {
+        reporter.warn(change.to_string());
+    }
+    if line.command == "doctor"
+        && let Ok(Some(server)) = UnlistedServer::find(evidence)
+    {
+        reporter.warn(server.to_string());
+    }
+}
+
+/// Checks a server's directory once, because `--follow` opens the log by itself, and does so many times.
+pub(super) fn warn_before_following(path: &Path, line: &CommandLine, reporter: &Reporter) {
+    if is_checked_by(line)
+        && path.is_dir()
+        && let Ok(evidence) = replay::open(path)
+    {
+        warn(&evidence, line, reporter);
+    }
+}
