@@ -5,14 +5,14 @@ use super::canonical;
 use super::row::{Row, json};
 use super::set_indexes;
 use super::shape::zeros;
-use crate::fsm::row::Alloc;
+use crate::fsm::row::{Alloc, Source};
 
 pub fn alloc(row: &Alloc, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut alloc = object_without(bodies, "Allocation", "Job", row.origin)?;
     // As the plan carried it; a restored one has defaults (docs/nomad/state-rows.md 7).
     let job = row.job.as_ref().map(|job| canonical::job_of(job.origin, row.job_defaults, bodies)).transpose()?;
     alloc.set("Job", job.unwrap_or_default());
-    if alloc["Resources"].is_null() {
+    if alloc["Resources"].is_null() && !has_dropped_resources(&alloc, row.origin.source) {
         let sum = resources(&alloc);
         alloc.set("Resources", sum);
     }
@@ -39,6 +39,12 @@ pub fn alloc(row: &Alloc, bodies: &dyn Bodies) -> Result<Row, RowError> {
     alloc.set("AllocModifyIndex", row.alloc_modify_index.0);
     alloc.set("ModifyTime", row.modify_time);
     Ok(alloc)
+}
+
+/// Returns true if the writer has left out the deprecated resources of the tasks, so that a sum would be invented. For an
+/// entry without any of the parts, the recorded servers do store a sum of zeros (docs/nomad/state-rows.md 4.5).
+fn has_dropped_resources(alloc: &Row, source: Source) -> bool {
+    alloc["TaskResources"].is_empty() && (matches!(source, Source::Snapshot(_)) || !alloc["SharedResources"].is_null())
 }
 
 /// What the allocation uses in all, which the FSM adds up where the entry does not say (docs/nomad/state-rows.md 4.5).
