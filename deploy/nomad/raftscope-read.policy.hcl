@@ -21,6 +21,10 @@ node {
   policy = "read"
 }
 
+node_pool "*" {
+  policy = "read"
+}
+
 operator {
   policy = "read"
 }

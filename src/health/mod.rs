@@ -32,6 +32,7 @@ pub mod joint_exits;
 pub mod live_checks;
 pub mod losses;
 mod lost_events;
+mod node_pool;
 pub mod nodes;
 pub mod outages;
 pub mod recount;

@@ -6,6 +6,7 @@ use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::node_pool;
 use crate::acts::revealed_values::SecretValues;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
@@ -17,7 +18,7 @@ use crate::model::dependencies::{FacilityNeed, JobOffer, services_needed};
 use crate::model::needs::JobNeeds;
 use crate::model::resources::{ResourceAmounts, TaskAccounting};
 use crate::model::settings::{GroupSettings, RescheduleLimit, groups_without_reschedule_limit};
-use crate::rows::bodies::Body;
+use crate::rows::bodies::{self, Body};
 use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
 use crate::types::Index;
 
@@ -36,6 +37,7 @@ pub struct StoredValues<'b> {
     unlimited_groups: Cache<Origin, Rc<[String]>>,
     offers: Cache<Origin, Rc<[JobOffer]>>,
     named_services: Cache<Origin, Rc<[FacilityNeed]>>,
+    unknown_pool_settings: Cache<Origin, bool>,
     has_failed: Cell<bool>,
 }
 
@@ -90,6 +92,7 @@ impl<'b> StoredValues<'b> {
             unlimited_groups: Cache::new(4096),
             offers: Cache::new(4096),
             named_services: Cache::new(4096),
+            unknown_pool_settings: Cache::new(4096),
             has_failed: Cell::new(false),
         }
     }
@@ -159,6 +162,12 @@ impl<'b> StoredValues<'b> {
     pub fn named_services(&self, job: Origin) -> Rc<[FacilityNeed]> {
         let read = || self.job(job).map(|row| services_needed(JobModel::of(&row).tasks()));
         self.named_services.get(job, || read().unwrap_or_default().into())
+    }
+
+    pub fn has_unknown_pool_setting(&self, pool: Origin) -> bool {
+        let read =
+            || bodies::object(self, "NodePool", Some(pool)).is_ok_and(|row| node_pool::has_unknown_setting(&row));
+        self.unknown_pool_settings.get(pool, read)
     }
 
     pub fn was_all_readable(&self) -> bool {

@@ -48,6 +48,9 @@ pub(super) struct ListedJob {
     #[serde(rename = "Type")]
     pub kind: JobType,
     pub status: String,
+    /// This is empty before Nomad 1.6, which answers a request for its pools with an error.
+    #[serde(default)]
+    node_pool: String,
     #[serde(default)]
     pub stop: bool,
     #[serde(default)]
@@ -386,6 +389,14 @@ impl JobLists {
                 },
             )
         })
+    }
+
+    /// Returns true if a batch job waits for an evaluation in a pool that can have a queue. The built-in pools cannot.
+    pub fn may_have_queued_job(&self) -> bool {
+        let pending = self.evals.iter().filter(|eval| eval.status == EvalStatus::Pending);
+        let waiting: HashSet<JobKey> = pending.map(|eval| eval.job()).collect();
+        let mut in_pools = self.jobs.iter().filter(|job| !["", "default", "all"].contains(&&*job.node_pool));
+        in_pools.any(|job| job.kind == JobType::Batch && waiting.contains(&job.key()))
     }
 
     pub fn have_job_on_every_node(&self) -> bool {

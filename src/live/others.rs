@@ -77,10 +77,21 @@ pub(super) fn read(
     namespaces: &[ListedRow<NamedRow>],
 ) -> Result<Vec<TableAnswer>, LiveError> {
     use TableName::*;
-    let tables =
-        [Namespaces, Nodes, SchedulerConfig, Variables, RootKeys, HostVolumes, CsiVolumes, CsiPlugins, AclTokens];
+    let tables = [
+        Namespaces,
+        Nodes,
+        SchedulerConfig,
+        Variables,
+        RootKeys,
+        HostVolumes,
+        CsiVolumes,
+        CsiPlugins,
+        AclTokens,
+        NodePools,
+    ];
     let answers = plan.api.each("other tables", &tables, |&table| {
         let is_needed = match plan.mode {
+            _ if table == NodePools => *plan.purpose == LivePurpose::Diagnosis && lists.may_have_queued_job(),
             ReadMode::Once => plan.purpose.needs(table),
             ReadMode::Polling => table == Nodes && lists.have_job_on_every_node(),
         };
@@ -91,6 +102,7 @@ pub(super) fn read(
             Namespaces => (Ok(plan.namespaces(namespaces)), None),
             Nodes if plan.mode == ReadMode::Polling => (plan.polled_nodes(), Some("node read")),
             Nodes => (plan.nodes(lists), Some("node read")),
+            NodePools => (plan.node_pools(), Some("node_pool read")),
             SchedulerConfig => (plan.scheduler(), Some("operator read")),
             Variables => (plan.variables(), Some(NamespaceRight::ListVariables.name())),
             HostVolumes => (plan.host_volumes(), Some(NamespaceRight::ReadHostVolumes.name())),
@@ -206,6 +218,13 @@ impl ReadPlan<'_> {
             unless(self.get_once::<Box<RawValue>>(&path, node.modify_index), LiveError::is_missing)
         })?;
         Ok(ReadTable { rows: rows.iter().flatten().map(|row| row.get().to_owned()).collect(), coverage: whole() })
+    }
+
+    /// A pool may hold back the evaluations of batch jobs. Nomad lists only the pools that the token may read.
+    fn node_pools(&self) -> Result<ReadTable, LiveError> {
+        let listed = self.api.list::<IgnoredAny>("node pools", &ApiPath::new("node/pools"))?;
+        let rows = if self.rights.is_management() { CoveredRows::All } else { CoveredRows::Filtered };
+        Ok(ReadTable::of(&listed, TableCoverage::of(rows)))
     }
 
     fn scheduler(&self) -> Result<ReadTable, LiveError> {

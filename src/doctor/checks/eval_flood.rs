@@ -2,6 +2,7 @@
 
 use super::support::commands::NextCommand;
 use super::*;
+use crate::doctor::cluster::tracker::scheduler::BACKLOG;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -44,8 +45,9 @@ impl Check for EvalFlood {
         let since = scheduler.backlog_since?;
         cluster.state.depend_on(TableName::Evals);
         found(move || {
+            let is_queue = scheduler.pending_evals < BACKLOG + cluster.queued_evals();
             Diagnosis::new(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
-                .effect(SymptomEffect::delay(since))
+                .effect(if is_queue { SymptomEffect::HeldByPool } else { SymptomEffect::delay(since) })
                 .extent(scheduler.pending_evals)
                 .set_by(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
                 .next(NextCommand::EntryTypes)

@@ -30,8 +30,15 @@ pub enum TooFewRunning {
 pub enum PlacementWait {
     Node(UnfitNode),
     DelayedEvaluation(Timestamp),
-    Evaluation { trigger: String, status: String },
-    Deployment { status: String },
+    Evaluation {
+        trigger: String,
+        status: String,
+    },
+    /// The job's node pool has an unknown setting, which may be a queue.
+    Pool(String),
+    Deployment {
+        status: String,
+    },
     Nothing,
 }
 
@@ -71,6 +78,11 @@ impl PlacementWait {
             PlacementWait::Node(unfit) => unfit.words(tense),
             PlacementWait::DelayedEvaluation(due) => format!("its next evaluation {is} due at {}", wording.time(*due)),
             PlacementWait::Evaluation { trigger, status } => format!("its {trigger} evaluation {is} {status}"),
+            PlacementWait::Pool(pool) => format!(
+                "its evaluation {is} pending; the node pool {pool} {} a setting that raftscope does not know, which \
+                 may be a queue",
+                tense.has()
+            ),
             PlacementWait::Deployment { status } => format!("its deployment {is} {status}"),
             PlacementWait::Nothing => {
                 format!("no evaluation {is} pending, and the state {} not show why", tense.pick("does", "did"))
@@ -219,6 +231,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
             PlacementWait::Deployment { status: halted.status.to_string() }
         }
         (_, Some(due), ..) => PlacementWait::DelayedEvaluation(due),
+        _ if cluster.may_be_queued(job.row) => PlacementWait::Pool(job.row.node_pool.to_string()),
         (_, _, Some(eval), _) => {
             PlacementWait::Evaluation { trigger: eval.triggered_by.to_string(), status: eval.status.to_string() }
         }
@@ -233,7 +246,9 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         Some((group, node)) => job.tracked.allocs.group(group).and_then(|group| group.lacking.get(*node).copied()),
         None => job.short_since(),
     };
-    let effect = if !is_busy && missing_since.is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {
+    let effect = if matches!(wait, PlacementWait::Pool(_)) {
+        SymptomEffect::HeldByPool
+    } else if !is_busy && missing_since.is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {
         SymptomEffect::Stuck
     } else if job.is_child() {
         SymptomEffect::delay(since)

@@ -6,6 +6,7 @@ pub mod failures;
 pub mod job;
 pub mod nodes;
 pub mod placement;
+mod pool_queues;
 mod providers;
 pub mod refusal;
 pub mod registrations;

@@ -128,7 +128,7 @@ pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckT
                     .map(|key| CheckTarget::Row(TableName::CsiPlugins, key.clone())),
             ),
             TableName::PeriodicLaunches => targets.push(CheckTarget::Job(key.clone())),
-            TableName::SchedulerConfig => {
+            TableName::SchedulerConfig | TableName::NodePools => {
                 let pending = state.evals().filter(|eval| eval.status() == EvalStatus::Pending);
                 targets.extend(pending.map(|eval| CheckTarget::Job(eval.job.clone())).chain([CheckTarget::Scheduler]));
             }

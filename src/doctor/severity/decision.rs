@@ -43,6 +43,9 @@ pub fn urgency(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     if harm.has_broken_storage {
         return Urgency::Now;
     }
+    if effect == SymptomEffect::HeldByPool {
+        return Urgency::Never;
+    }
     let of_outage = harm.all_down_since.map(|since| Urgency::after(TOLERATED_OUTAGE, since));
     let of_shortfall = harm.short_since.map(|since| Urgency::after(FAIL_AFTER, since));
     // A service that is out of contact can be well, but a dead one looks the same.
@@ -93,7 +96,7 @@ fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
         return urgency;
     }
     match effect {
-        SymptomEffect::Nothing => Urgency::Never,
+        SymptomEffect::Nothing | SymptomEffect::HeldByPool => Urgency::Never,
         SymptomEffect::Stuck | SymptomEffect::Damage | SymptomEffect::MostRunsFail => Urgency::Now,
         SymptomEffect::Unplaced { .. } | SymptomEffect::Blocked { .. } | SymptomEffect::Failures { .. }
             if harm.has_never_worked =>

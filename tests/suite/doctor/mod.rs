@@ -22,6 +22,7 @@ mod next;
 mod outages;
 mod placement;
 mod plugins_and_services;
+mod pool_queues;
 mod recipe;
 mod repairs;
 mod replays;

@@ -18,6 +18,8 @@ pub enum SymptomEffect {
     Queued {
         since: Mark,
     },
+    /// A batch job waits for an evaluation that its node pool may hold back on purpose.
+    HeldByPool,
     /// An allocation waits for a node that can take it.
     Unplaced {
         since: Mark,
@@ -70,6 +72,12 @@ impl SymptomEffect {
 
     /// Returns true if something has gone wrong, rather than being under way. Such a symptom leads its problem.
     pub fn is_fault(self) -> bool {
-        !matches!(self, SymptomEffect::Nothing | SymptomEffect::Delay { .. } | SymptomEffect::Queued { .. })
+        !matches!(
+            self,
+            SymptomEffect::Nothing
+                | SymptomEffect::Delay { .. }
+                | SymptomEffect::Queued { .. }
+                | SymptomEffect::HeldByPool
+        )
     }
 }

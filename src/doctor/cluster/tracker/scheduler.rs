@@ -15,7 +15,7 @@ use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::replay::net::Net;
 
 /// This many pending evaluations are a backlog, whichever jobs they are for.
-const BACKLOG: usize = 1000;
+pub const BACKLOG: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedScheduler {

@@ -30,6 +30,12 @@ impl Story {
         self.write(Request::SchedulerConfig, json!({"Config": config}))
     }
 
+    /// Creates a node pool, or replaces all its settings.
+    pub fn configure_pool(&mut self, name: &str, mut pool: Value) -> &mut Self {
+        pool["Name"] = name.into();
+        self.write(Request::NodePoolUpsert, json!({"NodePools": [pool]}))
+    }
+
     pub fn reconcile_summaries(&mut self) -> &mut Self {
         self.write(Request::ReconcileSummaries, json!({}))
     }

@@ -1,0 +1,90 @@
+//! A node pool of Nomad 2.1 can hold back batch jobs. There is no recording of that, so the settings here are made up.
+
+use jiff::ToSpan;
+use serde_json::{Value, json};
+
+use crate::support::commands::run_to;
+use crate::support::story::{JobSpec, Story, batch, periodic, service};
+
+const REASON: &str = "the node pool gpu has a setting that raftscope does not know";
+
+fn queue() -> Value {
+    json!({"MadeUpQueue": {"Type": "fifo"}})
+}
+
+fn waiting(job: JobSpec, pool: Value) -> Story {
+    let mut story = Story::new();
+    story.configure_pool("gpu", pool).submit(&job.job(json!({"NodePool": "gpu"}))).wait(1.hour());
+    story
+}
+
+#[test]
+fn a_batch_job_that_waits_in_a_pool_with_an_unknown_setting_is_a_warning() {
+    for pool in [queue(), json!({"SchedulerConfiguration": queue()})] {
+        let mut story = waiting(batch("train"), pool);
+        assert!(story.ask(&["doctor", "--json"]).expect_code(0).stdout.contains(REASON));
+        story.configure_pool("gpu", json!({})).ask(&["doctor"]).expect_code(1);
+    }
+}
+
+#[test]
+fn other_waits_remain_errors() {
+    let known =
+        json!({"Meta": {"a": "b"}, "SchedulerConfiguration": {"SchedulerAlgorithm": "spread"}, "MadeUpQueue": null});
+    waiting(batch("train"), known).ask(&["doctor"]).expect_code(1);
+    waiting(service("web"), queue()).ask(&["doctor"]).expect_code(1);
+    waiting(batch("train"), queue()).find_no_memory("train").wait(1.hour()).ask(&["doctor"]).expect_code(1);
+    let pause = json!({"PauseEvalBroker": true});
+    waiting(batch("train"), queue()).configure_scheduler(pause).wait(1.hour()).ask(&["doctor"]).expect_code(1);
+}
+
+#[test]
+fn the_launches_and_evaluations_behind_a_queued_run_are_warnings() {
+    let mut story = waiting(periodic("train", "0 * * * *").schedule(json!({"ProhibitOverlap": true})), queue());
+    let run = story.launch("train");
+    for _ in 0..1000 {
+        story.evaluate_for(&run, "node-drain");
+    }
+    let report = story.wait(5.hours()).ask(&["doctor", "--json"]).expect_code(0).stdout;
+    assert!(report.contains("launches_blocked") && report.contains("eval_flood"), "{report}");
+}
+
+#[test]
+fn a_printed_state_shows_the_setting() {
+    for (pool, code) in [(queue(), 0), (json!({}), 1)] {
+        let mut story = waiting(batch("train"), pool);
+        // The newest row gives a printed state its time.
+        story.run(&service("web"));
+        let print = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&print, story.ask(&["state", "--json"]).stdout).unwrap();
+        let report = run_to(code, &["doctor", "--json", "--allow-incomplete", print.path().to_str().unwrap()]).stdout;
+        assert_eq!(report.contains(REASON), code == 0, "{report}");
+    }
+}
+
+#[cfg(feature = "live")]
+#[test]
+fn a_running_cluster_is_asked_for_its_pools() {
+    use crate::live_cluster::server::{PlayedCluster, Token};
+
+    for (pool, code) in [(queue(), 0), (json!({}), 1)] {
+        let state = waiting(batch("train"), pool).ask(&["state", "--json", "--unsafe-show-secrets"]).json();
+        let mut stub = state["Jobs"][0].clone();
+        stub["Periodic"] = false.into();
+        stub["ParameterizedJob"] = false.into();
+        stub["JobSummary"] = state["JobSummaries"][0].clone();
+        let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
+            let body = match path.split('?').next().unwrap() {
+                "jobs" => json!([stub]),
+                "job/train/versions" => json!({"Versions": state["Jobs"]}),
+                "evaluations" => state["Evals"].clone(),
+                "node/pools" => state["NodePools"].clone(),
+                "allocations" | "deployments" | "services" | "nodes" | "volumes" => json!([]),
+                _ => return,
+            };
+            answer.set(200, &body.to_string());
+        });
+        let report = cluster.run(code, "doctor --json").stdout;
+        assert_eq!(report.contains(REASON), code == 0, "{report}");
+    }
+}
