@@ -38,7 +38,7 @@ mod lasting;
 mod removal;
 mod survivors;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::acts::senders::Senders;
 use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
@@ -100,6 +100,8 @@ pub struct Audit<'b> {
     pub restarts: Option<(Collector, Amount)>,
     /// A restore that no entry has followed yet.
     undated_restore: Option<Index>,
+    /// The range can end at a restore, and so before the entry that dates it.
+    restore_times: BTreeMap<Index, EntryTime>,
     audited: Audited,
     forgotten: ForgottenFindings,
     /// Only for a ledger.
@@ -133,6 +135,7 @@ impl<'b> Audit<'b> {
         Audit {
             time: base.and_then(|snapshot| clock::taken_at(snapshot.info())),
             proven: replay.proven,
+            restore_times: restore::times(replay),
             commit_signs: CommitSigns::of(replay),
             forecast: RemedyForecast::new(replay.chosen.rules.version),
             restarts: min_running.map(|least| (Collector::default(), least)),
@@ -342,7 +345,7 @@ impl Subscriber for Audit<'_> {
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        let at = restore::entry(&restored);
+        let at = EntryRef { time: self.restore_times.get(&restored.index).copied(), ..restore::entry(&restored) };
         let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         lasting.for_each(|finding| close(finding, &at));
         self.audited.rebased.push(at.index);

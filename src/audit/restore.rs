@@ -1,9 +1,11 @@
 //! How findings refer to `nomad operator snapshot restore`, which has an index but no entry.
 
+use std::collections::BTreeMap;
+
 use super::fault::FaultEnd;
 use super::finding::Finding;
-use crate::replay::Rebased;
 use crate::replay::clock::{EntryRef, EntryTime};
+use crate::replay::{Rebased, Replay};
 use crate::types::Index;
 
 pub(crate) const NAME: &str = "restore";
@@ -14,6 +16,13 @@ pub fn entry(restored: &Rebased<'_>) -> EntryRef {
 
 pub(crate) fn is_at(at: &EntryRef) -> bool {
     *at.entry == *NAME
+}
+
+/// Returns the time of each restore that a readable entry already follows.
+pub(super) fn times(replay: &Replay) -> BTreeMap<Index, EntryTime> {
+    let evidence = &replay.evidence;
+    let restores = replay.holdings.holes.iter().map(|hole| hole.last).filter(|index| evidence.restored_at(*index));
+    restores.filter_map(|index| Some((index, EntryTime::at(&*evidence.log, index.next()).ok()??))).collect()
 }
 
 /// Gives the restore at `index` its time. The leader appends an entry right after it; the one before can be much older.

@@ -61,3 +61,8 @@ fn holds_for_a_cut_right_before_a_restore() {
     let log = fixture("reports/restore-drops-nodes/same-indexes.tar.gz");
     try_law(vec![log], |trial| check_cuts(trial, vec![14]));
 }
+
+#[test]
+fn holds_for_a_cut_at_a_restore() {
+    try_law(vec![fixture("servers/restored_fault/raft.tar.xz")], |trial| check_cuts(trial, vec![30]));
+}
