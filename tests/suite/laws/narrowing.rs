@@ -55,6 +55,12 @@ fn namespace(job: &str) -> &str {
 fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowing) {
     let recording = trial.recording;
     let listing = whole.listing;
+    // A snapshot can be newer than the end of a damaged log, and `logs` refuses an index after that end.
+    if let (Listing::Logs, Narrowing::Since(at) | Narrowing::Range(_, at)) = (listing, narrowing)
+        && whole.rows.values.iter().all(|row| index(row) < *at)
+    {
+        return;
+    }
     match narrowing {
         Narrowing::Job(asked) => {
             let mut part = whole.narrowed(trial, &job_operand(asked));
@@ -73,11 +79,11 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
         }
         Narrowing::Since(from) => {
             let part = whole.narrowed(trial, &format!("--since {from}"));
-            require_part(trial, &part, &whole.rows, &|row| in_range(listing, row, *from, u64::MAX));
+            require_part(trial, &part, &whole.rows, &|row| in_range(whole, row, *from, u64::MAX));
         }
         Narrowing::Range(from, to) => {
             let part = whole.narrowed(trial, &format!("--since {from} --until {to}"));
-            let belongs = |row: &Value| in_range(listing, row, *from, *to);
+            let belongs = |row: &Value| in_range(whole, row, *from, *to);
             require_part(trial, &known_at(*to, listing, &part), &known_at(*to, listing, &whole.rows), &belongs);
         }
         Narrowing::JobWithin(job, from, to) => {
@@ -89,8 +95,15 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
     }
 }
 
-fn in_range(listing: Listing, row: &Value, from: u64, to: u64) -> Belongs {
-    let lasts = listing == Listing::Audit && row["until"].as_u64().unwrap_or(u64::MAX) >= from;
+/// `audit` keeps a lasting fault whole, also its findings that ended before the range.
+fn in_range(whole: &WholeList, row: &Value, from: u64, to: u64) -> Belongs {
+    let mut of_job = whole
+        .rows
+        .values
+        .iter()
+        .filter(|other| ["namespace", "parent", "job"].iter().all(|key| other[*key] == row[*key]));
+    let lasts = whole.listing == Listing::Audit
+        && of_job.any(|other| index(other) <= index(row) && other["until"].as_u64().unwrap_or(u64::MAX) >= from);
     if lasts && index(row) < from { Belongs::Unknown } else { Belongs::when((from..=to).contains(&index(row))) }
 }
 
