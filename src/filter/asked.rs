@@ -148,7 +148,7 @@ impl Filter {
         let name = name.to_ascii_lowercase();
         for condition in self.conditions.iter().filter(|c| c.key == Key::Node && c.values.iter().any(|v| v.fits(&name)))
         {
-            condition.learned.borrow_mut().insert(id.to_owned());
+            condition.learned.borrow_mut().insert(id.to_ascii_lowercase());
         }
     }
 

@@ -222,7 +222,10 @@ impl Condition {
     }
 
     fn any(&self, text: &str) -> bool {
-        self.values.iter().any(|value| self.key.fits(value, text)) || self.learned.borrow().contains(text)
+        let learned = self.learned.borrow();
+        let is_learned =
+            if self.key == Key::Node { learned.contains(&text.to_ascii_lowercase()) } else { learned.contains(text) };
+        is_learned || self.values.iter().any(|value| self.key.fits(value, text))
     }
 
     fn is_in(&self, facts: &Facts<'_>) -> bool {

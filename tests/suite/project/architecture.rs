@@ -13,6 +13,7 @@ const MODULES: &[&str] = &[
     "error",
     "evidence",
     "entry",
+    "filter_expression",
     "fsm",
     "rows",
     "replay",

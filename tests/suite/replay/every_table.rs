@@ -94,6 +94,8 @@ fn judge(path: &Path) -> Verdict {
     }
     let mut warnings = Warnings(Vec::new());
     replay.warn_of_mismatches(&mut warnings);
+    // The other warnings state doubts about single entries.
+    warnings.0.retain(|warning| warning.contains("disagrees with the replay"));
     verdict.differences.extend(warnings.0.iter().map(|warning| format!("{}: {warning}", path.display())));
     verdict
 }

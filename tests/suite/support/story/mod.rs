@@ -11,7 +11,7 @@ mod nodes;
 mod servers;
 mod storage;
 mod tasks;
-mod wire;
+pub mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
 
