@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Result, Row, params};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use super::sql::{CachedQueries, int};
 use super::stored_json;
@@ -38,11 +39,11 @@ impl<'p> BlockKey<'p> {
 
 /// A revision as a block has it.
 #[derive(Serialize, Deserialize)]
-struct StoredRevision {
+struct StoredRevision<P> {
     at: Index,
     /// `None` if the revision before it in the block has the same description.
     #[serde(skip_serializing_if = "Option::is_none")]
-    problem: Option<StoredDescription>,
+    problem: Option<P>,
     #[serde(skip_serializing_if = "Option::is_none")]
     counts: Option<RunningCounts>,
 }
@@ -113,10 +114,13 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
 }
 
 fn insert(conn: &Connection, revisions: &[ProblemRevision]) -> Result<()> {
-    let Some((first, last)) = revisions.first().zip(revisions.last()) else { return Ok(()) };
-    let block = encode(revisions).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
-    let (BlockKey { object, check, namespace, since }, count) =
-        (BlockKey::of(&first.description), revisions.len() as u64);
+    let failed = |error: io::Error| rusqlite::Error::ToSqlConversionFailure(error.into());
+    let stored = without_repeats(revisions).map_err(failed)?;
+    let Some((first, last)) = revisions.first().zip(stored.last()) else { return Ok(()) };
+    let block =
+        stored_json::to_string(&stored).and_then(|json| zstd::bulk::compress(json.as_bytes(), 1)).map_err(failed)?;
+    let BlockKey { object, check, namespace, since } = BlockKey::of(&first.description);
+    let count = stored.len() as u64;
     let values = params![check, namespace, object, since, int(first.at.0), int(last.at.0), int(count), block];
     conn.run("INSERT INTO problem_revision VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
 }
@@ -127,22 +131,33 @@ fn block(row: &Row<'_>) -> Result<Vec<ProblemRevision>> {
         .map_err(|error| rusqlite::Error::FromSqlConversionFailure(0, rusqlite::types::Type::Blob, error.into()))
 }
 
-fn encode(revisions: &[ProblemRevision]) -> io::Result<Vec<u8>> {
+/// Compares descriptions as they are stored. A run that continues from a checkpoint lacks their other fields, and so
+/// can take an unchanged problem for a revised one.
+fn without_repeats(revisions: &[ProblemRevision]) -> io::Result<Vec<StoredRevision<Box<RawValue>>>> {
     let mut stored = Vec::with_capacity(revisions.len());
-    let mut previous = None;
-    for ProblemRevision { at, description, counts } in revisions {
-        let is_repeated =
-            previous.is_some_and(|previous| Arc::ptr_eq(previous, description) || previous == description);
-        let problem = (!is_repeated).then(|| StoredDescription(description.clone()));
-        stored.push(StoredRevision { at: *at, problem, counts: *counts });
-        previous = Some(description);
+    let mut previous: Option<&ProblemRevision> = None;
+    let mut previous_json = String::new();
+    for revision @ ProblemRevision { at, description, counts } in revisions {
+        let mut problem = None;
+        if previous.is_none_or(|previous| !Arc::ptr_eq(&previous.description, description)) {
+            let json = stored_json::to_string(&StoredDescription(description.clone()))?;
+            if json != previous_json {
+                previous_json.clone_from(&json);
+                problem = Some(RawValue::from_string(json)?);
+            }
+        }
+        if problem.is_some() || previous.is_some_and(|previous| previous.counts != *counts) {
+            stored.push(StoredRevision { at: *at, problem, counts: *counts });
+        }
+        previous = Some(revision);
     }
-    zstd::bulk::compress(stored_json::to_string(&stored)?.as_bytes(), 1)
+    Ok(stored)
 }
 
 fn decode(block: &[u8]) -> io::Result<Vec<ProblemRevision>> {
     // From text, as in the table `problem`, so that one parser of problems is compiled.
-    let stored: Vec<StoredRevision> = serde_json::from_str(&io::read_to_string(zstd::Decoder::new(block)?)?)?;
+    let stored: Vec<StoredRevision<StoredDescription>> =
+        serde_json::from_str(&io::read_to_string(zstd::Decoder::new(block)?)?)?;
     let mut revisions: Vec<ProblemRevision> = Vec::with_capacity(stored.len());
     for StoredRevision { at, problem, counts } in stored {
         let description = match (problem, revisions.last()) {

@@ -8,11 +8,11 @@ use super::{LedgerWriter, Written};
 use crate::fsm::state::State;
 use crate::ledger::sql::{CachedQueries, int};
 use crate::ledger::{LedgerProblem, owner};
-use crate::types::JobKey;
+use crate::types::{JobKey, Term};
 
 #[derive(Default)]
 pub(super) struct ClusterProof {
-    /// The ledger and the log have an entry or a child job in common.
+    /// The ledger and the log have an entry, a snapshot or a child job in common.
     pub is_likely: bool,
     /// They have the cluster's ID in common, or an entry with its time to the nanosecond.
     pub is_certain: bool,
@@ -34,10 +34,11 @@ impl ClusterProof {
 }
 
 impl LedgerWriter<'_> {
-    pub(super) fn recognise_base(&mut self, state: &State) -> Sqlite<()> {
+    pub(super) fn recognise_base(&mut self, state: &State, term: Term) -> Sqlite<()> {
         self.cluster.is_certain = self.last < 0;
         self.note_cluster_id(state)?;
-        self.cluster.is_likely = !self.cluster.is_certain && self.ledger.is_migrating && self.knows_a_child(state)?;
+        self.cluster.is_likely = !self.cluster.is_certain
+            && (self.ends_with_base(state, term)? || (self.ledger.is_migrating && self.knows_a_child(state)?));
         Ok(())
     }
 
@@ -54,6 +55,16 @@ impl LedgerWriter<'_> {
 
     pub(super) fn knows_id(&self, id: &str) -> Sqlite<bool> {
         self.ledger.conn.has("SELECT 1 FROM meta WHERE key GLOB 'cluster_id*' AND value = ?", [id])
+    }
+
+    /// Returns true if the ledger ends with a snapshot that has the index, the term and the jobs of the log's base.
+    fn ends_with_base(&self, state: &State, term: Term) -> Sqlite<bool> {
+        if self.base != self.last {
+            return Ok(false);
+        }
+        let sql = "SELECT namespace, job FROM job_row JOIN snapshot USING (idx) WHERE idx = ? AND snapshot.term = ?";
+        let jobs: Vec<(String, String)> = self.ledger.conn.rows(sql, [self.base, int(term.0)], |row| row.try_into())?;
+        Ok(!jobs.is_empty() && jobs.into_iter().all(|(namespace, id)| state.job(&JobKey::new(namespace, id)).is_some()))
     }
 
     /// Schema 4 has no cluster ID. A child's name holds its launch time, so together with its entry it serves as one.

@@ -82,18 +82,21 @@ impl LedgerWriter<'_> {
             if !writer.has_committed {
                 findings::complete(conn, &audited.faults)?;
             }
-            let Some(span) = writer.audited_span(int(complete_from.0))? else { return Ok(()) };
+            let Some(span) = writer.audited_span(audited, int(complete_from.0))? else { return Ok(()) };
             Ok(findings::replace(conn, audited, span)?)
         });
     }
 
     /// Where this run's findings replace the ledger's; `None` if it knows no better.
-    fn audited_span(&self, complete_from: i64) -> Sqlite<Option<AuditedSpan>> {
+    fn audited_span(&self, audited: &Audited, complete_from: i64) -> Sqlite<Option<AuditedSpan>> {
         let resumes = self.ledger_resumes()?;
         let is_trusted = self.rules.fit == RulesFit::Same && !self.is_damaged;
         // A copy that began earlier can know a cause that this one lacks.
         let before_news = self.sources.first_won_after(self.base).into_iter().chain(self.first_written).min();
-        let before_news = before_news.map(|first| self.base.max(first - 1));
+        // Damage after the last entry is news even if the ledger has all entries.
+        let has_damaged_end =
+            self.end == self.last && audited.findings.iter().any(|finding| int(finding.at.index.0) > self.end);
+        let before_news = before_news.map(|first| self.base.max(first - 1)).or(has_damaged_end.then_some(self.end));
         let from = match before_news {
             _ if !is_trusted => self.first_written,
             _ if self.base == 0 && resumes.is_none() => Some(0),

@@ -232,7 +232,7 @@ impl Subscriber for LedgerWriter<'_> {
         let up_to_base = self.last_unreplayed.as_ref().filter(|run| *run.end() == self.base);
         self.before_log = up_to_base.map_or(self.base, |run| run.start() - 1);
         self.attempt(|writer| {
-            writer.recognise_base(state)?;
+            writer.recognise_base(state, term)?;
             writer.follow_rebuild(state, writer.base)?;
             writer.reach_snapshot(state, index)?;
             writer.write_unknown_state((index, term), state)

@@ -66,3 +66,18 @@ fn holds_for_a_cut_right_before_a_restore() {
 fn holds_for_a_cut_at_a_restore() {
     try_law(vec![fixture("servers/restored_fault/raft.tar.xz")], |trial| check_cuts(trial, vec![30]));
 }
+
+#[test]
+fn holds_for_a_cut_while_a_job_is_blocked() {
+    try_law(vec![fixture("reports/node-stays-dead/raft.tar.xz")], |trial| check_cuts(trial, vec![29]));
+}
+
+#[test]
+fn holds_for_a_cut_at_a_snapshot_without_a_cluster_id() {
+    try_law(vec![fixture("replay/corners/tag_after_upgrade")], |trial| check_cuts(trial, vec![4]));
+}
+
+#[test]
+fn holds_for_a_cut_right_before_a_lost_end() {
+    try_law(vec![fixture("servers/production/wal-zeroed-tail.tar.xz")], |trial| check_cuts(trial, vec![290]));
+}
