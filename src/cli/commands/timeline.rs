@@ -1,6 +1,7 @@
 //! `timeline`: every index at which a job's status or summary changed.
 
 use std::collections::BTreeMap;
+use std::collections::HashSet;
 
 use clap::Args;
 use raftscope::audit::words::{self, job_name};
@@ -144,13 +145,22 @@ impl TimelineCommand {
         // A pager must not keep the transaction open, because a writer can be waiting for it.
         drop(counts);
         self.print(&rows)?;
+        let exit = if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete };
+        if let Some(last) = damage.iter().map(|finding| finding.at.index).max() {
+            let unreplayed = file.unreplayed_up_to(last)?;
+            for reason in unreplayed.reasons() {
+                reporter.warn(reason);
+            }
+            let named: HashSet<_> = unreplayed.undecodable.iter().chain(&unreplayed.unknown_type).collect();
+            damage.retain(|finding| !named.contains(&finding.at.index));
+        }
         for finding in damage.iter().take(MAX_WARNINGS) {
             reporter.warn(words::finding(finding));
         }
         if damage.len() > MAX_WARNINGS {
             reporter.warn("more entries are missing or unreadable; `raftscope audit --all` lists them");
         }
-        Ok(if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+        Ok(exit)
     }
 
     fn print(&self, rows: &[TimelineRow]) -> Result<(), Error> {

@@ -55,7 +55,7 @@ pub struct LedgerSpan {
     pub entries: IndexSpan,
     /// The gaps that it touches.
     pub gaps: Vec<LedgerGap>,
-    /// Lists the entries of the range that could not be replayed.
+    /// Lists the entries that bear on the range and could not be replayed.
     #[doc(hidden)]
     pub unreplayed: Reached,
     /// As it was asked for.

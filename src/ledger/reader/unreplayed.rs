@@ -4,6 +4,7 @@ use rusqlite::{Connection, Result as Sqlite};
 
 use crate::entry::message_type::{MessageTypes, is_enterprise};
 use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::{LedgerError, LedgerFile};
 use crate::replay::Reached;
 use crate::types::Index;
 
@@ -14,6 +15,14 @@ const UNREPLAYED: &str = "
      WHERE idx BETWEEN ? AND ? AND idx > (SELECT min(idx) FROM snapshot)
        AND (kind = 'undecodable_entry' OR (kind = 'unknown_type' AND severity != 'note'))
      ORDER BY idx";
+
+impl LedgerFile {
+    /// Returns the entries up to `last` that could not be replayed. The state after `last` depends on all of them.
+    #[doc(hidden)]
+    pub fn unreplayed_up_to(&self, last: Index) -> Result<Reached, LedgerError> {
+        self.query(|conn| between(conn, Index(0), last))
+    }
+}
 
 /// Returns the entries as a replay lists them, so that a ledger and its log give the same warnings.
 pub(super) fn between(conn: &Connection, first: Index, last: Index) -> Sqlite<Reached> {
