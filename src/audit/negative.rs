@@ -92,18 +92,8 @@ fn clause_of(parent: &JobKey, counter: &str, value: i64, at: Position, children:
     if let more @ 1.. = children.len().saturating_sub(NAMED_CHILDREN) {
         parts.push(format!("it also subtracted {}", counted(more, "other")));
     }
-    Some(format!("{}took {counter} to {value}: {}", clause_subject(at), parts.join("; ")))
-}
-
-fn clause_subject((index, term): Position) -> String {
-    format!("entry {index} (term {term}) ")
-}
-
-/// Words a negative count for a text that has just named its entry and the child `named`.
-pub(super) fn continued_sentence(finding: &Finding, named: Option<&str>) -> Option<String> {
-    let deed = finding.detail.as_ref()?.strip_prefix(&clause_subject((finding.at.index, finding.at.term)))?;
-    let child = child_name(&finding.parent_key()?, named.unwrap_or_default());
-    Some(format!("That {}.", deed.replace(&format!("the child {child} "), "the child ")))
+    let (index, term) = at;
+    Some(format!("entry {index} (term {term}) took {counter} to {value}: {}", parts.join("; ")))
 }
 
 /// Returns the ID of a child without that of its parent in front.

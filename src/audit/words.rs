@@ -234,7 +234,7 @@ fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeTracker) -
         }
     }
     if merged.is_none() {
-        add_negatives(&mut paragraphs, fault);
+        paragraphs.extend(first_negatives(fault));
     }
     paragraphs
 }
@@ -261,32 +261,6 @@ fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeTracke
     }
     sentences.push(negatives.sequel(finding, child)?);
     Some(sentences.join(" "))
-}
-
-/// Adds the first negative counts to the explanation of a fault.
-fn add_negatives(explanation: &mut Vec<String>, fault: &Fault) {
-    if let Some(first) = explanation.first_mut()
-        && let Some(merged) = merged_with_negative(first, fault)
-    {
-        *first = merged;
-    } else {
-        explanation.extend(first_negatives(fault));
-    }
-}
-
-/// One entry can begin a fault, cause it and take its count below zero. The line before the explanation has then named
-/// that entry, so this rewords the paragraph about the cause to repeat neither the entry nor its child.
-fn merged_with_negative(paragraph: &str, fault: &Fault) -> Option<String> {
-    let (cause, index) = (fault.causes.first()?, fault.since.at.index);
-    let negative = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
-    let is_one_entry = cause.first.at.index == index && negative.at.index == index;
-    if !is_one_entry || fault.until.is_some() || first_negatives(fault).len() != 1 {
-        return None;
-    }
-    let effect = negative::continued_sentence(negative, cause.first.job.as_deref())?;
-    let is_whole = paragraph.starts_with(&cause.explanation);
-    let (deed, rest) = paragraph.split_at(if is_whole { cause.explanation.len() } else { paragraph.find(". ")? + 1 });
-    Some(format!("{deed} {effect}{rest}").replace(&format!("Entry {index} "), "This entry "))
 }
 
 /// Returns `None` unless the finding is a negative count whose entry is known.

@@ -26,7 +26,7 @@ impl AuditCommand {
         let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output, self.fail_on) };
         let summary = match audit.run(&mut following, &mut printer, reporter)? {
             Some(report) => report,
-            None => super::of_nothing(path)?,
+            None => AuditReport::of_nothing(path)?,
         };
         printer.lines.summary(&summary, reporter)?;
         Ok(following.exit())

@@ -159,7 +159,7 @@ impl<'o> FindingLines<'o> {
         if report.has_baseline {
             updates += &baseline::comparison(&new, *fail_on);
         }
-        let mut text = updates + &text::faults(new, &output.style);
+        let mut text = updates + &text::faults(new, negatives, &output.style);
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
         let folded = refusals.fold(&mut others, Instant::now());
         text::others(&mut text, others, true, &output.style);

@@ -6,12 +6,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
-use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, EvidenceSummary, FailOn};
+use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::audit::summary::SummaryTracker;
 use raftscope::coverage::CoverageLimits;
 use raftscope::error::Error;
@@ -19,7 +19,7 @@ use raftscope::history::subject::Subject;
 use raftscope::ledger::{LedgerFile, Retention, StoredAudit};
 use raftscope::record::{self, AuditOptions, LedgerOptions};
 use raftscope::render::Format;
-use raftscope::replay::{self, Purpose, Replay, Subscriber};
+use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
 use raftscope::words::counted;
@@ -358,7 +358,7 @@ impl AuditCommand {
             return self.audit_ledger(ledger, reporter);
         }
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
-            return Ok(of_nothing(source.path())?.into());
+            return Ok(AuditReport::of_nothing(source.path())?.into());
         };
         let mut tracker = match self.selection.filter.subject() {
             Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
@@ -386,12 +386,6 @@ impl AuditCommand {
         }
         Ok(AuditDocument { coverage, job_summary, preview, negatives, last, ..report.into() })
     }
-}
-
-/// The report on a log, or a range of it, without entries.
-pub(super) fn of_nothing(path: &Path) -> Result<AuditReport, Error> {
-    let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
-    Ok(AuditReport::new(summary, Default::default(), FailOn::default(), true))
 }
 
 /// Runs the replay and audits it.

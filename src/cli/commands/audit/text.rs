@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
+use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::coverage::CoverageLimits;
@@ -23,7 +24,7 @@ const SHOWN: usize = 5;
 /// The report in words. The totals stand at the end, and also at the top if that has scrolled away by then.
 pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Style) -> String {
     let report = &document.report;
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now || all), style);
+    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now || all), &document.negatives, style);
     text += &hint(report, style);
     if all {
         text += &repeated_negatives(report, style);
@@ -54,8 +55,13 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
 
 /// The audit's report as text, without the healed faults, which appear only in the totals. If `open_problems` is given,
 /// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
-pub fn overview(report: &AuditReport, open_problems: Option<&str>, style: &Style) -> String {
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), style);
+pub fn overview(
+    report: &AuditReport,
+    negatives: &NegativeTracker,
+    open_problems: Option<&str>,
+    style: &Style,
+) -> String {
+    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), negatives, style);
     text += &hint(report, style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
     let is_checked = report.complete && report.nothing_checked.is_none();
@@ -103,9 +109,9 @@ pub fn limits(limits: Option<&CoverageLimits>, style: &Style) -> String {
 }
 
 /// A paragraph or a few for each fault. Several with one cause share its explanation.
-pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, style: &Style) -> String {
+pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, negatives: &NegativeTracker, style: &Style) -> String {
     let mut text = String::new();
-    for (fault, words) in words::of_all(faults) {
+    for (fault, words) in words::of_all_with(faults, negatives) {
         let (sign, tone) = match (fault.wrong_now, fault.is_harmless()) {
             (true, false) => ("✗", Tone::Bad),
             (true, true) => ("!", Tone::Doubtful),

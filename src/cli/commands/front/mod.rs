@@ -9,6 +9,7 @@ mod ledger;
 use std::path::PathBuf;
 
 use clap::Parser;
+use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::coverage::CoverageLimits;
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
@@ -97,8 +98,12 @@ impl FrontPage {
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
         let quieter = &reporter.quieter();
-        let run =
-            &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| quieter.run_with(replay, own, &mut history);
+        let mut negatives = NegativeTracker::default();
+        let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
+            let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
+            all.push(&mut negatives);
+            quieter.run_with(replay, &mut all, &mut history)
+        };
         let log = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
         let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
         reporter.describe_end(&replay);
@@ -128,8 +133,12 @@ impl FrontPage {
             found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
             let mut words = ProblemText::new(&found, &self.output.style);
             words.headlines(&found.incidents(true), "`raftscope doctor`");
-            let overview =
-                text::overview(&report, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
+            let overview = text::overview(
+                &report,
+                &negatives,
+                found.totals().open_words_with_incidents().as_deref(),
+                &self.output.style,
+            );
             self.output
                 .ready_text(&(words.text + &overview + &text::limits(found.coverage.as_ref(), &self.output.style)))?;
             // The overview has counted the wrong counts outside the filter.
