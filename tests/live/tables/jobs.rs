@@ -151,7 +151,7 @@ impl Operator<'_> {
     }
 
     /// A purge during a plan can crash Nomad 1.11.3. The wait is short, because a delayed evaluation stays pending.
-    fn let_scheduler_finish(&self, evaluations: &str) {
+    pub(super) fn let_scheduler_finish(&self, evaluations: &str) {
         for _ in 0..10 {
             if self.rows(evaluations).iter().all(|eval| eval["Status"] != "pending") {
                 return;

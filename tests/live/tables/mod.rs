@@ -17,7 +17,7 @@ mod scenes;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{env, thread};
+use std::{env, fs, thread};
 
 use raftscope::fsm::table::TableName;
 use raftscope::types::Version;
@@ -61,7 +61,12 @@ fn record_acts(version: &str, seed: u64, dir: &Path) {
         let agent = Agent::start_with(version, SETTINGS);
         match panic::catch_unwind(AssertUnwindSafe(|| perform_acts(Operator::new(&agent, Dice(seed), dir)))) {
             Ok(()) => return,
-            Err(_) if operator::has_crashed(&agent) => println!("Nomad {version} has crashed, so the acts start again"),
+            Err(_) if operator::has_crashed(&agent) => {
+                println!("Nomad {version} has crashed, so the acts start again");
+                if dir.exists() {
+                    fs::remove_dir_all(dir).unwrap();
+                }
+            }
             Err(failure) => panic::resume_unwind(failure),
         }
     }

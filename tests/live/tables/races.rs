@@ -34,6 +34,7 @@ impl Operator<'_> {
             Request::new("register", "PUT", "jobs?namespace=raced", json!({"Job": job})),
             Request::new("write a variable", "PUT", "var/raced?namespace=raced", json!({"Items": {"k": "a"}})),
         ]);
+        self.let_scheduler_finish("job/raced/evaluations?namespace=raced");
         self.send("purge", "DELETE", "job/raced?namespace=raced&purge=true", Value::Null);
         self.send("delete a variable", "DELETE", "var/raced?namespace=raced", Value::Null);
     }
@@ -46,6 +47,7 @@ impl Operator<'_> {
             Request::new("delete a pool", "DELETE", "node/pool/raced", Value::Null),
             Request::new("register", "PUT", "jobs", json!({"Job": job})),
         ]);
+        self.let_scheduler_finish("job/raced/evaluations");
         self.send("purge", "DELETE", "job/raced?purge=true", Value::Null);
     }
 

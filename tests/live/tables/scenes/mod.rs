@@ -122,6 +122,8 @@ fn every_filter(operator: &mut Operator<'_>) {
     for (job, filter) in jobs.iter().zip(filters()) {
         operator.send("evaluate", "PUT", &format!("job/{job}/evaluate"), json!({"JobID": job}));
         operator.delete_evals_by_filter(&format!("JobID == `{job}` and ({filter})"), &format!("job/{job}/evaluations"));
+        // Nothing races with these filters, so a doubt must not excuse a wrong result.
+        operator.put_at_stake(&[]);
     }
     let eval = text(&submit(operator, &unplaceable_job("by-id")), "EvalID").to_uppercase();
     operator.send("delete an evaluation", "DELETE", "evaluations", json!({"EvalIDs": [eval]}));
