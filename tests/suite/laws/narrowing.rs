@@ -64,13 +64,19 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
     match narrowing {
         Narrowing::Job(asked) => {
             let mut part = whole.narrowed(trial, &job_operand(asked));
+            let mut all = Rows {
+                values: whole.rows.values.clone(),
+                line: whole.rows.line.clone(),
+                refusal: whole.rows.refusal.clone(),
+            };
             if listing == Listing::History {
+                remove_folded_restarts(&mut part, &mut all);
                 // Only the history of a named job reads its allocations and runs from a snapshot. Those acts have no term.
                 part.values.retain(|row| row["term"] != 0 || whole.rows.values.contains(row));
             }
             let belongs =
                 |row: &Value| Belongs::when_any(&listing.jobs(row), |job| recording.is_job_or_child(job, asked));
-            require_part(trial, &part, &whole.rows, &belongs);
+            require_part(trial, &part, &all, &belongs);
         }
         Narrowing::Namespace(asked) => {
             let part = whole.narrowed(trial, &format!("--namespace {}", quoted(asked)));
@@ -82,7 +88,12 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
             require_part(trial, &part, &whole.rows, &|row| in_range(whole, row, *from, u64::MAX));
         }
         Narrowing::Range(from, to) => {
-            let part = whole.narrowed(trial, &format!("--since {from} --until {to}"));
+            let mut part = whole.narrowed(trial, &format!("--since {from} --until {to}"));
+            if listing == Listing::History {
+                // A range that ends before a ledger's first entry gets a row that says so.
+                let has_begun = whole.rows.values.iter().any(|row| index(row) <= *to && row["term"] != 0);
+                part.values.retain(|row| has_begun || row["kind"] != "gap" || whole.rows.values.contains(row));
+            }
             let belongs = |row: &Value| in_range(whole, row, *from, *to);
             require_part(trial, &known_at(*to, listing, &part), &known_at(*to, listing, &whole.rows), &belongs);
         }
@@ -93,6 +104,15 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
             require_part(trial, &part, &of_job, &belongs);
         }
     }
+}
+
+/// The history of a named job has one row for a restart, where the whole history has a row for each of its steps.
+fn remove_folded_restarts(part: &mut Rows, whole: &mut Rows) {
+    let Some(first) = part.values.iter().filter(|row| row["kind"] == "restarted").map(index).min() else { return };
+    part.values.retain(|row| row["kind"] != "restarted" || whole.values.contains(row));
+    let is_step =
+        |row: &Value| index(row) >= first && ["alloc_restarted", "alloc_stopped"].contains(&text(&row["kind"]));
+    whole.values.retain(|row| !is_step(row) || part.values.contains(row));
 }
 
 /// `audit` keeps a lasting fault whole, also its findings that ended before the range.

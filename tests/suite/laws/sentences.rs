@@ -5,13 +5,14 @@
 
 use serde_json::{Value, json};
 
-use super::support::answer::{document, job_operand, quoted};
+use super::support::answer::{document, index, job_operand, quoted};
 use super::support::listing::Listing;
 use super::support::trial::Trial;
 use crate::support::run::Output;
 
 law!(check);
 
+const INCOMPLETE: i32 = 3;
 const DENIALS: [&str; 5] = ["no", "none", "nothing", "never", "nobody"];
 /// With one of these words, a sentence speaks only of the selected rows.
 const RESERVATIONS: [&str; 6] = ["filter", "limit", "match", "select", "listed", "such"];
@@ -49,7 +50,13 @@ fn check_limit(trial: &mut Trial<'_>, line: &str) {
         let part = trial.ask(&format!("{line} --format ndjson --limit {limit}"));
         let rows = part.ndjson();
         let lines = [part.line.as_str(), whole.line.as_str()];
-        trial.tally.require_equal("the exit code", &json!(part.code), &json!(whole.code), &lines);
+        let mut expected = whole.code;
+        let stops_reading = rows.len() == limit && ["logs", "timeline"].iter().any(|name| line.starts_with(name));
+        if stops_reading && whole.code == INCOMPLETE && part.code != INCOMPLETE {
+            // These commands have no verdict. As released, damage after their last row does not make them incomplete.
+            expected = rows.last().map_or(0, |last| trial.ask(&format!("{line} --until {}", index(last))).code);
+        }
+        trial.tally.require_equal("the exit code", &json!(part.code), &json!(expected), &lines);
         trial.tally.require_equal("the number of rows", &json!(rows.len()), &json!(all.len().min(limit)), &lines);
         trial.tally.require_within("rows are new", &rows, &all, &lines);
     }
