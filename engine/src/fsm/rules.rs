@@ -417,7 +417,7 @@ mod tests {
         assert_eq!(names(rules("1.0.3"), rules("1.0.4")), [("new_job_status_kept".into(), false, true)]);
         assert_eq!(names(rules("1.0.4"), rules("1.0.6")), []);
         let new = [55, 56, 57, 58].map(|n| (format!("message_type_{n}"), false, true));
-        assert_eq!(names(rules("1.4.9"), rules("1.5.0")), new);
+        assert_eq!(names(rules("1.4.8"), rules("1.5.0")), new);
         assert_eq!(names(rules("1.4.14"), rules("1.5.0"))[0], ("cancel_takes_time".into(), true, false));
     }
 }

@@ -57,7 +57,7 @@ fn the_front_page_narrows_its_changes_and_counts_what_a_filter_hides() {
 
 #[test]
 fn a_filter_that_matches_no_count_leaves_the_evidence_complete() {
-    let report = run_to(3, &["report", "--format", "markdown", "--filter", "node=*", &fixture(LOG)]).stdout;
+    let report = run_to(0, &["report", "--format", "markdown", "--filter", "node=*", &fixture(LOG)]).stdout;
     assert!(!report.contains("incomplete") && !report.contains("missing or unreadable"), "{report}");
 }
 

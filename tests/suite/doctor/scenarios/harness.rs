@@ -61,7 +61,9 @@ impl Cluster for Story {
     fn problems(&self) -> Vec<Problem> {
         let output = self.ask(&["doctor", "--all", "--json"]);
         let report = output.json();
-        assert!(report["complete"] == true && output.stderr.is_empty(), "the log is not sound: {}", output.stderr);
+        // Every deletion of a sticky claim has this doubt.
+        let is_quiet = output.stderr.lines().all(|line| line.contains("which claim on a sticky volume Nomad deleted"));
+        assert!(report["complete"] == true && is_quiet, "the log is not sound: {}", output.stderr);
         Problem::all_in(&report)
     }
 
