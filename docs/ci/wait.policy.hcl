@@ -3,3 +3,8 @@
 namespace "prod" {
   capabilities = ["list-jobs", "read-job"]
 }
+
+# This shows whether a pool may hold back a batch job on purpose.
+node_pool "*" {
+  policy = "read"
+}
