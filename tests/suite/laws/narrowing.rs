@@ -106,12 +106,13 @@ fn check_narrowing(trial: &mut Trial<'_>, whole: &WholeList, narrowing: &Narrowi
     }
 }
 
-/// The history of a named job has one row for a restart, where the whole history has a row for each of its steps.
+/// The history of a named job has one row for a restart, where the whole history has its steps and their shortfall.
 fn remove_folded_restarts(part: &mut Rows, whole: &mut Rows) {
     let Some(first) = part.values.iter().filter(|row| row["kind"] == "restarted").map(index).min() else { return };
     part.values.retain(|row| row["kind"] != "restarted" || whole.values.contains(row));
-    let is_step =
-        |row: &Value| index(row) >= first && ["alloc_restarted", "alloc_stopped"].contains(&text(&row["kind"]));
+    let is_step = |row: &Value| {
+        index(row) >= first && ["alloc_restarted", "alloc_stopped", "shortfall"].contains(&text(&row["kind"]))
+    };
     whole.values.retain(|row| !is_step(row) || part.values.contains(row));
 }
 
