@@ -62,9 +62,12 @@ impl LedgerWriter<'_> {
         if self.base != self.last {
             return Ok(false);
         }
-        let sql = "SELECT namespace, job FROM job_row JOIN snapshot USING (idx) WHERE idx = ? AND snapshot.term = ?";
+        let sql = "SELECT DISTINCT namespace, job FROM job_row JOIN snapshot USING (idx)
+                    WHERE idx = ? AND snapshot.term = ? AND status NOT NULL";
         let jobs: Vec<(String, String)> = self.ledger.conn.rows(sql, [self.base, int(term.0)], |row| row.try_into())?;
-        Ok(!jobs.is_empty() && jobs.into_iter().all(|(namespace, id)| state.job(&JobKey::new(namespace, id)).is_some()))
+        Ok(!jobs.is_empty()
+            && jobs.len() == state.jobs().count()
+            && jobs.into_iter().all(|(namespace, id)| state.job(&JobKey::new(namespace, id)).is_some()))
     }
 
     /// Schema 4 has no cluster ID. A child's name holds its launch time, so together with its entry it serves as one.
