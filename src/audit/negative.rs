@@ -102,7 +102,7 @@ pub(super) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
 }
 
 /// The entry at which a counter went below zero.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Debug, PartialEq, Eq, Hash)]
 struct NegativeStart {
     parent: JobKey,
     counter: &'static str,
@@ -110,7 +110,7 @@ struct NegativeStart {
 }
 
 /// Collects the children behind each negative count of a replay.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct NegativeTracker(HashMap<NegativeStart, Vec<SubtractedChild>>);
 
 impl NegativeTracker {

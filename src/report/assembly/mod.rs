@@ -17,6 +17,7 @@ use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
 use super::{LogView, ReportPage};
+use crate::audit::negative::NegativeTracker;
 use crate::audit::report::{AuditPlan, AuditReport, FailOn};
 use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
@@ -128,9 +129,11 @@ impl ReportRequest<'_> {
         let mut history = PersonActReader::new(replay, &bodies, self.filter);
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: self.filter, types: self.types };
         let prove = self.html.is_some_and(|options| options.prove);
+        let mut negatives = NegativeTracker::default();
         let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
             let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
             all.push(&mut history);
+            all.push(&mut negatives);
             driver.replay_range(replay, &mut all)
         };
         let mut diagnosis = diagnose(DiagnosisSource::Log { replay, plan, prove, run }, &self.question(), driver)?;
@@ -142,7 +145,8 @@ impl ReportRequest<'_> {
             }
             None => None,
         };
-        let mortem = self.post_mortem(diagnosis, history.finish(), start);
+        let mut mortem = self.post_mortem(diagnosis, history.finish(), start);
+        mortem.negatives = negatives;
         Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
     }
 

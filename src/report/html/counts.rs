@@ -6,6 +6,7 @@ use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
 use super::{chart, data};
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
+use crate::audit::negative::NegativeTracker;
 use crate::audit::prose::Prose;
 use crate::audit::words::{self, FaultWords, job_name};
 use crate::report::{Chart, LogView, ReportPage};
@@ -17,9 +18,9 @@ type WordedFault<'f> = (&'f Fault, FaultWords);
 /// In the table below a chart.
 const ROWS: usize = 60;
 
-pub fn faults(page: &ReportPage, explained: &EntrySet) -> Markup {
+pub fn faults(page: &ReportPage, negatives: &NegativeTracker, explained: &EntrySet) -> Markup {
     let (report, log) = (&page.report, &page.log);
-    let faults = words::of_all(&report.faults);
+    let faults = words::of_all_with(&report.faults, negatives);
     let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
     html! {
         (tables(&faults, log, explained))

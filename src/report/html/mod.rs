@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
+use crate::audit::negative::NegativeTracker;
 use crate::report::ReportPage;
 use crate::report::fit::{fitted, limited};
 use crate::report::outline::ReportOutline;
@@ -48,7 +49,7 @@ pub fn page(page: &ReportPage) -> String {
         page,
         TITLE,
         header::of_audit(page),
-        html! { (counts::faults(page, &explained)) (cluster::section(&page.log)) },
+        html! { (counts::faults(page, &NegativeTracker::default(), &explained)) (cluster::section(&page.log)) },
         &explained,
     )
 }
@@ -61,7 +62,7 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
     let page = &limited(page, mortem.limit);
     let explained = explained(page);
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
-    let counts = counts::faults(page, &explained);
+    let counts = counts::faults(page, &mortem.negatives, &explained);
     let problems = story(full, mortem, &outline, &moments, parts);
     let findings = html! {
         @if mortem.is_about_counts() { (counts) (problems) } @else {
