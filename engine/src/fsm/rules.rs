@@ -418,6 +418,7 @@ mod tests {
         assert_eq!(names(rules("1.0.4"), rules("1.0.6")), []);
         let new = [55, 56, 57, 58].map(|n| (format!("message_type_{n}"), false, true));
         assert_eq!(names(rules("1.4.8"), rules("1.5.0")), new);
-        assert_eq!(names(rules("1.4.14"), rules("1.5.0"))[0], ("cancel_takes_time".into(), true, false));
+        let backports = ["filter_allows_missing_key", "cancel_takes_time"].map(|name| (name.to_owned(), true, false));
+        assert_eq!(names(rules("1.4.14"), rules("1.5.0"))[..2], backports);
     }
 }
