@@ -12,7 +12,7 @@ use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
-use super::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
+use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
 use crate::acts::job_key;
 use crate::acts::tasks::{ClientMessage, TaskWait};
@@ -144,24 +144,6 @@ impl TrackedAlloc {
     /// Whether the client stopped a task that was still at work, or one that had yet to start.
     pub(super) fn was_killed(&self, row: &Alloc) -> bool {
         self.kill_message().is_some() || (row.is_server_terminal() && !self.has_run && !self.tasks.is_empty())
-    }
-
-    /// False if the allocation has not run, or if one of its tasks has only failed or was stopped at once.
-    pub fn may_have_worked(&self, row: &Alloc, now: Mark) -> bool {
-        let has_not_worked = |task: &TrackedTask| {
-            (task.has_trouble(now) || task.killed.is_some())
-                && task.good.is_none_or(|good| !good.may_have_worked())
-                && task.run.as_ref().is_none_or(|run| !run.follows_steady_run())
-        };
-        let has_run = self.has_run || (self.tasks.is_empty() && row.client_status() != ClientStatus::Pending);
-        self.healthy.is_some() || (has_run && !self.tasks.iter().any(has_not_worked))
-    }
-
-    /// Returns true if a task ran steadily in this allocation until it was stopped, and no task has failed in it.
-    pub fn ended_steady_run(&self) -> bool {
-        let mut runs = self.tasks.iter().filter_map(|task| task.good).filter(|run| run.placed == self.placed.index);
-        self.tasks.iter().all(|task| !task.has_failed_here)
-            && runs.any(|run| run.lasted.is_some_and(|lasted| lasted >= STEADY_RUN))
     }
 
     /// What the client said when it began to stop a task of this allocation.

@@ -5,6 +5,7 @@
 //!
 //! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
 //!   `live_checks.rs` adds the results of health checks, if a running cluster has given them.
+//! - `track_record.rs` decides whether they have worked.
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
 //! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
@@ -45,6 +46,7 @@ pub mod stored;
 pub mod tasks;
 pub mod thresholds;
 pub mod timeline;
+pub mod track_record;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -79,17 +79,12 @@ pub struct TaskRun {
     /// `None` for the time before the client's oldest event, in which the task may have run.
     pub lasted: Option<SignedDuration>,
     /// The task ended by itself, with its work done.
-    has_finished: bool,
+    pub(super) has_finished: bool,
 }
 
 impl TaskRun {
     fn new(started: Mark, placed: Index, lasted: Option<SignedDuration>) -> Self {
         TaskRun { started, placed, lasted, has_finished: false }
-    }
-
-    /// False for a run that was stopped before the task could show that it works.
-    pub fn may_have_worked(self) -> bool {
-        self.has_finished || self.lasted.is_none_or(|lasted| lasted >= STEADY_RUN)
     }
 }
 
@@ -121,7 +116,7 @@ pub struct FailureRun {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct CheckFailure {
     /// A task that fails the check from its start is stopped within this time.
-    window: SignedDuration,
+    pub(super) window: SignedDuration,
     /// The start of the run that the check has ended, if that run did not outlast the window.
     pub refuted_start: Option<Mark>,
 }
@@ -164,17 +159,6 @@ impl FailureRun {
             recovery = recovery.max(UNRELATED_FAILURES);
         }
         lasted < recovery && failure.is_at_start() == self.failure.is_at_start() && (is_same || self.version == version)
-    }
-
-    /// Whether the task had run steadily before the first of these failures.
-    pub fn follows_steady_run(&self) -> bool {
-        self.first_attempt.is_some_and(|first| first.lasted > Some(self.steady_after()))
-    }
-
-    /// How long the task must run to show that it does better than in these attempts.
-    pub fn steady_after(&self) -> SignedDuration {
-        let window = self.check.map(|check| check.window).unwrap_or_default();
-        self.longest.saturating_mul(3).clamp(STEADY_RUN, UNRELATED_FAILURES).max(window)
     }
 }
 
@@ -263,7 +247,7 @@ impl TrackedTask {
         if self.good.is_some_and(|good| good.placed == placed.index) {
             return;
         }
-        let attempt = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        let attempt = run.first_lasted();
         let after = |time: SignedDuration| {
             run.first.earliest(Mark { time: placed.after(time.unsigned_abs()).time, ..run.first })
         };
@@ -292,20 +276,8 @@ impl TrackedTask {
         self.restart_history.as_ref()?.frequent(self.restarts.saturating_sub(self.trigger.is_some().into()))
     }
 
-    /// Whether its last failure still counts, or a template blocks it.
-    pub fn has_trouble(&self, now: Mark) -> bool {
-        let is_over =
-            |run: &FailureRun| self.running_since.and_then(|since| now.elapsed(since)) >= Some(run.steady_after());
-        self.waiting.is_some() || self.run.as_deref().is_some_and(|run| !is_over(run))
-    }
-
-    /// When a running task will have run long enough since it failed. `version` is that of its allocation.
-    pub fn steady_from(&self, version: u64) -> Option<Mark> {
-        Some(self.running_since?.after(self.probation(version)?))
-    }
-
     /// How long the task must run to show that it has recovered; `None` if it has nothing to show.
-    pub(super) fn probation(&self, version: u64) -> Option<Duration> {
+    pub fn probation(&self, version: u64) -> Option<Duration> {
         // A task that could not start has recovered when it starts, and a new version may be the repair.
         let is_in_doubt =
             |run: &&FailureRun| !run.failure.is_at_start() && (self.has_failed_here || version <= run.version);
@@ -345,7 +317,7 @@ impl TrackedTask {
     /// Notes that a run has ended, for a reason other than that its work is done.
     fn end_run(&mut self, attempt: Option<TaskRun>, at: Mark) {
         let Some(attempt) = attempt else { return };
-        if self.down_since.is_none() || self.run.as_ref().is_none_or(|run| attempt.lasted >= Some(run.steady_after())) {
+        if self.down_since.is_none() || self.recovers_in(attempt.lasted) {
             self.down_since = Some(at);
         }
     }
@@ -407,13 +379,8 @@ impl TrackedTask {
                     Interruption::Cleanup => {}
                 }
                 self.running_since = None;
-                let is_over = |run: &FailureRun| {
-                    run.count == 1
-                        || run.failure.is_at_start()
-                        || !self.has_failed_here
-                        || lasted >= Some(run.steady_after())
-                };
-                if attempt.is_some() && self.run.as_deref().is_none_or(is_over) {
+                let is_looping = self.run.as_ref().is_some_and(|run| run.count > 1 && !run.failure.is_at_start());
+                if attempt.is_some() && (!is_looping || !self.has_failed_here || self.recovers_in(lasted)) {
                     (self.run, self.good) = (None, attempt);
                 }
             }
@@ -470,10 +437,9 @@ impl TrackedTask {
     /// Joins the task's failures to those of its predecessor, if the entries showed them before a snapshot showed that one.
     pub(super) fn continue_failures(&mut self, predecessor: &TrackedTask) {
         let (Some(run), Some(earlier)) = (self.run.as_deref_mut(), predecessor.run.as_deref()) else { return };
-        let lasted = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
         if run.first.or_earlier
             && run.first.is_after(earlier.first)
-            && earlier.goes_on(&run.failure, lasted, run.version)
+            && earlier.goes_on(&run.failure, run.first_lasted(), run.version)
         {
             run.first = earlier.first;
             run.first_attempt = earlier.first_attempt;
@@ -485,7 +451,7 @@ impl TrackedTask {
     /// What the task of a replacement starts with. `placed` and `stopped` are of the allocation that is replaced.
     pub(super) fn handed_down(&self, placed: Index, stopped: Option<Mark>, at: Mark) -> Self {
         let running = self.running_since.map(|started| TaskRun::new(started, placed, at.elapsed(started)));
-        let steady = running.filter(|now| self.run.as_ref().is_none_or(|run| now.lasted >= Some(run.steady_after())));
+        let steady = running.filter(|now| self.recovers_in(now.lasted));
         let run = self.run.clone().filter(|_| steady.is_none());
         let down_since = stopped.into_iter().chain(self.down_since.filter(|_| steady.is_none())).reduce(Mark::earliest);
         let (name, good, clean_exits) = (self.name.clone(), steady.or(self.good), self.clean_exits.clone());

@@ -133,6 +133,6 @@ impl<'e> VersionRecord<'e> {
 impl CheckedAlloc<'_> {
     /// Returns true if the allocation runs, and none of its tasks has failed in it.
     fn is_working(&self) -> bool {
-        self.tracked.phase == Some(AllocPhase::Working) && self.tracked.tasks.iter().all(|task| !task.has_failed_here)
+        self.tracked.phase == Some(AllocPhase::Working) && !self.tracked.has_had_failure()
     }
 }

@@ -19,6 +19,7 @@ use crate::health::Mark;
 use crate::health::nodes::TrackedNode;
 use crate::health::tasks::{TaskRun, TrackedTask};
 use crate::health::thresholds::TIME_TO_PLACE;
+use crate::health::track_record::Probation;
 use crate::model::fields::{FieldClass, changed_fields};
 use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
@@ -82,9 +83,7 @@ impl VersionComparison<'_, '_> {
 
     /// Returns the start of a run in this allocation that has clearly outlasted the failing attempts.
     fn steady_start(&self, alloc: CheckedAlloc<'_>, task: &TrackedTask) -> Option<Mark> {
-        let run = self.failing.run;
-        let first_attempt = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
-        let probation = run.steady_after().max(first_attempt.saturating_mul(2));
+        let probation = self.failing.run.probation(Probation::Relapse);
         if task.has_failed_here {
             return None;
         }
@@ -93,8 +92,7 @@ impl VersionComparison<'_, '_> {
         {
             return self.job.cluster.has_passed(probation, since).then_some(since);
         }
-        let ended = task.good?;
-        (ended.placed == alloc.row.indexes.create && ended.lasted? >= probation).then_some(ended.started)
+        Some(alloc.tracked.ended_run(task, probation)?.started)
     }
 
     /// A version after the last that failed may be the repair, so its allocations do not count.

@@ -74,10 +74,10 @@ impl<'e> CheckedJob<'e> {
             let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
                 _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
                 _ if failing.alloc.row.client_status() == ClientStatus::Disconnected => false,
-                Some(_) => failing
+                Some(since) => failing
                     .task
-                    .steady_from(failing.alloc.version())
-                    .is_some_and(|steady| !self.cluster.has_come(steady)),
+                    .probation(failing.alloc.version())
+                    .is_some_and(|time| !self.cluster.has_come(since.after(time))),
                 // A new version may be the repair.
                 None if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
                 // A replacement that hangs has a problem of its own.

@@ -13,8 +13,7 @@ use crate::types::JobKey;
 
 /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
 pub fn last_good_run(job: &CheckedJob<'_>, task: &TrackedTask) -> Option<TaskRun> {
-    let run = task.run.as_ref().filter(|_| job.row.job_type().is_long_running());
-    run.filter(|run| run.follows_steady_run()).and_then(|run| run.first_attempt).or(task.good)
+    if job.row.job_type().is_long_running() { task.last_good_run() } else { task.good }
 }
 
 impl<'e> CheckedAlloc<'e> {

@@ -125,8 +125,7 @@ fn worked_at_once(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
     else {
         return !allocs.is_empty();
     };
-    let mut first = allocs.iter().filter(|alloc| alloc.row.indexes.create == first_plan);
-    first.any(|alloc| alloc.tracked.tasks.iter().all(|task| !task.has_failed_here))
+    allocs.iter().any(|alloc| alloc.row.indexes.create == first_plan && !alloc.tracked.has_had_failure())
 }
 
 /// Returns true if the version reverts to one before a suspect, or changes a value that the suspect had changed.

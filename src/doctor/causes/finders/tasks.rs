@@ -139,8 +139,7 @@ fn of_inputs<'e>(
     if let Some(spec) = spec
         && !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure")
     {
-        let first_attempt = failing.run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
-        let ran_at_first = symptom.reloaded.is_some() && first_attempt >= FIRST_ATTEMPT;
+        let ran_at_first = symptom.reloaded.is_some() && failing.run.first_lasted() >= FIRST_ATTEMPT;
         let writes = variables::of_task(job, &spec, symptom, is_suspect);
         candidates.extend(writes.into_iter().map(|write| write.with_if(ran_at_first, CauseEvidence::RanAtFirst)));
         candidates.extend(services::of_task(job, &spec, symptom, search));

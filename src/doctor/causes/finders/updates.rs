@@ -17,6 +17,7 @@ use crate::entry::body::details::AllocDetails;
 use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
+use crate::health::track_record::TrackRecord;
 use crate::model::JobModel;
 use crate::model::fields::FieldClass;
 use crate::model::fields::suspects::SuspectFields;
@@ -29,15 +30,6 @@ pub struct ProposedUpdates {
     /// The entry of the oldest recent version in which the task is not known to have worked. That can be the job's
     /// registration.
     pub doubtful_since: Option<Index>,
-}
-
-/// Whether a task has worked in a version or a later one. The more certain success sorts last.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum TrackRecord {
-    NeverWorked,
-    /// Garbage collection or newer task events have removed what would show it.
-    Unknown,
-    Worked,
 }
 
 impl TaskSymptom<'_> {
@@ -222,9 +214,9 @@ fn record_of(
             let running_for = task.running_since.and_then(|since| symptom.since.elapsed(since)).unwrap_or_default();
             let runs_steadily =
                 has_version && task.run.is_none() && alloc.row.indexes.create > at.index && running_for > STEADY_RUN;
-            match last_good_run(job, task).filter(|good| good.may_have_worked() && good.placed > at.index) {
-                Some(good) if good.lasted.is_none() && !runs_steadily => return TrackRecord::Unknown,
-                good => good.is_some() || runs_steadily,
+            match last_good_run(job, task) {
+                Some(good) if good.placed > at.index && !runs_steadily => return good.record(),
+                _ => runs_steadily,
             }
         }
     };
