@@ -7,7 +7,8 @@ use super::allocs::TrackedAlloc;
 use super::tasks::{FailureRun, TaskRun, TrackedTask};
 use super::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use crate::fsm::row::Alloc;
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, JobType};
+use crate::types::Index;
 
 /// Whether a task has worked. The more certain success sorts last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +34,7 @@ impl FailureRun {
         let recovery = self.longest.saturating_mul(3).clamp(STEADY_RUN, UNRELATED_FAILURES).max(window);
         match policy {
             Probation::Recovery => recovery,
-            Probation::Relapse => recovery.max(self.first_lasted().saturating_mul(2)),
+            Probation::Relapse => recovery.max(self.first_lasted().saturating_mul(2).min(UNRELATED_FAILURES)),
         }
     }
 
@@ -52,7 +53,7 @@ impl FailureRun {
 }
 
 impl TaskRun {
-    pub fn record(self) -> TrackRecord {
+    fn record(self) -> TrackRecord {
         match self.lasted {
             None => TrackRecord::Unknown,
             Some(lasted) if self.has_finished || lasted >= STEADY_RUN => TrackRecord::Worked,
@@ -76,9 +77,12 @@ impl TrackedTask {
         self.waiting.is_some() || !self.recovers_in(self.running_since.and_then(|since| now.elapsed(since)))
     }
 
-    /// Returns the steady run that ended with the first failure, or else the last run that did not fail.
-    pub fn last_good_run(&self) -> Option<TaskRun> {
-        self.run.as_ref().filter(|run| run.follows_steady_run()).map_or(self.good, |run| run.first_attempt)
+    /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
+    pub fn last_good_run(&self, job: JobType) -> Option<TaskRun> {
+        match &self.run {
+            Some(run) if job.is_long_running() && run.follows_steady_run() => run.first_attempt,
+            _ => self.good,
+        }
     }
 }
 
@@ -87,12 +91,22 @@ impl TrackedAlloc {
         self.tasks.iter().any(|task| task.has_failed_here)
     }
 
+    /// Returns what a task had shown by a moment. Only runs in allocations that were placed at `from` or later count.
+    pub fn record(&self, task: &TrackedTask, job: JobType, from: Index, by: Mark) -> TrackRecord {
+        let running = task.running_since.and_then(|since| by.elapsed(since)).unwrap_or_default();
+        if self.placed.index >= from && !task.has_failed_here && running > STEADY_RUN && !task.has_trouble(by) {
+            return TrackRecord::Worked;
+        }
+        task.last_good_run(job).filter(|run| run.placed >= from).map_or(TrackRecord::NeverWorked, TaskRun::record)
+    }
+
     /// False if the allocation has not run, or if one of its tasks has only failed or was stopped at once.
     pub fn may_have_worked(&self, row: &Alloc, now: Mark) -> bool {
         let mut doubtful = self.tasks.iter().filter(|task| task.has_trouble(now) || task.killed.is_some());
         let has_run = self.has_run || (self.tasks.is_empty() && row.client_status() != ClientStatus::Pending);
         self.healthy.is_some()
-            || (has_run && doubtful.all(|task| task.last_good_run().is_some_and(TaskRun::may_have_worked)))
+            || (has_run
+                && doubtful.all(|task| task.last_good_run(JobType::Service).is_some_and(TaskRun::may_have_worked)))
     }
 
     /// Returns the run of a task that lasted for `probation` in this allocation, and ended without a failure.

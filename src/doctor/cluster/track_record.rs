@@ -6,15 +6,11 @@ use super::view::ClusterView;
 use crate::fsm::row::Eval;
 use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
-use crate::health::tasks::{TaskRun, TrackedTask};
+use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
+use crate::health::track_record::TrackRecord;
 use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
 use crate::types::JobKey;
-
-/// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
-pub fn last_good_run(job: &CheckedJob<'_>, task: &TrackedTask) -> Option<TaskRun> {
-    if job.row.job_type().is_long_running() { task.last_good_run() } else { task.good }
-}
 
 impl<'e> CheckedAlloc<'e> {
     pub fn task(self, name: &str) -> Option<&'e TrackedTask> {
@@ -23,12 +19,8 @@ impl<'e> CheckedAlloc<'e> {
 
     /// Whether the task has run steadily in this allocation, at some time up to `by`.
     pub fn has_run_well(self, job: &CheckedJob<'_>, task: &str, by: Mark) -> bool {
-        self.task(task).is_some_and(|task| {
-            let running = task.running_since.filter(|_| !task.has_failed_here);
-            last_good_run(job, task)
-                .is_some_and(|good| good.placed >= self.row.indexes.create && good.may_have_worked())
-                || running.is_some_and(|since| by.elapsed(since) > Some(STEADY_RUN))
-        })
+        let Some(task) = self.task(task) else { return false };
+        self.tracked.record(task, job.row.job_type(), self.row.indexes.create, by) != TrackRecord::NeverWorked
     }
 }
 

@@ -14,12 +14,11 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::errors::{ClientError, FailureReason};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::cluster::track_record::last_good_run;
 use crate::health::Mark;
 use crate::health::runs::{FailedRuns, RunOutcome};
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{FIRST_ATTEMPT, RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
-use crate::model::statuses::{ClientStatus, HasAllocStatus};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::types::Index;
 
 /// The trouble of one task, as far as it decides which acts bear on it.
@@ -95,7 +94,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &Ro
     let FailingTask { alloc, task, run } = failing;
     let symptom = TaskSymptom {
         error: failing.error(job.cluster),
-        good: last_good_run(job, task),
+        good: task.last_good_run(job.row.job_type()),
         reloaded: run.reloaded,
         ..TaskSymptom::new(&alloc.row.task_group, &task.name, run.first, TroubleKind::of(&run.trouble))
     };

@@ -10,7 +10,7 @@ use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::causes::naming::{TaskChange, fields_of, reads_environment};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::cluster::track_record::{has_no_success, last_good_run};
+use crate::doctor::cluster::track_record::has_no_success;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::AllocDetails;
@@ -21,6 +21,7 @@ use crate::health::track_record::TrackRecord;
 use crate::model::JobModel;
 use crate::model::fields::FieldClass;
 use crate::model::fields::suspects::SuspectFields;
+use crate::model::statuses::HasJobType;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
@@ -198,27 +199,15 @@ fn record_of(
     version: JobVersion<'_>,
 ) -> TrackRecord {
     let at = version.at();
-    let has_version = alloc.version() >= version.number();
     let has_worked = match alloc.task(symptom.task) {
+        _ if alloc.version() < version.number() => false,
         _ if symptom.kind == TroubleKind::Unhealthy => {
-            has_version && alloc.tracked.healthy.is_some_and(|healthy| healthy.is_after(at))
+            alloc.tracked.healthy.is_some_and(|healthy| healthy.is_after(at))
         }
         // A later version added the task.
-        None => has_version && alloc.tracked.has_run,
-        Some(task)
-            if has_version && alloc.version() < failing && alloc.tracked.healthy.is_some() && !task.has_failed_here =>
-        {
-            true
-        }
-        Some(task) => {
-            let running_for = task.running_since.and_then(|since| symptom.since.elapsed(since)).unwrap_or_default();
-            let runs_steadily =
-                has_version && task.run.is_none() && alloc.row.indexes.create > at.index && running_for > STEADY_RUN;
-            match last_good_run(job, task) {
-                Some(good) if good.placed > at.index && !runs_steadily => return good.record(),
-                _ => runs_steadily,
-            }
-        }
+        None => alloc.tracked.has_run,
+        Some(task) if alloc.version() < failing && alloc.tracked.healthy.is_some() && !task.has_failed_here => true,
+        Some(task) => return alloc.tracked.record(task, job.row.job_type(), at.index.next(), symptom.since),
     };
     if has_worked { TrackRecord::Worked } else { TrackRecord::NeverWorked }
 }
