@@ -74,25 +74,29 @@ impl<'f> ChangeFocus<'f> {
 
     fn sort(self, changes: &mut [JobChange], job: &Row) {
         let tasks = JobModel::of(job).select_tasks(self.group, self.task);
+        let mut rows = Vec::from_iter(tasks.iter().map(|task| task.row()));
+        if let (None, Some(group)) = (self.task, JobModel::of(job).group(self.group)) {
+            rows.extend([group.row(), job]);
+        }
         for change in changes.iter_mut() {
             if let JobChange::Block { settings, .. } | JobChange::Field { settings, .. } = change {
-                settings.listed.sort_by_cached_key(|setting| self.rank_of_setting(setting, &tasks));
+                settings.listed.sort_by_cached_key(|setting| self.rank_of_setting(setting, &rows));
             }
         }
-        changes.sort_by_cached_key(|change| self.rank(change, &tasks));
+        changes.sort_by_cached_key(|change| self.rank(change, &tasks, &rows));
     }
 
-    fn rank(self, change: &JobChange, tasks: &[TaskModel<'_>]) -> ChangeRank {
+    fn rank(self, change: &JobChange, tasks: &[TaskModel<'_>], rows: &[&Row]) -> ChangeRank {
         let rank = match change.settings().and_then(|settings| settings.listed.first()) {
-            Some(setting) => self.rank_of_setting(setting, tasks),
-            None => self.rank_of_path(&change.path(), tasks),
+            Some(setting) => self.rank_of_setting(setting, rows),
+            None => self.rank_of_path(&change.path(), rows),
         };
         let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.name() == name);
         ChangeRank { is_elsewhere: !change.within().is_none_or(is_own), ..rank }
     }
 
-    fn rank_of_setting(self, setting: &SettingChange, tasks: &[TaskModel<'_>]) -> ChangeRank {
-        let mut rank = self.rank_of_path(&Vec::from_iter(setting.path.iter().map(|step| &*step.field)), tasks);
+    fn rank_of_setting(self, setting: &SettingChange, rows: &[&Row]) -> ChangeRank {
+        let mut rank = self.rank_of_path(&Vec::from_iter(setting.path.iter().map(|step| &*step.field)), rows);
         let shown = match &setting.how {
             SettingEdit::Value { to, .. } => Some(to),
             _ => setting.path.last().and_then(|step| step.item.as_ref()),
@@ -103,10 +107,9 @@ impl<'f> ChangeFocus<'f> {
         rank
     }
 
-    /// The tasks' rows show whether an error names a value that is too secret to be in the change.
-    fn rank_of_path(self, path: &[&str], tasks: &[TaskModel<'_>]) -> ChangeRank {
-        let rows = Vec::from_iter(tasks.iter().map(|task| task.row()));
-        let is_named = !path.is_empty() && texts_in(values_at(&rows, path)).iter().any(|text| self.has_subject(text));
+    /// The rows in focus show whether an error names a value that is too secret to be in the change.
+    fn rank_of_path(self, path: &[&str], rows: &[&Row]) -> ChangeRank {
+        let is_named = !path.is_empty() && texts_in(values_at(rows, path)).iter().any(|text| self.has_subject(text));
         let field_position = self.fields.rank(path).unwrap_or(usize::MAX);
         ChangeRank { is_elsewhere: false, is_unnamed: !is_named, field_position }
     }

@@ -37,11 +37,6 @@ pub fn of_group<'e>(
 ) -> Vec<Candidate> {
     let history = job.history();
     let mut candidates = Vec::new();
-    let reasons = Vec::from_iter(group.blockers.iter().filter_map(|blocker| match blocker {
-        Blocker::Constraint(text) | Blocker::Claims(text) | Blocker::CsiVolume(text) => Some(text.clone()),
-        _ => None,
-    }));
-    let focus = ChangeFocus { subjects: &reasons, ..ChangeFocus::on(&group.name, fields_in_the_way(group)) };
     for version in history.changes(&group.name, FieldClass::Requirements, job.last_version_entry(since)) {
         let Some(previous) = version.previous() else { break };
         if !is_unplaced(job, &group.name, version, since) {
@@ -49,6 +44,8 @@ pub fn of_group<'e>(
         }
         let change = RequirementChange { job, group, needs, version, previous };
         let evidence = change.evidence(is_count_at_fault);
+        let names = job.cluster.state.as_far_as_known(|| names_in_the_way(job, group, needs));
+        let focus = ChangeFocus { subjects: &names, ..ChangeFocus::on(&group.name, fields_in_the_way(group)) };
         let Some(mut candidate) = focus.update(version, evidence) else { break };
         let is_seen = job.cluster.has_seen_all_since(version.at().index);
         let began_at_once = since.is_within(TIME_TO_PLACE, version.at());
@@ -64,6 +61,26 @@ pub fn of_group<'e>(
     candidates
 }
 
+/// Returns the names of what the group asks for in vain, as its job spells them.
+fn names_in_the_way<'e>(job: &'e CheckedJob<'e>, group: &RefusedGroup, needs: &GroupNeeds) -> Vec<String> {
+    let mut names = Vec::from_iter(group.blockers.iter().filter_map(|blocker| match blocker {
+        Blocker::Constraint(text) | Blocker::Claims(text) | Blocker::CsiVolume(text) => Some(text.clone()),
+        Blocker::Port(port) => Some(port.to_string()),
+        _ => None,
+    }));
+    let nodes = job.cluster.nodes().filter(CheckedNode::takes_work);
+    let nearest = nodes.min_by_key(|node| (needs.objections(node.tracked).count(), node.row.indexes.create));
+    for need in nearest.iter().flat_map(|node| objections(needs, node.tracked)) {
+        match need {
+            Need::Datacenter { names: all } => names.extend(all),
+            Need::Pool { name } | Need::Driver { name } | Need::HostVolume { name, .. } => names.push(name),
+            Need::NetworkMode { name } | Need::HostNetwork { name } | Need::Device { name, .. } => names.push(name),
+            _ => {}
+        }
+    }
+    names
+}
+
 /// Returns the fields that can have kept a group from the nodes that came closest, the most likely first.
 fn fields_in_the_way(group: &RefusedGroup) -> SuspectFields {
     match group.closest() {
@@ -71,7 +88,7 @@ fn fields_in_the_way(group: &RefusedGroup) -> SuspectFields {
         Blocker::Claims(_) | Blocker::CsiVolume(_) | Blocker::HostVolume => SuspectFields::Volumes,
         Blocker::Device => SuspectFields::Devices,
         Blocker::Distinct => SuspectFields::DistinctHosts,
-        Blocker::Constraint(_) => SuspectFields::Constraints,
+        Blocker::Constraint(_) | Blocker::Other => SuspectFields::Constraints,
         _ => SuspectFields::Placement,
     }
 }

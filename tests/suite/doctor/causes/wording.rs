@@ -1,7 +1,11 @@
 //! Every output calls only a proven cause the cause, and prints each cause beside the stage that it explains.
 
+use jiff::ToSpan;
+use serde_json::json;
+
 use crate::doctor::{CHECKS_A, LONG_NIGHT, VAULT_NIGHT, assert_prints};
 use crate::support::commands::{fixture, run};
+use crate::support::story::{Story, service};
 
 /// Returns the terminal's text, the Markdown, the HTML without bold type, and the metrics for one job.
 fn outputs(job: &str, evidence: &str) -> [String; 4] {
@@ -77,4 +81,19 @@ fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
 #[ignore = "slow"]
 fn the_change_of_a_user_comes_before_the_constraints_that_nomad_derived() {
     assert_prints("doctor --until 666 reports", CHECKS_A, &["to version 1: network mode host → bridge"]);
+}
+
+#[test]
+fn the_field_that_no_node_meets_comes_first() {
+    let busy = || service("web").count(2).memory(99).command("/bin/new").constraint("${node.datacenter}", "dc1");
+    for (update, field) in [
+        (busy().task(json!({"Driver": "podman"})), "driver"),
+        (busy().group(json!({"Networks": [{"Mode": "cni/mesh"}]})), "network"),
+        (busy().job(json!({"Datacenters": ["west"]})), "datacenters"),
+    ] {
+        let mut story = Story::new();
+        story.run(&service("web"));
+        let text = story.submit(&update).find_no_node("web").wait(2.minutes()).ask(&["doctor", "web"]).stdout;
+        assert!(text.contains(&format!("to version 1: {field}")), "{text}");
+    }
 }
