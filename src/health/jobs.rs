@@ -11,6 +11,7 @@ use super::rollouts::Rollout;
 use super::run_tally::RunTally;
 use super::runs::{ParentRuns, RunEnd};
 use super::stored::StoredValues;
+use super::thresholds::REPORT_DELAY;
 use super::timeline::Timeline;
 use super::{HealthRecord, Mark};
 use crate::fsm::row::Job;
@@ -73,6 +74,16 @@ pub(super) fn is_live(job: &Job) -> bool {
 impl HealthRecord {
     pub(super) fn job_mut(&mut self, key: &JobKey) -> &mut TrackedJob {
         self.jobs.entry(key.clone()).or_default()
+    }
+
+    /// Returns the jobs with a task or a run that began to fail within [`REPORT_DELAY`].
+    pub fn newly_failing(&self) -> impl Iterator<Item = &JobKey> {
+        self.jobs.iter().filter_map(|(key, job)| {
+            let tasks = job.allocs.unsettled.iter().flat_map(|id| &self.alloc(id).tasks);
+            let of_runs = job.runs().failing.as_ref().map(|runs| runs.since);
+            let mut starts = tasks.filter_map(|task| Some(task.run.as_ref()?.first)).chain(of_runs);
+            starts.any(|start| self.now.is_within(REPORT_DELAY, start)).then_some(key)
+        })
     }
 
     pub(super) fn job_changes(&mut self, Replayed { net, state, .. }: &Replayed<'_>, stored: &StoredValues<'_>) {

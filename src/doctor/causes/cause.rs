@@ -79,6 +79,8 @@ pub(crate) enum CauseLink {
     NewOnNode,
     /// The write made a template restart the task.
     TemplateRestart,
+    /// The node may have died before the symptom, although Nomad marked it as down only afterwards.
+    NoticedLate,
     /// The ACL policy was bound to the job's workload identity.
     WorkloadPolicy {
         job: String,

@@ -28,7 +28,9 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
         return None;
     }
     let rivals = Vec::from_iter(others.iter().filter(|other| other.is_suspect() && !other.is_weakened()));
-    let has_likely_rival = rivals.iter().any(|rival| rival.support() >= Weight::Likely);
+    // A restart can expose the outage of a provider, so that outage still stands in the way of a proof.
+    let passed_over = others.iter().filter(|other| other.has(CauseEvidence::OwnEventNearer));
+    let has_likely_rival = passed_over.chain(rivals.iter().copied()).any(|rival| rival.support() >= Weight::Likely);
     let mut cause = as_cause(chosen, basis(&chosen.evidence, has_likely_rival));
     if cause.is_proven() {
         // Each of two drains can take one allocation, and then both are causes.
@@ -63,11 +65,15 @@ fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBas
 /// An update is never named alone if something else may be at fault, because people would revert it. Nor does a
 /// provider or an act on the job itself hide the other. Any further suspect must be likely, and point to another person.
 fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
+    // A provider that is not known to have been down yields to the job's own deploy, and to any nearer act.
+    if rival.through.is_some() && rival.support() == Weight::Possible {
+        let is_nearer = rival.has(CauseEvidence::ProviderUpdated) && rival.act.at().is_after(chosen.act.at());
+        return is_nearer && chosen.version.is_none() && chosen.through.is_none();
+    }
     if chosen.version.is_some() && rival.version.is_none() {
         return true;
     }
-    let is_plausible = rival.through.is_some() || rival.support() >= Weight::Plausible;
-    if is_plausible && chosen.through.is_some() != rival.through.is_some() {
+    if rival.support() >= Weight::Plausible && chosen.through.is_some() != rival.through.is_some() {
         return true;
     }
     let is_comparable = rival.support() == chosen.support() || chosen.support() == Weight::Corroborates;

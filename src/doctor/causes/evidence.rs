@@ -72,7 +72,8 @@ evidence! {
     FailedSoonAfter: Plausible, "the task began to fail soon after it";
     ReducedRoom: Plausible, "it left less room for the job";
     NewOnNode: Possible, "the task has not worked on any node with these versions";
-    ProviderUpdated: Possible, "it changed a job that provides something needed, shortly before the symptom";
+    ProviderUpdated: Possible, "it changed a provider of the job shortly before the symptom";
+    NoticedLate: Possible, "Nomad marked the node of a provider as down within a minute of the first failure";
     CameBefore: Possible, "it concerns the job, and came before the symptom";
     StartedAgain: Neutral, "it made the job start a new allocation";
     UnseenActs: Limits, "the evidence does not show every act of that time";
@@ -93,6 +94,7 @@ evidence! {
     HeldByController: Weakens, "the node has detached the volume, and only the controller has not";
     NeverFitted: Clears, "the job asked for more than that from the start";
     WorkedSince: Clears, "the task has worked since";
+    OwnEventNearer: Clears, "an unrelated restart or signal came between it and the failure";
     FailedBefore: Clears, "the job was already failing before it";
     OldVersionFails: Clears, "the old version fails in the same way";
     Undone: Clears, "it was undone, and the job fails in the same way";

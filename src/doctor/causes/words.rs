@@ -67,6 +67,7 @@ impl CauseAct {
             (ActChange::Stopped, _) => done("stopped", ""),
             (ActChange::Failed, _) => format!("{object} failed"),
             (ActChange::Signalled { task }, _) => format!("task {task} of {object} was sent a signal"),
+            (ActChange::Reloaded { task }, _) => format!("a template changed and restarted task {task} of {object}"),
             (ActChange::Dispatched, _) => done_to("dispatched", &format!("a run of {object}"), ""),
             (ActChange::Placed, _) => format!("the scheduler placed {object}"),
             (ActChange::RunsPlaced { count }, _) => {
@@ -146,6 +147,7 @@ impl CauseLink {
             CauseLink::FailedSoonAfter { nanos, .. } => {
                 format!("; that version worked at first, and failed after {}", time_span(*nanos))
             }
+            CauseLink::NoticedLate => " (Nomad notices that only after a delay)".to_owned(),
             CauseLink::WorkloadPolicy { job } => format!(", which was bound to {job}"),
             CauseLink::ServiceDown { service, reader, provider } => {
                 let provider = provider.as_ref().map(|job| format!(" of {job}")).unwrap_or_default();

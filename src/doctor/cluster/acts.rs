@@ -94,6 +94,10 @@ pub(crate) enum ActChange {
     Signalled {
         task: String,
     },
+    /// A template got a new text, and restarted its task.
+    Reloaded {
+        task: String,
+    },
     /// Somebody dispatched a run of the job.
     Dispatched,
     /// The scheduler placed an allocation of the job, although nobody had just asked for one.

@@ -5,6 +5,7 @@ use foldhash::HashMap;
 
 use super::members::{CauseKey, IncidentMember};
 use super::prominence;
+use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank, CheckRole, Symptom};
 use crate::health::thresholds::{JOINT_EXIT, REPORT_DELAY};
@@ -111,11 +112,15 @@ impl<'m> LeaderSearch<'m> {
         // The provider's own problem may have got a better cause since this one was explained.
         let may_differ = |other: &IncidentMember<'_>| {
             cause.is_outage_of_provider()
-                && (other.cause.is_none() || (other.problem.is_outage() && !cause.is_proven()))
+                && (other.cause.is_none()
+                    || precedes_dead_node(other)
+                    || (other.problem.is_outage() && !cause.is_proven()))
         };
         self.candidates(member, ProblemObject::Job, cause.through.clone()?)
             .filter(|other| {
-                since.is_after(other.problem.since) || (since.or_earlier && !other.problem.since.is_after(since))
+                since.is_after(other.problem.since)
+                    || (since.or_earlier && !other.problem.since.is_after(since))
+                    || (precedes_dead_node(member) && other.cause == member.cause)
             })
             .filter(|other| other.cause == member.cause || may_differ(other))
             .min_by_key(|other| prominence(other.problem))
@@ -144,9 +149,15 @@ impl<'m> LeaderSearch<'m> {
 
     /// The node whose silence is the cause. Through it, the jobs that a flapping node hurts reach that node's incident.
     fn dead_node(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
-        let node = *self.dead_nodes.get(&member.explanation?)?;
+        let cause = if precedes_dead_node(member) { member.likely_cause() } else { member.explanation };
+        let node = *self.dead_nodes.get(&cause?)?;
         (!member.is_node() && member.overlaps(node)).then_some(node)
     }
+}
+
+/// Returns true if the suspect is a node that may have been dead for some time before Nomad noticed.
+fn precedes_dead_node(member: &IncidentMember<'_>) -> bool {
+    member.origin.is_some_and(|cause| cause.links.contains(&CauseLink::NoticedLate))
 }
 
 /// Returns false if the member already had trouble of its own before the object that it needs broke.

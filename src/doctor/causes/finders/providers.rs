@@ -9,15 +9,17 @@ use foldhash::HashMap;
 use super::{placement, tasks};
 use crate::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::decision::decide;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
 use crate::health::graph::{Provider, ProviderOutage};
-use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_PROVIDER_UPDATE};
+use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_PROVIDER_UPDATE, TIME_TO_PLACE};
 use crate::model::dependencies::Facility;
 use crate::model::fields::FieldClass;
 use crate::model::fields::suspects::SuspectFields;
@@ -111,6 +113,35 @@ fn or_failure(candidates: Vec<Candidate>, provider: &CheckedJob<'_>, since: Mark
     vec![super::of_state(failure).with_if(since.or_earlier, CauseEvidence::UnseenActs)]
 }
 
+/// A node dies before Nomad misses its heartbeat. This proposes the last such node, if all allocations of the providers
+/// were on nodes that Nomad gave up just after a symptom began at `since`.
+pub fn unnoticed_death<'e>(
+    providers: &[&'e Provider],
+    since: Mark,
+    cluster: &'e ClusterView<'e>,
+) -> Option<(&'e Provider, Candidate)> {
+    let mut deaths = Vec::new();
+    for provider in providers.iter().filter(|provider| provider.withdrawn.is_none()) {
+        for row in cluster.state.allocs_of(&provider.job).filter(|row| *row.task_group == provider.offer.group) {
+            let alloc = cluster.health.alloc(&row.id);
+            if !alloc.has_run
+                || alloc.placed.is_after(since)
+                || (row.is_client_terminal() && since.is_after(alloc.changed))
+            {
+                continue;
+            }
+            let death = nodes::silence(cluster.known_node(&row.node_id)?, cluster.now.index)?;
+            if !death.at().is_within(REPORT_DELAY, since) || !since.is_within(TIME_TO_PLACE, death.at()) {
+                return None;
+            }
+            deaths.push((*provider, death));
+        }
+    }
+    let (provider, death) = deaths.into_iter().max_by_key(|(_, death)| death.index)?;
+    let candidate = Candidate::new(death, CauseEvidence::NoticedLate).linked(CauseLink::NoticedLate);
+    Some((provider, Candidate { through: Some(job_name(&provider.job)), ..candidate }))
+}
+
 pub struct ProviderRollout {
     pub update: Candidate,
     /// When the update last reached an allocation before the symptom. Until then, the old version may have served.
@@ -120,8 +151,6 @@ pub struct ProviderRollout {
 /// Proposes the last update of a provider, if it reached an allocation shortly before a symptom that began at `since`.
 pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterView<'e>) -> Option<ProviderRollout> {
     let job = CheckedJob::new(cluster, cluster.state.job(&provider.job).filter(|job| job.version > 0 && !job.stop)?);
-    // If only a bound is known, the symptom may have begun much closer to the update.
-    let limit = if since.or_earlier { RECENT_CHANGE } else { SOON_AFTER_PROVIDER_UPDATE };
     if provider.withdrawn.is_some() || !since.is_within(RECENT_CHANGE, job.tracked.submitted) {
         return None;
     }
@@ -129,7 +158,7 @@ pub fn recent_update<'e>(provider: &Provider, since: Mark, cluster: &'e ClusterV
     let history = job.history();
     let version = history.changes(group, FieldClass::Execution, since.index).find(|one| since.is_after(one.at()))?;
     let is_rollout = |alloc: &CheckedAlloc<'_>| {
-        let is_recent = |at: Mark| since.is_after(at) && since.is_within(limit, at);
+        let is_recent = |at: Mark| since.is_after(at) && since.is_within(SOON_AFTER_PROVIDER_UPDATE, at);
         let replaces_older = cluster.alloc(&alloc.row.previous).is_some_and(|old| old.version() < version.number());
         alloc.version() >= version.number()
             && (is_recent(version.at()) || (replaces_older && is_recent(alloc.tracked.placed)))

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::providers::{ProviderRollout, RootSearch, recent_update};
+use super::providers::{ProviderRollout, RootSearch, recent_update, unnoticed_death};
 use super::tasks::{TaskSymptom, TroubleKind};
 use crate::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
@@ -16,12 +16,13 @@ use crate::entry::body::details::ServiceDetails;
 use crate::fsm::row::Job;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
-use crate::health::graph::ProviderOutage;
+use crate::health::graph::{Provider, ProviderOutage};
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
-use crate::model::JobModel;
 use crate::model::dependencies::{Facility, FacilityNeed, services_needed};
 use crate::model::statuses::HasJobType;
+use crate::model::templates::{InputKind, TemplateModel};
+use crate::model::{JobModel, TaskModel};
 use crate::rows::Row;
 
 /// Proposes an act for each service that bears on the symptom. `spec` is the version of the job that has it.
@@ -30,6 +31,7 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
     let is_of_group = matches!(symptom.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
     let tasks = JobModel::of(spec).select_tasks(symptom.group, (!is_of_group).then_some(symptom.task));
     let mut candidates = Vec::new();
+    let task = JobModel::of(spec).task(symptom.group, symptom.task);
     // Before a task runs, only its templates use a service.
     for need in services_needed(tasks).iter().filter(|need| need.is_watched || symptom.kind != TroubleKind::Start) {
         if job.cluster.health.graph.providers(need).is_empty() {
@@ -38,15 +40,16 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
                 other.job_type().is_long_running() && (is_in_consul || other.key.namespace == job.row.key.namespace)
             });
         }
-        match of_outage(job, need, symptom, search) {
+        let service = ServiceUse { job, task, need, symptom };
+        match service.outage(search).or_else(|| service.dead_node()) {
             Some(candidate) => candidates.push(candidate),
-            None => candidates.extend(of_updates(job, need, symptom)),
+            None => candidates.extend(service.updates()),
         }
     }
     // One act or operation can reach the task through several services.
     candidates.sort_by_cached_key(|one| {
         let strength = [CauseEvidence::TemplateRestart, CauseEvidence::ServiceDown].map(|evidence| one.has(evidence));
-        (one.act.identity(), Reverse((strength, one.act.index)), one.links.len())
+        (one.act.identity(), Reverse((one.is_suspect(), strength, one.act.index)), one.links.len())
     });
     candidates.dedup_by_key(|candidate| candidate.act.identity());
     candidates
@@ -55,47 +58,115 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
 /// Returns true if a template that waits with this error waits for the service that the candidate took down.
 pub fn is_awaited(outage: &Candidate, error: &ClientError) -> bool {
     let Some(CauseLink::ServiceDown { service, .. }) = outage.links.last() else { return false };
-    error
-        .subjects
-        .iter()
-        .flat_map(|subject| subject.split(['.', '@', '|']))
-        .any(|name| name.eq_ignore_ascii_case(service))
+    error.subjects.iter().any(|query| asks_for(query, service))
 }
 
-fn of_outage(
-    job: &CheckedJob<'_>,
-    need: &FacilityNeed,
-    symptom: &TaskSymptom<'_>,
-    search: &RootSearch,
-) -> Option<Candidate> {
-    let cluster = job.cluster;
-    let outage @ ProviderOutage { provider, since } = cluster.outage_at(need, symptom.since)?;
-    if !could_miss(symptom, since) || has_worked_since(job, symptom, since) || may_have_unread_provider(job, need) {
-        return None;
+fn asks_for(query: &str, service: &str) -> bool {
+    query.split(['.', '@', '|', '?', '~']).any(|name| name.eq_ignore_ascii_case(service))
+}
+
+/// One service that a task with a symptom names.
+#[derive(Clone, Copy)]
+struct ServiceUse<'s, 'e> {
+    job: &'s CheckedJob<'e>,
+    task: Option<TaskModel<'s>>,
+    need: &'s FacilityNeed,
+    symptom: &'s TaskSymptom<'s>,
+}
+
+impl ServiceUse<'_, '_> {
+    fn outage(self, search: &RootSearch) -> Option<Candidate> {
+        let ServiceUse { job, need, symptom, .. } = self;
+        let outage @ ProviderOutage { provider, since } = job.cluster.outage_at(need, symptom.since)?;
+        if !could_miss(symptom, since) || has_worked_since(job, symptom, since) || may_have_unread_provider(job, need) {
+            return None;
+        }
+        let cause = search.cause_of(outage, Some(&job.row.key), job.cluster)?;
+        // The results of health checks have no start, so they show an order only if the dependency goes one way.
+        let has_failed_later =
+            symptom.since.is_after(since) || (since.or_earlier && !job.cluster.depends_on(&provider.job, &job.row.key));
+        let is_too_late = cause.act.at().is_after(symptom.since) && !cause.links.contains(&CauseLink::NoticedLate);
+        if is_too_late || (cause.act.what.change == ActChange::Failed && !has_failed_later) {
+            return None;
+        }
+        let has_own_event = self.has_own_event(provider, since);
+        // Without a restart by a template, the log shows that the task names the service, but not that it needs it.
+        let has_restarted = need.is_watched
+            && !has_own_event
+            && symptom.reloaded.is_some_and(|at| at.is_after(cause.act.at()) && at.is_within(REPORT_DELAY, since));
+        let cause = self.through(provider, cause).with(CauseEvidence::ServiceDown);
+        Some(
+            cause
+                .with_if(has_restarted, CauseEvidence::TemplateRestart)
+                .with_if(has_own_event, CauseEvidence::OwnEventNearer),
+        )
     }
-    let cause = search.cause_of(outage, Some(&job.row.key), cluster)?;
-    // The results of health checks have no start, so they show an order only if the dependency goes one way.
-    let has_failed_later =
-        symptom.since.is_after(since) || (since.or_earlier && !cluster.depends_on(&provider.job, &job.row.key));
-    if cause.act.at().is_after(symptom.since) || (cause.act.what.change == ActChange::Failed && !has_failed_later) {
-        return None;
+
+    fn dead_node(self) -> Option<Candidate> {
+        let ServiceUse { job, need, symptom, .. } = self;
+        let cluster = job.cluster;
+        let (provider, death) =
+            cluster.state.known(|| unnoticed_death(&cluster.providers(need), symptom.since, cluster))??;
+        if provider.job == job.row.key || may_have_unread_provider(job, need) {
+            return None;
+        }
+        // Nothing shows when the node died, so any event of the task's own is nearer.
+        let has_own_event = symptom.signalled.or(symptom.reloaded).is_some_and(|at| self.has_own_event(provider, at));
+        Some(self.through(provider, death).with_if(has_own_event, CauseEvidence::OwnEventNearer))
     }
-    if let Facility::ConsulService { .. } = need.facility {
-        // A job in any namespace could provide the service too.
-        cluster.state.depend_on(TableName::Jobs);
+
+    fn updates(self) -> Vec<Candidate> {
+        let ServiceUse { job, need, symptom, .. } = self;
+        if matches!(symptom.kind, TroubleKind::Start | TroubleKind::OutOfMemory) {
+            return Vec::new();
+        }
+        let mut candidates = Vec::new();
+        for provider in job.cluster.providers(need).into_iter().filter(|provider| provider.job != job.row.key) {
+            if let Some(ProviderRollout { update, reached }) = recent_update(provider, symptom.since, job.cluster)
+                && (job.is_child() || job.row.indexes.create < update.act.index)
+                && !has_worked_since(job, symptom, reached)
+            {
+                let service = provider.offer.name.clone();
+                let update = update.linked(CauseLink::ProviderUpdated { service, reader: job_name(&job.row.key) });
+                candidates.push(update.with_if(self.has_own_event(provider, reached), CauseEvidence::OwnEventNearer));
+            }
+        }
+        candidates
     }
-    // Without a restart by a template, the log shows that the task names the service, but not that it needs it.
-    let has_restarted = need.is_watched
-        && symptom.reloaded.is_some_and(|at| at.is_after(cause.act.at()) && at.is_within(REPORT_DELAY, since));
-    let is_named = *provider.job.id == provider.offer.name
-        || cause.act.what.object == ChangedObject::Job(provider.job.clone())
-        || cause.links.iter().any(CauseLink::is_dependency);
-    let link = CauseLink::ServiceDown {
-        service: provider.offer.name.clone(),
-        reader: job_name(&job.row.key),
-        provider: (!is_named).then(|| job_name(&provider.job)),
-    };
-    Some(cause.with(CauseEvidence::ServiceDown).linked(link).with_if(has_restarted, CauseEvidence::TemplateRestart))
+
+    /// Adds the step from the outage of the provider to this job.
+    fn through(self, provider: &Provider, cause: Candidate) -> Candidate {
+        if let Facility::ConsulService { .. } = self.need.facility {
+            // A job in any namespace could provide the service too.
+            self.job.cluster.state.depend_on(TableName::Jobs);
+        }
+        let is_named = *provider.job.id == provider.offer.name
+            || cause.act.what.object == ChangedObject::Job(provider.job.clone())
+            || cause.links.iter().any(CauseLink::is_dependency);
+        cause.linked(CauseLink::ServiceDown {
+            service: provider.offer.name.clone(),
+            reader: job_name(&self.job.row.key),
+            provider: (!is_named).then(|| job_name(&provider.job)),
+        })
+    }
+
+    /// Returns true if the task failed after a restart or a signal that an earlier `change` of the provider does not explain.
+    fn has_own_event(self, provider: &Provider, change: Mark) -> bool {
+        let TaskSymptom { signalled, reloaded, .. } = *self.symptom;
+        let Some(event) = signalled.or(reloaded).filter(|at| !change.is_after(*at)) else { return false };
+        let templates = self.task.into_iter().flat_map(TaskModel::templates);
+        let acting = templates.filter(|template| template.restarts_task() == signalled.is_none());
+        let reads = acting.flat_map(TemplateModel::calls).filter(|call| call.reads().is_some());
+        let (of_provider, others): (Vec<_>, Vec<_>) = reads.partition(|call| {
+            matches!(call.reads(), Some(InputKind::ConsulService | InputKind::NomadService))
+                && call.input().is_none_or(|input| asks_for(input.query, &provider.offer.name))
+        });
+        if others.is_empty() {
+            // A person can send a signal, whereas a template whose text is in a file may read the provider.
+            return signalled.is_some() && of_provider.is_empty();
+        }
+        of_provider.is_empty() || !event.is_within(REPORT_DELAY, change)
+    }
 }
 
 /// Returns true, and notes the gap, if a job that could not be read may keep the service up.
@@ -120,23 +191,6 @@ fn has_registered(cluster: &ClusterView<'_>, job: &Job, service: &str) -> bool {
     let keys = state.allocs_of(&job.key).flat_map(|alloc| state.services_of(&alloc.id));
     keys.filter_map(|key| state.row(TableName::ServiceRegistrations, key))
         .any(|row| &*cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().name == service)
-}
-
-fn of_updates(job: &CheckedJob<'_>, need: &FacilityNeed, symptom: &TaskSymptom<'_>) -> Vec<Candidate> {
-    if matches!(symptom.kind, TroubleKind::Start | TroubleKind::OutOfMemory) {
-        return Vec::new();
-    }
-    let mut candidates = Vec::new();
-    for provider in job.cluster.providers(need).into_iter().filter(|provider| provider.job != job.row.key) {
-        if let Some(ProviderRollout { update, reached }) = recent_update(provider, symptom.since, job.cluster)
-            && (job.is_child() || job.row.indexes.create < update.act.index)
-            && !has_worked_since(job, symptom, reached)
-        {
-            let service = provider.offer.name.clone();
-            candidates.push(update.linked(CauseLink::ProviderUpdated { service, reader: job_name(&job.row.key) }));
-        }
-    }
-    candidates
 }
 
 /// Returns true unless the task's last good run has shown that it works while the service is down.

@@ -32,6 +32,8 @@ pub struct TaskSymptom<'s> {
     pub good: Option<TaskRun>,
     /// The restart by a template right after which the task failed.
     pub reloaded: Option<Mark>,
+    /// The signal right after which the task failed.
+    pub signalled: Option<Mark>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,7 +63,7 @@ impl TroubleKind {
 
 impl<'s> TaskSymptom<'s> {
     fn new(group: &'s str, task: &'s str, since: Mark, kind: TroubleKind) -> Self {
-        TaskSymptom { group, task, since, kind, error: None, good: None, reloaded: None }
+        TaskSymptom { group, task, since, kind, error: None, good: None, reloaded: None, signalled: None }
     }
 
     /// Returns true if the error comes from Vault, Consul or a registry, on which only the job itself has a bearing.
@@ -96,6 +98,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &Ro
         error: failing.error(job.cluster),
         good: task.last_good_run(job.row.job_type()),
         reloaded: run.reloaded,
+        signalled: run.signalled,
         ..TaskSymptom::new(&alloc.row.task_group, &task.name, run.first, TroubleKind::of(&run.trouble))
     };
     let updates::ProposedUpdates { mut candidates, doubtful_since } = updates::of_task(job, alloc, &symptom);
@@ -143,14 +146,23 @@ fn of_inputs<'e>(
         candidates.extend(writes.into_iter().map(|write| write.with_if(ran_at_first, CauseEvidence::RanAtFirst)));
         candidates.extend(services::of_task(job, &spec, symptom, search));
     }
-    if let Some(at) = failing.run.signalled {
-        let change = ActChange::Signalled { task: symptom.task.to_owned() };
-        candidates.push(Candidate::new(
-            job.cluster.event(at, ChangedObject::Job(job.row.key.clone()), change),
-            CauseEvidence::FailedSoonAfter,
-        ));
-    }
+    candidates.extend(own_event(job, symptom, &candidates));
     candidates
+}
+
+/// Proposes the signal before the failure, or a restart that has cleared a provider and that no suspect explains.
+fn own_event(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, inputs: &[Candidate]) -> Option<Candidate> {
+    let task = symptom.task.to_owned();
+    let has_cleared = inputs.iter().any(|input| input.has(CauseEvidence::OwnEventNearer));
+    let (at, change) = match symptom.signalled {
+        Some(at) => (at, ActChange::Signalled { task }),
+        None if has_cleared && !inputs.iter().any(Candidate::is_suspect) => {
+            (symptom.reloaded?, ActChange::Reloaded { task })
+        }
+        None => return None,
+    };
+    let event = job.cluster.event(at, ChangedObject::Job(job.row.key.clone()), change);
+    Some(Candidate::new(event, CauseEvidence::FailedSoonAfter))
 }
 
 /// Adds the drain or the version for which the allocation was started, if the trouble began with that start.

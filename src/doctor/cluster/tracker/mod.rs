@@ -64,6 +64,9 @@ pub(crate) struct Tracker {
     pub restored: Option<Mark>,
     /// The nodes that the cluster did not have before that restore.
     pub restored_nodes: HashSet<Id>,
+    /// The last entry that gave up a node with a provider of a service.
+    #[serde(default)]
+    pub provider_lost: Option<Mark>,
     /// What the current entry affects, apart from the owners of its rows.
     #[serde(skip)]
     pub touched: Vec<CheckTarget>,
@@ -157,6 +160,12 @@ impl Tracker {
         self.request(TrackedRequest { message, data, state: Some(state), stored }, senders);
         for change in &entry.step.changes {
             match change {
+                RowChange::Node { id, before: Some(before) }
+                    if before.status() == NodeStatus::Ready
+                        && state.node(id).is_some_and(|node| node.status() != NodeStatus::Ready) =>
+                {
+                    self.node_lost(id, state, now)
+                }
                 RowChange::Row { table: TableName::CsiVolumes, key, .. } => self.volume_changed(key, state, now),
                 RowChange::Row { table: TableName::CsiPlugins, key, .. } => self.plugin_changed(key, state, now),
                 RowChange::Row { table: table @ TableName::ServiceRegistrations, key, before } => {
@@ -186,6 +195,15 @@ impl Tracker {
             if state.node(&node).is_some_and(|node| node.drain.is_some() || node.status() == NodeStatus::Down) {
                 self.touched.push(CheckTarget::Node(node));
             }
+        }
+    }
+
+    /// The jobs that have just begun to fail may have lost a provider with this node, so they are examined again.
+    fn node_lost(&mut self, node: &Id, state: &State, now: Mark) {
+        let mut allocs = self.health.allocs_on(node).filter_map(|id| state.alloc(id));
+        if allocs.any(|alloc| self.health.graph.offered_by(&alloc.job_key).next().is_some()) {
+            self.provider_lost = Some(now);
+            self.touched.extend(self.health.newly_failing().cloned().map(CheckTarget::Job));
         }
     }
 

@@ -1,16 +1,19 @@
 //! When the cause of a stage is looked for, and when it is decided again. The search runs when a symptom appears, while
-//! the evidence is fresh. After that, the stage only gains evidence about the candidates that it has.
+//! the evidence is fresh. After that, the stage only gains evidence about the candidates that it has, unless
+//! an operation or the death of a node comes to light.
 
 use std::sync::Arc;
 
 use super::{Episode, Stage};
 use crate::acts::operations::Operation;
-use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::inquiry::Inquiry;
 use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
+use crate::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
 use crate::types::Index;
 
 impl Episode {
@@ -37,12 +40,21 @@ impl Episode {
         } else {
             stage.until.is_some() || stage.check() != check
         };
-        if stage.is_cause_outdated || (is_new && known.cause().is_none()) {
+        let is_unexplained = is_new && known.cause().is_none();
+        let may_precede_loss = cluster.tracker.provider_lost.is_some_and(|lost| {
+            lost.is_after(description.since)
+                && lost.is_within(REPORT_DELAY, description.since)
+                && cluster.now.is_within(TIME_TO_PLACE, lost)
+        });
+        if stage.is_cause_outdated || is_unexplained || may_precede_loss {
             let found = CauseExplanation::find(inquiry, description.since, cluster);
-            if !stage.is_cause_outdated {
+            known = with_dead_nodes(&known, &found).map_or(known, Arc::new);
+            if is_unexplained && !stage.is_cause_outdated {
                 let since = if earlier.symptom.failure().is_some() { stage.since } else { cluster.now };
                 known = Arc::new(known.with_later(&found, since));
-            } else if known.cause().is_none() || found.cause().is_some_and(|cause| cause.operation.is_some()) {
+            } else if stage.is_cause_outdated
+                && (known.cause().is_none() || found.cause().is_some_and(|cause| cause.operation.is_some()))
+            {
                 known = Arc::new(found);
             }
         }
@@ -101,4 +113,23 @@ impl Episode {
         }
         has_changed
     }
+}
+
+/// Takes the nodes whose death a later search has found, each in place of the unexplained failure of its provider.
+/// A proof stays.
+fn with_dead_nodes(known: &CauseExplanation, found: &CauseExplanation) -> Option<CauseExplanation> {
+    if known.cause().is_some_and(ProblemCause::is_proven) {
+        return None;
+    }
+    known.revised(|candidates| {
+        for new in found.candidates().iter() {
+            // A restart by a template is proposed only once it clears such a node.
+            let is_news = new.links.contains(&CauseLink::NoticedLate)
+                || matches!(new.act.what.change, ActChange::Reloaded { .. });
+            if is_news && !candidates.iter().any(|old| old.act.is_same(&new.act)) {
+                candidates.retain(|old| old.through != new.through || old.act.what.change != ActChange::Failed);
+                candidates.push(new.clone());
+            }
+        }
+    })
 }

@@ -6,6 +6,7 @@ use jiff::ToSpan;
 use serde_json::{Value, json};
 
 use crate::doctor::report;
+use crate::support::commands::run;
 use crate::support::story::{Alloc, JobSpec, Story, periodic, service};
 
 /// What `doctor --all` says.
@@ -221,4 +222,101 @@ fn unrelated_programs_that_exit_with_1_keep_their_suspects() {
             answer.problems().all(|other| other["incident"] != own["incident"] || other["cause"]["index"] == entry)
         );
     }
+}
+
+const TWO_CLIENTS: &str = "ledgers/recorder-58ecb226/raft.tar.xz";
+
+#[test]
+fn a_dead_node_takes_its_early_dependant_but_not_a_job_that_a_key_restarted() {
+    let answer = Answer(report(TWO_CLIENTS, &[]));
+    let forge = answer.problem("forge");
+    assert_eq!((&forge["cause"]["index"], &forge["cause"]["basis"]), (&json!(127), &json!("suspected")));
+    assert!(answer.incidents().contains("| dash | dns | forge nas postgres |"), "{}", answer.incidents());
+    assert_eq!(answer.problem("dash")["cause"]["text"], "a template changed and restarted task dash of dash");
+}
+
+#[test]
+fn a_restart_clears_a_provider_unless_its_template_reads_that_provider() {
+    let [key, pg] = [r#"{{ key "pg" }}"#, r#"{{ service "pg" }}"#];
+    for (restarting, passive, root) in [(key, "", "api"), (key, pg, "api"), (pg, key, "db")] {
+        let templates = [(restarting, "restart"), (passive, "noop")]
+            .map(|(text, mode)| json!({"EmbeddedTmpl": text, "DestPath": mode, "ChangeMode": mode}));
+        let mut story = Story::new();
+        let [db, api] = [db(), user("api", "pg").task(json!({"Templates": templates}))].map(|job| story.run(&job));
+        story.stop_job(db).shut_down(db).wait(20.seconds()).restart_for_template(api);
+        let answer = crash_in_turn(&mut story, &[api]);
+        assert_eq!(answer.root_of("api"), root, "{templates:?}");
+        assert!(answer.problem("api")["cause"]["alternative"].is_null());
+    }
+}
+
+#[test]
+fn a_provider_that_works_is_no_second_suspect_beside_a_deploy() {
+    let mut story = Story::new();
+    let [old_db, old_api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+    let db = story.deploy(old_db, &db().command("/bin/harmless"));
+    let api = story.start(db).wait(1.minute()).deploy(old_api, &user("api", "pg").command("/bin/broken"));
+    let answer = crash_in_turn(story.start(api), &[api]);
+    assert_eq!(answer.root_of("api"), "api");
+    assert!(answer.problem("api")["cause"]["alternative"].is_null());
+}
+
+/// Returns what `doctor` says of the last state, without the log.
+fn from_state(story: &Story) -> Answer {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("state.json");
+    std::fs::write(&file, story.ask(&["state", "--json", "--unsafe-show-secrets"]).stdout).unwrap();
+    Answer(run(&["doctor", "--json", file.to_str().unwrap()]).json())
+}
+
+#[test]
+fn a_state_suspects_the_update_of_a_provider_no_longer_than_a_log() {
+    for (minutes, root) in [(1, "db"), (20, "")] {
+        let mut story = Story::new();
+        let [old, api] = [db(), user("api", "pg")].map(|job| story.run(&job));
+        let new = story.deploy(old, &db().command("/bin/with-password"));
+        story.start(new).wait(minutes.minutes());
+        for _ in 0..4 {
+            story.crash_and_restart(api);
+        }
+        assert_eq!(from_state(story.crash(api)).root_of("api"), root);
+    }
+}
+
+#[test]
+fn a_node_is_a_suspect_for_dependants_that_failed_up_to_a_minute_before_its_missed_heartbeat() {
+    for (seconds, is_replaced, is_suspect) in [(5, false, true), (5, true, true), (70, false, false)] {
+        let mut story = Story::new();
+        let db = story.run(&db());
+        let allocs = [user("api", "pg"), user("web", "api"), service("other")].map(|job| story.run_on(&job, "birch"));
+        for alloc in allocs {
+            story.wait(2.seconds()).fail(alloc);
+        }
+        story.wait(seconds.seconds()).go_down("ash").mark_lost(db);
+        if is_replaced {
+            let new = story.replace(db, "birch");
+            story.start(new);
+        }
+        story.wait(20.seconds());
+        for answer in [Answer::of(&story), from_state(&story)] {
+            for (job, joins) in [("api", is_suspect), ("web", is_suspect), ("other", false)] {
+                let problem = answer.problem(job);
+                assert_eq!(problem["incident"] == answer.problem("ash")["incident"], joins, "{problem}");
+                assert_eq!(problem["cause"]["act"]["object"]["name"] == "ash", joins, "{problem}");
+                assert_ne!(problem["cause"]["basis"], "proven");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_deploy_stays_the_only_suspect_when_the_node_of_a_provider_dies_afterwards() {
+    let mut story = Story::new();
+    let db = story.run_on(&db(), "birch");
+    let old = story.run(&user("api", "pg"));
+    let api = story.deploy(old, &user("api", "pg").command("/bin/broken"));
+    story.start(api).fail(api).wait(5.seconds()).go_down("birch").mark_lost(db).wait(20.seconds());
+    let answer = Answer::of(&story);
+    assert_eq!((answer.root_of("api"), &*answer.incidents()), ("api", "api | birch db"));
+    assert!(answer.problem("api")["cause"]["alternative"].is_null());
 }
