@@ -57,7 +57,7 @@ fn every_check_has_a_scenario_and_a_recording() {
 
 #[test]
 fn no_check_keeps_the_description_of_the_one_that_it_was_copied_from() {
-    let manual = read("docs/doctor-reference.md");
+    let manual = read("docs/doctor.md");
     let (_, table) = manual.split_once("| check | finds |\n").unwrap();
     let mut descriptions = BTreeSet::new();
     for (_, finds) in table.lines().map_while(|row| row.split_once(" | ")) {
