@@ -12,6 +12,7 @@ scrape_configs:
     static_configs:
       - targets: ["server-1:9650", "server-2:9650", "server-3:9650"]
   # This node exporter serves the output of `doctor --live --format prometheus`, which sees failing checks.
+  # Scrape it only once, and under another `job_name` than the recorders.
   # Remove the job if you do not use that timer.
   - job_name: raftscope-live
     static_configs:
@@ -19,6 +20,7 @@ scrape_configs:
         labels:
           # Copy this from any metric of the recorders. Without it, the target repeats their pages.
           cluster_id: "CLUSTER_ID"
+          # Without this label, the timer would hide a log that has stopped.
           evidence: live
 
 alerting:

@@ -6,6 +6,14 @@
 # each error on a page, and remember that until the error ends. A page has one alert for each namespace in which it has
 # an error, and one without a namespace if it has an error of a node or of the servers.
 # Each rule reads the results of the rules above it, so keep them in one group and in this order.
+#
+# The rules have these limits:
+# - If Prometheus is down for more than five minutes, the open incidents get their pages anew, mostly under the same IDs.
+# - A page is never split. If `doctor` first takes two faults for one, they keep sharing a page.
+# - If a server stops, a new incident can page up to 90 seconds later.
+# - If a failed batch job is collected during a gap of every recorder, its page resolves.
+# - With `honor_labels: true`, a Nomad namespace that equals the target's own `namespace` label counts as no namespace.
+# - If `external_labels` has a `namespace`, Prometheus adds it to the alerts that have none.
 groups:
   - name: raftscope
     rules:
