@@ -16,7 +16,8 @@ use crate::fsm::state::State;
 use crate::model::JobModel;
 use crate::model::dependencies::{FacilityNeed, JobOffer, services_needed};
 use crate::model::needs::JobNeeds;
-use crate::model::resources::{ResourceAmounts, TaskAccounting};
+use crate::model::resources::ResourceAmounts;
+use crate::model::scheduler::SchedulerRules;
 use crate::model::settings::{GroupSettings, RescheduleLimit, groups_without_reschedule_limit};
 use crate::rows::bodies::{self, Body};
 use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
@@ -28,7 +29,7 @@ pub struct StoredValues<'b> {
     pub variables: CredentialVariables,
     pub secret_values: SecretValues,
     /// This must be set before the first demand is read.
-    pub accounting: TaskAccounting,
+    pub accounting: SchedulerRules,
     jobs: Cache<Origin, Option<Rc<Row>>>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>>,
     demands: Cache<(Origin, Arc<str>), Option<ResourceAmounts>>,
@@ -84,7 +85,7 @@ impl<'b> StoredValues<'b> {
             bodies,
             variables: CredentialVariables::default(),
             secret_values: SecretValues::Hidden,
-            accounting: TaskAccounting::default(),
+            accounting: SchedulerRules::default(),
             jobs: Cache::new(256),
             versions: Cache::new(256),
             demands: Cache::new(4096),

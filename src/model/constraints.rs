@@ -30,23 +30,33 @@ pub fn is_glob_match(pattern: &str, text: &str) -> bool {
 /// A constraint that keeps allocations apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DistinctRule<'j> {
-    Hosts { value: &'j str },
+    Hosts,
     Property { name: &'j str, allowed: &'j str },
 }
 
 impl<'j> JobModel<'j> {
     /// Returns the rules of the job, and those of this group if the job has it.
     pub fn distinct_rules(self, group: &str) -> Vec<DistinctRule<'j>> {
-        let of_group = self.group(group).into_iter().flat_map(|group| group.row().list("Constraints"));
-        let rules = self.row().list("Constraints").iter().chain(of_group).filter_map(|row| match row.text("Operand") {
-            "distinct_hosts" => Some(DistinctRule::Hosts { value: row.text("RTarget") }),
-            "distinct_property" => {
-                Some(DistinctRule::Property { name: row.text("LTarget"), allowed: row.text("RTarget") })
+        let of_group = self.group(group).map(|group| group.row());
+        let mut rules = Vec::new();
+        for block in [self.row()].into_iter().chain(of_group) {
+            let rows = block.list("Constraints");
+            if wants_distinct_hosts(rows.iter().map(|row| (row.text("Operand"), row.text("RTarget")))) {
+                rules.push(DistinctRule::Hosts);
             }
-            _ => None,
-        });
-        rules.collect()
+            for row in rows.iter().filter(|row| row.text("Operand") == "distinct_property") {
+                rules.push(DistinctRule::Property { name: row.text("LTarget"), allowed: row.text("RTarget") });
+            }
+        }
+        rules
     }
+}
+
+/// Reads the operators and the values of the constraints of a job or a group. Only the first `distinct_hosts` counts,
+/// and a value that is no boolean in Go, such as `no`, turns it on.
+fn wants_distinct_hosts<'c>(mut constraints: impl Iterator<Item = (&'c str, &'c str)>) -> bool {
+    let first = constraints.find(|(operator, _)| *operator == "distinct_hosts");
+    first.is_some_and(|(_, value)| !matches!(value, "false" | "False" | "FALSE" | "f" | "F" | "0"))
 }
 
 /// The allocations that a `distinct_hosts` constraint keeps apart.
@@ -58,11 +68,13 @@ pub enum DistinctHosts {
 
 impl DistinctHosts {
     pub fn of(of_job: &[ConstraintDetails<'_>], of_group: &[ConstraintDetails<'_>]) -> Option<Self> {
-        let is_on = |rule: &ConstraintDetails<'_>| rule.operator == "distinct_hosts" && rule.right != "false";
-        if of_job.iter().any(is_on) {
+        let is_on = |rules: &[ConstraintDetails<'_>]| {
+            wants_distinct_hosts(rules.iter().map(|rule| (&*rule.operator, &*rule.right)))
+        };
+        if is_on(of_job) {
             return Some(DistinctHosts::OfJob);
         }
-        of_group.iter().any(is_on).then_some(DistinctHosts::OfGroup)
+        is_on(of_group).then_some(DistinctHosts::OfGroup)
     }
 }
 

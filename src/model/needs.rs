@@ -60,8 +60,8 @@ pub struct VolumeNeed {
     pub is_read_only: bool,
     pub is_sticky: bool,
     /// The modes are empty if the job does not give them.
-    pub access_mode: String,
-    pub attachment_mode: String,
+    access_mode: String,
+    attachment_mode: String,
 }
 
 impl JobNeeds {
@@ -107,6 +107,25 @@ impl VolumeNeed {
     /// Returns the name of the volume that the allocation with this number needs.
     pub fn name_for(&self, number: i64) -> String {
         if self.is_per_alloc { format!("{}[{number}]", self.source) } else { self.source.clone() }
+    }
+
+    /// Returns the access mode that a dynamic host volume must have.
+    pub fn access_mode(&self) -> &str {
+        match &*self.access_mode {
+            "" if self.is_read_only => "single-node-reader-only",
+            "" => "single-node-writer",
+            mode => mode,
+        }
+    }
+
+    pub fn attachment_mode(&self) -> &str {
+        if self.attachment_mode.is_empty() { "file-system" } else { &self.attachment_mode }
+    }
+
+    /// Returns true if `read_only` rules out this access mode of a dynamic host volume, even if the block asks for it.
+    /// The scheduler accepts the other modes for writers.
+    pub fn rules_out(&self, access_mode: &str) -> bool {
+        self.is_read_only && access_mode == "single-node-writer"
     }
 
     pub fn is_met_by(&self, name: &str) -> bool {
@@ -161,9 +180,7 @@ impl GroupNeeds {
             has_manual_health: group.update.health_check == "manual",
             distinct_hosts: DistinctHosts::of(&job.constraints, &group.constraints),
             devices: group.tasks.iter().flat_map(|task| &task.resources.devices).map(DeviceNeed::of).collect(),
-            ports: PortNeeds::of(
-                group.networks.iter().chain(group.tasks.iter().flat_map(|task| &task.resources.networks)),
-            ),
+            ports: PortNeeds::of(group),
             networks: NetworkNeeds::of(group.networks.iter()),
             borrowed_networks: NetworkNeeds::of(lenders.iter().flat_map(|other| &other.networks)),
             host_volumes,

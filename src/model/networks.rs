@@ -1,6 +1,7 @@
 //! The networks and the ports that a group needs.
 
-use crate::entry::body::details::RequestedNetwork;
+use super::scheduler::SchedulerRules;
+use crate::entry::body::details::{GroupDetails, RequestedNetwork};
 
 #[derive(Debug, Default)]
 pub struct NetworkNeeds {
@@ -36,16 +37,27 @@ pub struct PortNeeds {
 pub struct StaticPort {
     pub number: i64,
     pub host_network: String,
+    /// True if the port is in the deprecated `network` block of a task.
+    is_of_task: bool,
+}
+
+impl StaticPort {
+    /// Returns false if the scheduler tries only the first address of the host network.
+    pub fn can_use_any_address(&self, rules: SchedulerRules) -> bool {
+        self.is_of_task || rules.tries_every_address
+    }
 }
 
 impl PortNeeds {
-    pub(super) fn of<'n>(networks: impl Iterator<Item = &'n RequestedNetwork<'n>>) -> Self {
+    pub(super) fn of(group: &GroupDetails<'_>) -> Self {
         let mut needs = PortNeeds::default();
-        for network in networks {
+        let of_group = group.networks.iter().map(|network| (network, false));
+        let of_tasks = group.tasks.iter().flat_map(|task| &task.resources.networks).map(|network| (network, true));
+        for (network, is_of_task) in of_group.chain(of_tasks) {
             needs.dynamic += network.dynamic_ports.len();
             for port in network.static_ports.iter().filter(|port| !port.is_shared) {
                 let host_network = if port.host_network.is_empty() { "default" } else { &port.host_network };
-                needs.fixed.push(StaticPort { number: port.number, host_network: host_network.to_owned() });
+                needs.fixed.push(StaticPort { number: port.number, host_network: host_network.to_owned(), is_of_task });
             }
         }
         needs

@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::JobModel;
-use super::resources::{ResourceAmounts, TaskAccounting};
+use super::resources::ResourceAmounts;
+use super::scheduler::SchedulerRules;
 use crate::rows::Row;
 
 /// It is read from an allocation in a list of Nomad's API.
@@ -80,7 +81,7 @@ impl GroupOutline {
     pub fn demand(&self) -> ResourceAmounts {
         let job = Row::from(Value::Object(GroupOutline::job_fields([self])));
         let group = JobModel::of(&job).group(&self.task_group);
-        group.map(|group| ResourceAmounts::of_group(group, TaskAccounting::default())).unwrap_or_default()
+        group.map(|group| ResourceAmounts::of_group(group, SchedulerRules::default())).unwrap_or_default()
     }
 
     pub fn ports(&self) -> impl Iterator<Item = i64> {

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::scheduler::SchedulerRules;
 use super::{GroupModel, TaskModel};
 use crate::rows::Row;
-use crate::types::Version;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -62,30 +62,20 @@ pub struct ResourceAmounts {
     pub disk: i64,
 }
 
-/// How the scheduler adds up the tasks of a group, which do not all run at the same time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum TaskAccounting {
-    /// An allocation needs as much as its largest phase: before the main tasks, beside them, or after them.
-    #[default]
-    ByPhase,
-    /// Poststart tasks are free, and prestart sidecars also count beside the poststop tasks.
-    WithoutPoststart,
-}
+pub type TaskAccounting = SchedulerRules;
 
-impl TaskAccounting {
-    /// hashicorp/nomad#24297 changed the accounting.
-    pub fn of(version: Version) -> Self {
-        if version < Version::new(1, 9, 2) { TaskAccounting::WithoutPoststart } else { TaskAccounting::ByPhase }
-    }
-
-    fn total(self, group: GroupModel<'_>, field: &str) -> i64 {
+impl SchedulerRules {
+    /// Adds up these fields for the largest phase of a group: before the main tasks, beside them, or after them.
+    fn total(self, group: GroupModel<'_>, fields: &[&str]) -> i64 {
         let sum = |is_counted: &dyn Fn(&str, bool) -> bool| {
             let tasks = group.tasks().map(TaskModel::row).filter(|task| {
                 is_counted(task["Lifecycle"].text("Hook"), task["Lifecycle"]["Sidecar"] == Row::Bool(true))
             });
-            tasks.map(|task| task["Resources"].int(field)).fold(0, i64::saturating_add)
+            tasks
+                .flat_map(|task| fields.iter().map(move |field| task["Resources"].int(field)))
+                .fold(0, i64::saturating_add)
         };
-        let is_old = self == TaskAccounting::WithoutPoststart;
+        let is_old = !self.counts_poststart;
         let before = sum(&|hook, _| hook == "prestart");
         let beside = sum(&|hook, is_sidecar| match hook {
             "prestart" => is_sidecar,
@@ -99,11 +89,13 @@ impl TaskAccounting {
 
 impl ResourceAmounts {
     /// Returns what one allocation of a group asks for.
-    pub fn of_group(group: GroupModel<'_>, accounting: TaskAccounting) -> Self {
+    pub fn of_group(group: GroupModel<'_>, rules: SchedulerRules) -> Self {
         // Each task gets cores of its own, whenever it runs.
         let cores =
             group.tasks().map(TaskModel::row).map(|task| task["Resources"].int("Cores")).fold(0, i64::saturating_add);
-        let [memory, cpu] = ["MemoryMB", "CPU"].map(|field| accounting.total(group, field));
+        // The folder for secrets is in memory. A server that would not count it does not store its size either.
+        let memory = rules.total(group, &["MemoryMB", "SecretsMB"]);
+        let cpu = rules.total(group, &["CPU"]);
         ResourceAmounts { memory, cpu, cores, disk: group.row()["EphemeralDisk"].int("SizeMB") }
     }
 

@@ -80,11 +80,14 @@ impl TemplateInput<'_> {
     }
 }
 
-/// Reads `path`, `path@namespace` or `path@namespace.region`.
+/// Reads `path`, `path@namespace` or `path@namespace.region`. Slashes at either end of the path have no effect, and
+/// neither have repeated ones.
 pub(crate) fn variable_key(text: &str, job: &JobKey) -> RowKey {
-    match text.split_once('@') {
-        Some((path, place)) => RowKey::new(place.split('.').next().unwrap_or(place), path),
-        None => RowKey::new(job.namespace.clone(), text),
+    let (path, place) = text.split_once('@').unwrap_or((text, ""));
+    let path = Vec::from_iter(path.split('/').filter(|part| !part.is_empty())).join("/");
+    match place.split('.').next() {
+        None | Some("") => RowKey::new(job.namespace.clone(), path),
+        Some(namespace) => RowKey::new(namespace, path),
     }
 }
 
@@ -95,13 +98,22 @@ impl<'r> TaskModel<'r> {
 
     /// Returns the variables that the task's templates name outright.
     pub fn variables_read(self, job: &JobKey) -> Vec<RowKey> {
-        self.templates().flat_map(TemplateModel::inputs).filter_map(|input| input.variable(job)).collect()
+        self.variables_of(job, |_| true)
+    }
+
+    /// Returns the variables whose changes reach an allocation in which the task has already started.
+    pub fn variables_watched(self, job: &JobKey) -> Vec<RowKey> {
+        self.variables_of(job, TemplateModel::watches_inputs)
     }
 
     /// Returns the variables of the templates that restart the task when they change.
     pub fn variables_that_restart(self, job: &JobKey) -> Vec<RowKey> {
-        let restarting = self.templates().filter(|template| template.restarts_task());
-        restarting.flat_map(TemplateModel::inputs).filter_map(|input| input.variable(job)).collect()
+        self.variables_of(job, TemplateModel::restarts_task)
+    }
+
+    fn variables_of(self, job: &JobKey, is_chosen: fn(TemplateModel<'r>) -> bool) -> Vec<RowKey> {
+        let chosen = self.templates().filter(|template| is_chosen(*template));
+        chosen.flat_map(TemplateModel::inputs).filter_map(|input| input.variable(job)).collect()
     }
 }
 
@@ -114,8 +126,13 @@ impl<'r> TemplateModel<'r> {
         TemplateModel(block)
     }
 
+    /// A template with `once` is rendered before the task's first start in an allocation, and not again at a restart.
+    pub fn watches_inputs(self) -> bool {
+        self.0["Once"] != Row::Bool(true)
+    }
+
     pub fn restarts_task(self) -> bool {
-        self.0.text("ChangeMode") == "restart"
+        self.watches_inputs() && self.0.text("ChangeMode") == "restart"
     }
 
     pub fn inputs(self) -> impl Iterator<Item = TemplateInput<'r>> {

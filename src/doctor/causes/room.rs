@@ -1,5 +1,6 @@
 //! How much of a scarce resource was free on the nodes that suit a job, and what held the rest.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -8,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use crate::acts::job_name;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::refusal::RefusedGroup;
-use crate::doctor::cluster::view::CheckedNode;
+use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::health::fit::need::Need;
-use crate::health::thresholds::FAIL_AFTER;
+use crate::health::fit::usage::NodeUsage;
 use crate::model::resources::Resource;
 use crate::types::JobKey;
 
@@ -23,7 +24,7 @@ const MAX_HOLDERS: usize = 3;
 pub struct FreeRoom {
     /// When the nodes were looked at.
     pub at: Mark,
-    resource: Resource,
+    pub resource: Resource,
     /// How many nodes suit the job and take work.
     nodes: usize,
     /// What those nodes offer in all.
@@ -47,41 +48,47 @@ impl FreeRoom {
     /// Returns `None` unless the scheduler found too little of a resource that the nodes report, and all that they hold
     /// is known.
     pub fn of<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
-        job.cluster.state.known(|| FreeRoom::measure(job))?
+        job.cluster.state.known(|| FreeRoom::sum_up(job))?
     }
 
-    fn measure<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
-        let cluster = job.cluster;
+    fn sum_up<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
         let group = RefusedGroup::first_of(job)?;
         let resource = group.scarce_resource()?;
         let mut nodes = suitable_nodes(job, &group.name, resource);
-        nodes.retain(|one| {
-            one.node.tracked.capacity.of(resource) > 0 && (one.lacks_resource || !job.is_on_every_node())
-        });
-        let nodes = Vec::from_iter(nodes.into_iter().map(|one| one.node));
-        let roomiest = nodes.iter().min_by_key(|node| (Reverse(node.free(resource)), &node.tracked.name))?;
-        let mut holders = holders(&nodes, resource);
+        nodes.retain(|one| one.lacks_resource || !job.is_on_every_node());
+        if nodes.iter().any(|one| !one.is_too_small) {
+            nodes.retain(|one| !one.is_too_small);
+        }
+        let mut supplies = Vec::new();
+        let mut usages = Vec::new();
+        for SuitableNode { node, .. } in nodes {
+            let usage = node.settled_usage();
+            if let Some(supply) = usage.supply(resource, node.tracked) {
+                supplies.push((&node.tracked.name, supply));
+                usages.push(usage);
+            }
+        }
+        let (roomiest, most) = *supplies.iter().min_by_key(|(name, supply)| (Reverse(supply.free), *name))?;
+        let mut holders = holders(job.cluster, &usages, resource);
         let others = holders.split_off(holders.len().min(MAX_HOLDERS));
         Some(FreeRoom {
-            at: cluster.now,
+            at: job.cluster.now,
             resource,
-            nodes: nodes.len(),
-            capacity: nodes.iter().map(|node| node.tracked.capacity.of(resource)).fold(0, i64::saturating_add),
-            node: roomiest.tracked.name.clone(),
-            free: roomiest.free(resource).max(0),
+            nodes: supplies.len(),
+            capacity: supplies.iter().map(|(_, supply)| supply.capacity).fold(0, i64::saturating_add),
+            node: roomiest.clone(),
+            free: most.free,
             holders,
             held_by_others: others.iter().map(|holder| holder.amount).fold(0, i64::saturating_add),
         })
     }
 
-    /// The scheduler reports a failure before it places the allocations that do fit, so those change the answer.
-    /// Once the last of them has a place, the room no longer explains anything.
+    /// The need is that of the last refusal, so the room must be too. The scheduler reports a refusal before it places
+    /// the allocations that do fit. Once the last of them has a place, the room no longer explains anything.
     pub fn is_outdated(&self, job: &CheckedJob<'_>) -> bool {
-        if job.short_since().is_some() && job.unplaced_group().is_none() {
-            return false;
-        }
-        let since_evaluation = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.last.elapsed(self.at));
-        job.tracked.allocs.last_placed > self.at.index || since_evaluation.is_some_and(|time| time > FAIL_AFTER)
+        let is_all_placed = job.short_since().is_some() && job.unplaced_group().is_none();
+        job.tracked.unplaced.as_ref().is_some_and(|unplaced| unplaced.last.index > self.at.index)
+            || (job.tracked.allocs.last_placed > self.at.index && !is_all_placed)
     }
 
     /// `birch had 200 MB free; of its 2000 MB, hog held 1800 MB`.
@@ -101,10 +108,11 @@ impl FreeRoom {
     }
 }
 
-/// A node that would take the group if it were empty.
+/// A node that lacks nothing but room for the group.
 struct SuitableNode<'e> {
     node: CheckedNode<'e>,
     lacks_resource: bool,
+    is_too_small: bool,
 }
 
 fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, resource: Resource) -> Vec<SuitableNode<'e>> {
@@ -114,7 +122,7 @@ fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, resource: Resource) 
             let fit = next.compare(node);
             let lacks_resource =
                 fit.unmet.iter().any(|own| matches!(own.need, Need::Resource { name, .. } if *name == resource));
-            fit.is_usable().then_some(SuitableNode { node, lacks_resource })
+            fit.is_usable().then_some(SuitableNode { node, lacks_resource, is_too_small: fit.is_too_small() })
         }))
     });
     nodes.unwrap_or_default()
@@ -127,14 +135,12 @@ pub fn has_no_room<'e>(job: &'e CheckedJob<'e>, group: &RefusedGroup) -> bool {
 }
 
 /// Returns the jobs on these nodes, the largest first.
-fn holders(nodes: &[CheckedNode<'_>], resource: Resource) -> Vec<RoomHolder> {
+fn holders(cluster: &ClusterView<'_>, usages: &[Cow<'_, NodeUsage>], resource: Resource) -> Vec<RoomHolder> {
     let mut amounts = BTreeMap::<JobKey, i64>::new();
-    for node in nodes {
-        for alloc in node.occupants() {
-            let parent = node.cluster.state.job(&alloc.job_key).and_then(|job| job.parent());
-            let amount = amounts.entry(parent.unwrap_or_else(|| alloc.job_key.clone())).or_default();
-            *amount = amount.saturating_add(node.cluster.demand_of(alloc).of(resource));
-        }
+    for one in usages.iter().flat_map(|usage| &usage.occupants) {
+        let parent = cluster.state.job(&one.job).and_then(|job| job.parent());
+        let amount = amounts.entry(parent.unwrap_or_else(|| one.job.clone())).or_default();
+        *amount = amount.saturating_add(one.demand.of(resource));
     }
     amounts.retain(|_, amount| *amount > 0);
     let mut holders =

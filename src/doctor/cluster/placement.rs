@@ -67,6 +67,7 @@ impl CheckedJob<'_> {
             job: &self.row.key,
             number: volumes::deciding_number(self, needs, (0..count).filter(|number| !numbers.contains(number))),
             demand: cluster.stored.demand(version, &group.into())?,
+            rules: cluster.stored.accounting,
             peers: peers.collect(),
             volumes: volumes::known_to(self, needs, &own),
             is_on_every_node,
@@ -90,14 +91,17 @@ impl CheckedJob<'_> {
     /// Returns true if one of the changes makes a difference to the comparison of a group with its node.
     pub fn is_affected_by(&self, changes: &[UsageChange<'_>]) -> bool {
         let (needs, version) = (self.needs(), self.row.origin);
+        let rules = self.cluster.stored.accounting;
         self.row.groups.iter().any(|group| {
             let (Some(needs), Some(demand)) =
                 (needs.group(&group.name), self.cluster.stored.demand(version, &group.name))
             else {
                 return false;
             };
-            let mut crowded =
-                changes.iter().filter(|one| needs.may_be_crowded(demand, one.node.tracked, &one.most)).peekable();
+            let mut crowded = changes
+                .iter()
+                .filter(|one| needs.may_be_crowded(demand, rules, one.node.tracked, &one.most))
+                .peekable();
             crowded.peek().is_some()
                 && self.with_next_alloc(version, &group.name, |next| crowded.any(|one| next.is_affected_by(one)))
                     == Some(true)
@@ -115,7 +119,7 @@ impl NextAlloc<'_, '_> {
         match self.replaced.get(&node.row.id) {
             // The allocations of a node that is down are about to be marked as lost.
             _ if node.is_down() => Cow::Owned(NodeUsage::default()),
-            Some(replaced) => Cow::Owned(node.usage().without(node.tracked, |one| one.id == **replaced)),
+            Some(replaced) => node.usage().without(node.tracked, |one| one.id == **replaced),
             None => Cow::Borrowed(node.usage()),
         }
     }
@@ -161,14 +165,7 @@ impl NextAlloc<'_, '_> {
         // An allocation that was told to stop only delays a placement.
         let is_left_out =
             |one: &Occupant| one.is_stopping || (one.job == self.job.row.key && *one.group == *self.group);
-        self.request.room_on(node.tracked, || {
-            let usage = node.usage();
-            if usage.occupants.iter().any(is_left_out) {
-                Cow::Owned(usage.without(node.tracked, is_left_out))
-            } else {
-                Cow::Borrowed(usage)
-            }
-        })
+        self.request.room_on(node.tracked, || node.usage().without(node.tracked, is_left_out))
     }
 
     /// Returns true if the nodes that take work can hold `count` allocations. Unknown nodes may have room.
@@ -184,7 +181,8 @@ impl NextAlloc<'_, '_> {
     }
 
     fn is_affected_by(&self, change: &UsageChange<'_>) -> bool {
-        let [least, most] = [&change.least, &change.most].map(|usage| self.request.compare(change.node.tracked, usage));
+        let [least, most] =
+            [&*change.least, &change.most].map(|usage| self.request.compare(change.node.tracked, usage));
         self.replaced.contains_key(&change.node.row.id) || !least.is_like(&most) || !least.has_same_values(&most)
     }
 }
@@ -192,7 +190,7 @@ impl NextAlloc<'_, '_> {
 /// The usage of a node without and with the allocations that an entry has placed or ended there.
 pub struct UsageChange<'e> {
     node: CheckedNode<'e>,
-    least: NodeUsage,
+    least: Cow<'e, NodeUsage>,
     most: NodeUsage,
 }
 

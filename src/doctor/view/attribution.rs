@@ -270,12 +270,19 @@ impl Problem {
             }
         }
         all.extend(self.exposed_by.as_ref().map(CauseFinding::Exposure).map(CauseAttribution::of));
-        all.extend(self.room.as_deref().map(CauseFinding::Room).map(CauseAttribution::of));
+        all.extend(self.relevant_room().map(CauseFinding::Room).map(CauseAttribution::of));
         all.extend(never_worked.filter(|_| known.is_some()).map(CauseAttribution::of));
         let with_errors = self.links.facts.as_deref().filter(|facts| !facts.errors.is_empty());
         all.extend(with_errors.map(CauseFinding::Errors).map(CauseAttribution::of));
         all.extend(self.setting.as_deref().map(CauseFinding::Setting).map(CauseAttribution::of));
         all
+    }
+
+    /// Returns the free room unless its holders are not in the way, as for a job that is larger than every node.
+    fn relevant_room(&self) -> Option<&FreeRoom> {
+        let room = self.room.as_deref()?;
+        let is_crowded_out = self.placement.iter().any(|group| group.compared.nodes.are_crowded(room.resource));
+        (is_crowded_out || self.placement.is_empty()).then_some(room)
     }
 
     /// The causes and suspects of all stages, that of the leading symptom first.
@@ -302,7 +309,7 @@ impl<'p> Incident<'p> {
         }
         let first = self.problems.first();
         // The proven cause of a whole incident already says what took the room.
-        let room = first.and_then(|problem| problem.room.as_deref());
+        let room = first.and_then(|problem| problem.relevant_room());
         let room = if self.cause.is_some_and(ProblemCause::is_proven) { None } else { room };
         let setting = first.and_then(|problem| problem.setting.as_deref());
         let setting = setting.filter(|own| self.problems.iter().all(|other| other.setting.as_deref() == Some(own)));

@@ -98,9 +98,9 @@ impl NodeEquipment {
         }
     }
 
-    /// Returns the address on which the scheduler assigns the ports of a host network.
-    pub fn address_in(&self, network: &str) -> Option<&HostAddress> {
-        self.addresses.iter().find(|address| address.network == network)
+    /// Returns the addresses of a host network, in the order in which the scheduler tries them.
+    pub fn addresses_in(&self, network: &str) -> impl Iterator<Item = &HostAddress> {
+        self.addresses.iter().filter(move |address| address.network == network)
     }
 
     pub fn reserves(&self, port: i64, address: &str) -> bool {

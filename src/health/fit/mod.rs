@@ -81,7 +81,7 @@ impl GroupNeeds {
             NodeNeed::HostVolume(volume) => volume.offers(node).any(|(name, _)| volume.has_access(name, node)),
             NodeNeed::NetworkMode(mode) => node.equipment.network_modes.iter().any(|own| own == mode),
             NodeNeed::HostNetwork(name) => {
-                node.resolve(name).and_then(|name| node.equipment.address_in(name)).is_some()
+                node.resolve(name).and_then(|name| node.equipment.addresses_in(name).next()).is_some()
             }
             NodeNeed::Device(device) => devices::is_installed(device, node)?,
         })

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::need::{Hurdle, Lack, Need};
 use super::reason::{NeedReason, NodeSample, ReasonScope};
 use super::request::{NodeFit, UnmetNeed};
+use crate::model::resources::Resource;
 
 const SHOWN_SETS: usize = 2;
 /// If a table would have more sets of nodes than this, nodes that differ only in their values are folded too.
@@ -130,6 +131,14 @@ impl NearestNodes {
         });
         let has_narrowed = compared == ComparedNodes::AllForOne && shown.iter().all(|set| set.example.is_right_kind());
         Some(NearestNodes { nearest: nearest.collect(), others: if has_narrowed { other_nodes(&sets) } else { None } })
+    }
+
+    /// Returns true if some of the nearest nodes lack the resource, and would have enough if they were empty.
+    pub fn are_crowded(&self, resource: Resource) -> bool {
+        self.nearest.iter().flat_map(|set| &set.unmet).any(|reason| match (&reason.need, reason.capacity) {
+            (Need::Resource { name, amount }, Some(capacity)) => *name == resource && *amount <= capacity,
+            _ => false,
+        })
     }
 
     /// Returns the unmet needs of the nearest nodes, each once.

@@ -9,6 +9,7 @@ use crate::health::nodes::TrackedNode;
 use crate::model::GroupModel;
 use crate::model::needs::GroupNeeds;
 use crate::model::resources::ResourceAmounts;
+use crate::model::scheduler::SchedulerRules;
 use crate::types::JobKey;
 
 /// What the cluster adds to the needs of a group.
@@ -17,6 +18,7 @@ pub struct PlacementContext<'c> {
     /// The number of the allocation, which chooses its `per_alloc` volumes.
     pub number: i64,
     pub demand: ResourceAmounts,
+    pub rules: SchedulerRules,
     /// The allocations of the job that count against its `distinct_property`.
     pub peers: Vec<PlacedPeer<'c>>,
     pub volumes: KnownVolumes<'c>,
@@ -92,11 +94,6 @@ impl<'n> NeedAnswer<'n> {
 
     pub(super) fn lacking(lack: Lack) -> Self {
         NeedAnswer::Unmet(Shortcoming { lack, values: Vec::new(), supply: None })
-    }
-
-    /// The need is met unless it has a holder.
-    pub(super) fn unless_held(holders: Vec<String>) -> Self {
-        if holders.is_empty() { NeedAnswer::Met } else { NeedAnswer::unmet(Lack::InUse, holders) }
     }
 
     pub(super) fn if_enough(amount: i64, capacity: i64, held: i64) -> Self {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use foldhash::HashMap;
 
 use super::need::{Lack, Need};
-use super::request::{NeedAnswer, PlacementRequest};
+use super::request::{NeedAnswer, NodeSupply, PlacementRequest};
 use super::usage::{NodeUsage, Occupant};
 use crate::acts::job_name;
 use crate::health::nodes::TrackedNode;
@@ -13,13 +13,15 @@ use crate::model::constraints::{DistinctHosts, property_in};
 use crate::model::needs::GroupNeeds;
 use crate::model::networks::StaticPort;
 use crate::model::resources::{Resource, ResourceAmounts};
+use crate::model::scheduler::SchedulerRules;
 
 impl PlacementRequest<'_> {
     pub(super) fn require_room(&mut self) {
         let (needs, demand) = (self.needs, self.context.demand);
+        let rules = self.context.rules;
         self.require_distance();
         for port in &needs.ports.fixed {
-            self.require(Need::Port { number: port.number }, |node, usage| static_port(port, node, usage));
+            self.require(Need::Port { number: port.number }, move |node, usage| static_port(port, rules, node, usage));
         }
         if let count @ 1.. = needs.ports.dynamic {
             self.require(Need::DynamicPorts { count }, move |node, usage| dynamic_ports(count, node, usage));
@@ -83,22 +85,31 @@ impl PlacementRequest<'_> {
         if fit.unmet.iter().any(|unmet| is_in_the_way(unmet.need)) {
             return 0;
         }
-        if self.needs.distinct_hosts.is_some() || !self.needs.ports.fixed.is_empty() {
+        if self.needs.distinct_hosts.is_some() {
             return 1;
         }
-        let limits = Resource::ALL.into_iter().filter_map(|name| {
-            capacity(name, node)?.saturating_sub(usage.held(name)).max(0).checked_div(self.context.demand.of(name))
+        let limits = Resource::ALL
+            .into_iter()
+            .filter_map(|name| usage.supply(name, node)?.free.checked_div(self.context.demand.of(name)));
+        let of_ports = self.needs.ports.fixed.iter().map(|port| {
+            holders_by_address(port, self.context.rules, node, &usage).filter(Vec::is_empty).count().max(1) as i64
         });
-        limits.min().unwrap_or(i64::MAX)
+        limits.chain(of_ports).min().unwrap_or(i64::MAX)
     }
 }
 
 impl GroupNeeds {
     /// Returns false if the allocations of other jobs certainly leave room on the node. That is far cheaper than a request.
-    pub fn may_be_crowded(&self, demand: ResourceAmounts, node: &TrackedNode, usage: &NodeUsage) -> bool {
+    pub fn may_be_crowded(
+        &self,
+        demand: ResourceAmounts,
+        rules: SchedulerRules,
+        node: &TrackedNode,
+        usage: &NodeUsage,
+    ) -> bool {
         let equipment = &node.equipment;
         let resources = Resource::ALL.into_iter().map(|name| resource(name, demand, node, usage));
-        let ports = self.ports.fixed.iter().map(|port| static_port(port, node, usage));
+        let ports = self.ports.fixed.iter().map(|port| static_port(port, rules, node, usage));
         let mut answers = resources.chain(ports).chain([dynamic_ports(self.ports.dynamic, node, usage)]);
         answers.any(|answer| matches!(answer, NeedAnswer::Unmet(_)))
             || usage.collision.is_some()
@@ -108,17 +119,21 @@ impl GroupNeeds {
     }
 }
 
-/// Returns `None` if the node does not report the resource.
-fn capacity(resource: Resource, node: &TrackedNode) -> Option<i64> {
-    match (resource, node.equipment.reservable_cores) {
-        (Resource::Cores, Some(cores)) => Some(cores),
-        _ => Some(node.capacity.of(resource)).filter(|amount| *amount != 0),
+impl NodeUsage {
+    /// Returns `None` if the node does not report the resource.
+    pub fn supply(&self, resource: Resource, node: &TrackedNode) -> Option<NodeSupply> {
+        let capacity = match (resource, node.equipment.reservable_cores, node.capacity.of(resource)) {
+            (Resource::Cores, Some(cores), _) => cores,
+            (_, _, 0) => return None,
+            (_, _, amount) => amount.max(0),
+        };
+        Some(NodeSupply { capacity, free: capacity.saturating_sub(self.held(resource)).max(0) })
     }
 }
 
 fn resource(name: Resource, demand: ResourceAmounts, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
-    let Some(capacity) = capacity(name, node) else { return NeedAnswer::Unknown };
-    let answer = NeedAnswer::if_enough(demand.of(name), capacity.max(0), usage.held(name));
+    let Some(supply) = usage.supply(name, node) else { return NeedAnswer::Unknown };
+    let answer = NeedAnswer::if_enough(demand.of(name), supply.capacity, usage.held(name));
     let cores = demand.cores.saturating_add(usage.held(Resource::Cores));
     if !matches!((name, &answer), (Resource::Cpu | Resource::Cores, NeedAnswer::Met)) || cores == 0 {
         return answer;
@@ -139,11 +154,27 @@ fn holders(number: i64, address: &str, node: &TrackedNode, usage: &NodeUsage) ->
     holders
 }
 
-fn static_port(port: &StaticPort, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
-    match node.resolve(&port.host_network).and_then(|network| node.equipment.address_in(network)) {
-        Some(own) => NeedAnswer::unless_held(holders(port.number, &own.address, node, usage)),
-        None => NeedAnswer::Unknown,
+/// Returns the holders of a port on each address that the scheduler tries for it.
+fn holders_by_address<'n>(
+    port: &'n StaticPort,
+    rules: SchedulerRules,
+    node: &'n TrackedNode,
+    usage: &'n NodeUsage,
+) -> impl Iterator<Item = Vec<String>> {
+    let addresses = node.resolve(&port.host_network).into_iter().flat_map(|name| node.equipment.addresses_in(name));
+    let tried = if port.can_use_any_address(rules) { usize::MAX } else { 1 };
+    addresses.take(tried).map(|own| holders(port.number, &own.address, node, usage))
+}
+
+fn static_port(port: &StaticPort, rules: SchedulerRules, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
+    let mut all = Vec::new();
+    for holders in holders_by_address(port, rules, node, usage) {
+        if holders.is_empty() {
+            return NeedAnswer::Met;
+        }
+        all.extend(holders);
     }
+    if all.is_empty() { NeedAnswer::Unknown } else { NeedAnswer::unmet(Lack::InUse, all) }
 }
 
 fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAnswer<'static> {
@@ -157,7 +188,9 @@ fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAns
         return NeedAnswer::Unknown;
     }
     let held = usage.occupants.iter().flat_map(|one| &one.ports).filter(|port| range.contains(&port.number));
-    NeedAnswer::if_enough(count as i64, size, held.count() as i64)
+    // Each further address has the range once more.
+    let further = size.saturating_mul(node.equipment.addresses.len().saturating_sub(1) as i64);
+    NeedAnswer::if_enough(count as i64, size, (held.count() as i64).saturating_sub(further))
 }
 
 fn collision<'n>(node: &'n TrackedNode, usage: &NodeUsage) -> NeedAnswer<'n> {

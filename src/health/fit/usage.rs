@@ -1,5 +1,6 @@
 //! What the allocations on a node hold.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::fsm::id::Id;
@@ -43,8 +44,11 @@ impl NodeUsage {
         NodeUsage { occupants, held: ResourceAmounts { memory, cpu, cores, disk }, port_count, collision }
     }
 
-    pub fn without(&self, node: &TrackedNode, is_left_out: impl Fn(&Occupant) -> bool) -> Self {
-        NodeUsage::new(node, self.occupants.iter().filter(|one| !is_left_out(one)).cloned().collect())
+    pub fn without(&self, node: &TrackedNode, is_left_out: impl Fn(&Occupant) -> bool) -> Cow<'_, Self> {
+        if !self.occupants.iter().any(&is_left_out) {
+            return Cow::Borrowed(self);
+        }
+        Cow::Owned(NodeUsage::new(node, self.occupants.iter().filter(|one| !is_left_out(one)).cloned().collect()))
     }
 
     pub fn held(&self, resource: Resource) -> i64 {

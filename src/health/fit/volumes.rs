@@ -81,13 +81,15 @@ fn dynamic_volume(
     if volume.key.namespace != context.job.namespace {
         return NeedAnswer::unmet(Lack::OtherNamespace, [volume.key.namespace.to_string()]);
     }
-    let access = if need.access_mode.is_empty() { "single-node-writer" } else { &need.access_mode };
-    let attachment = if need.attachment_mode.is_empty() { "file-system" } else { &need.attachment_mode };
+    let access = need.access_mode();
     // A list of volumes from the API leaves out their capabilities.
     let knows_modes = !volume.capabilities.is_empty();
-    if knows_modes && !volume.capabilities.iter().any(|modes| modes.access == access && modes.attachment == attachment)
-    {
-        let modes = volume.capabilities.iter().map(|modes| format!("{} as {}", modes.access, modes.attachment));
+    let is_asked = |modes: &VolumeModes| modes.access == access && modes.attachment == need.attachment_mode();
+    if knows_modes && (need.rules_out(access) || !volume.capabilities.iter().any(is_asked)) {
+        let modes = volume.capabilities.iter().map(|modes| {
+            let remark = if need.rules_out(&modes.access) { " (which read_only rules out)" } else { "" };
+            format!("{} as {}{remark}", modes.access, modes.attachment)
+        });
         return NeedAnswer::unmet(Lack::Different, modes);
     }
     if access == "single-node-reader-only" && !need.is_read_only {

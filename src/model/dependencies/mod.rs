@@ -61,7 +61,9 @@ pub struct FacilityNeed {
     tag: Option<TagDigest>,
     /// A datacenter of Consul.
     pub datacenter: Option<String>,
-    /// A template asks for the instances, so the client notices when they change.
+    /// A template asks for the instances before the task starts.
+    pub is_in_template: bool,
+    /// The template has no `once`, so the client notices when the instances change.
     pub is_watched: bool,
 }
 
@@ -73,7 +75,7 @@ impl TagDigest {
 
 impl From<Facility> for FacilityNeed {
     fn from(facility: Facility) -> Self {
-        FacilityNeed { facility, tag: None, datacenter: None, is_watched: false }
+        FacilityNeed { facility, tag: None, datacenter: None, is_in_template: false, is_watched: false }
     }
 }
 
@@ -115,7 +117,7 @@ pub fn services_needed<'j>(tasks: impl IntoIterator<Item = TaskModel<'j>>) -> Ve
     let mut needs = Vec::new();
     for task in tasks {
         let owner = BlockOwner { group: task.group(), task: Some(task) };
-        needs.extend(owner.watched_services(task));
+        needs.extend(task.templates().flat_map(|template| owner.services_in(template)));
         needs.extend(owner.dns_names(task));
         needs.extend(BlockOwner { task: None, ..owner }.upstreams());
     }
@@ -206,8 +208,8 @@ impl<'j> BlockOwner<'j> {
         }
     }
 
-    fn watched_services(self, task: TaskModel<'j>) -> impl Iterator<Item = FacilityNeed> {
-        task.templates().flat_map(TemplateModel::inputs).filter_map(move |input| {
+    fn services_in(self, template: TemplateModel<'j>) -> impl Iterator<Item = FacilityNeed> {
+        template.inputs().filter_map(move |input| {
             let mut query = ServiceQuery::in_template(input.query)?;
             let registry = match input.kind {
                 InputKind::ConsulService => ServiceRegistry::Consul,
@@ -218,7 +220,11 @@ impl<'j> BlockOwner<'j> {
                 }
                 _ => return None,
             };
-            Some(FacilityNeed { is_watched: true, ..self.need(registry, query) })
+            Some(FacilityNeed {
+                is_in_template: true,
+                is_watched: template.watches_inputs(),
+                ..self.need(registry, query)
+            })
         })
     }
 

@@ -45,7 +45,7 @@ impl SuspectFields {
             }
             Self::MemoryLimit => vec!["MemoryMaxMB", "MemoryMB"],
             Self::Checks => vec!["Checks", "PortLabel", "Networks", "ports"],
-            Self::MemoryDemand => vec!["MemoryMB", "Count", "Tasks"],
+            Self::MemoryDemand => vec!["MemoryMB", "SecretsMB", "Count", "Tasks"],
             Self::CpuDemand => vec!["CPU", "Count", "Tasks"],
             Self::CoreDemand => vec!["Cores", "Count", "Tasks"],
             Self::DiskDemand => vec!["SizeMB", "Count", "Tasks"],

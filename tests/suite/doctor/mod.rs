@@ -30,6 +30,7 @@ mod scenarios;
 mod settings;
 mod severity;
 mod system_jobs;
+mod templates;
 mod text;
 
 use std::collections::BTreeSet;

@@ -198,7 +198,8 @@ fn real_clients_show_dynamic_volumes_and_limits() {
         ("shards", "no node has the host volume shard[1] (per_alloc); 1 has shard[0]"),
         ("typo", "no node has ${meta.rakc}; 3 have ${meta.rack}"),
         ("second", "node_max_allocs (1) is reached"),
-        ("both", "port 23600 is taken on 1 node (by clerk); memory is exhausted"),
+        // Its port is still free on the node's IPv6 address.
+        ("both", "placed: memory is exhausted"),
         ("patch", "it asked for the datacenter dc9"),
     ] {
         says(&problem(UNMET_NEEDS, &format!("unplaceable {job}")), expected);
@@ -231,4 +232,57 @@ fn only_the_volume_that_is_missing_or_read_only_is_named() {
         "reports/which-host-volume/raft.tar.xz",
         &["the host volume cache_data, only cache-data", "the host volume certs is read-only on alder"],
     );
+}
+
+const SCHEDULER_RULES: &str = "reports/needs-that-nomad-does-not-have/raft.tar.xz";
+
+#[test]
+fn a_read_only_volume_block_asks_for_the_mode_of_a_reader() {
+    let scorer = assert_prints("doctor --until 45 scorer", SCHEDULER_RULES, &["cache held 1500 MB"]);
+    assert!(!scorer.contains("volume"), "{scorer}");
+    assert_prints("doctor --until 45 backup", SCHEDULER_RULES, &["single-node-writer", "read_only rules out"]);
+}
+
+#[test]
+fn a_static_port_can_use_a_second_address_since_nomad_1_8_3() {
+    let proxy = assert_prints("doctor --until 45 proxy", SCHEDULER_RULES, &["memory is exhausted"]);
+    assert!(!proxy.contains("8080"), "{proxy}");
+    assert_prints("doctor --rules 1.8.2 --until 45 proxy", SCHEDULER_RULES, &["port 8080 is taken"]);
+}
+
+#[test]
+fn the_folder_for_secrets_counts_as_memory() {
+    assert_prints("doctor --until 45 certs", SCHEDULER_RULES, &["it needs 500 MB"]);
+}
+
+#[test]
+fn distinct_hosts_is_off_if_its_first_value_is_false() {
+    for (values, is_on) in [(&["False"][..], false), (&["0", "true"], false), (&["no"], true), (&["", "f"], true)] {
+        let rules = Vec::from_iter(values.iter().map(|value| json!({"Operand": "distinct_hosts", "RTarget": value})));
+        let mut story = Story::new();
+        story.submit(&service("web").count(3).memory(3000).group(json!({"Constraints": rules})));
+        story.place_number("web", 0, "ash");
+        story.place_number("web", 1, "birch");
+        let text = story.find_no_memory("web").ask(&["doctor", "web"]).stdout;
+        assert_eq!(text.contains("distinct_hosts"), is_on, "{values:?}: {text}");
+    }
+}
+
+#[test]
+fn the_free_room_is_that_of_the_last_refusal() {
+    let mut story = Story::new();
+    story.change_node("birch", json!({"NodeResources": {"Memory": {"MemoryMB": 2500}}}));
+    story.submit(&service("big").memory(5000)).find_no_memory("big");
+    story.run_on(&service("filler").memory(2000), "ash");
+    let text = story.submit(&service("big").memory(3000)).find_no_memory("big").ask(&["doctor", "big"]).stdout;
+    assert!(text.contains("ash had 2096 MB free; of its 4096 MB, filler held 2000 MB"), "{text}");
+}
+
+#[test]
+fn only_json_has_the_holders_for_a_job_that_is_larger_than_every_node() {
+    let mut story = Story::new();
+    story.run(&service("filler"));
+    let text = story.submit(&service("big").memory(5000)).find_no_memory("big").ask(&["doctor", "big"]).stdout;
+    assert!(text.contains("4096 MB in all") && !text.contains("filler"), "{text}");
+    assert_eq!(open_problems(&story)[0]["room"]["holders"][0]["job"], "filler");
 }

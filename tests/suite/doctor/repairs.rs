@@ -266,8 +266,8 @@ fn each_job_on_real_docker_gets_its_repair_or_none() {
 #[test]
 fn a_prestart_task_does_not_withhold_a_revert() {
     let evidence = "reports/prestart-room/raft.tar.xz";
-    assert_prints("doctor --until 76 web", evidence, &["etl held 1500 MB", "Repair: nomad job revert web 0"]);
-    assert_prints("doctor --until 37 big", evidence, &["birch had 2420 MB free"]);
+    assert_prints("doctor --until 76 web", evidence, &["Repair: nomad job revert web 0"]);
+    assert_prints("doctor --until 37 big", evidence, &["birch had 2420 MB free", "etl held 1500 MB"]);
 }
 
 #[test]

@@ -60,14 +60,26 @@ pub fn of_task(
     symptom: &TaskSymptom<'_>,
     is_suspect: impl Fn(Mark) -> bool,
 ) -> Vec<Candidate> {
-    let task = JobModel::of(spec).task(symptom.group, symptom.task);
-    let read = task.map(|task| task.variables_read(&job.row.key)).unwrap_or_default();
+    let Some(task) = JobModel::of(spec).task(symptom.group, symptom.task) else { return Vec::new() };
+    let watched = task.variables_watched(&job.row.key);
     let mut candidates = Vec::new();
-    for write in writes(job.cluster, &read, is_suspect) {
-        let has_restarted = symptom.was_reloaded_by(write.at());
-        candidates.push(propose(job.cluster, write, has_restarted));
+    for write in writes(job.cluster, &task.variables_read(&job.row.key), is_suspect) {
+        let is_watched = matches!(&write.what.object, ChangedObject::Variable(key) if watched.contains(key));
+        if is_watched || !has_started_before(job, symptom, write.at()) {
+            let has_restarted = is_watched && symptom.was_reloaded_by(write.at());
+            candidates.push(propose(job.cluster, write, has_restarted));
+        }
     }
     candidates
+}
+
+/// Returns true if the task began to fail in an allocation in which it had started before this moment.
+fn has_started_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, moment: Mark) -> bool {
+    let mut failures = job.all_allocs(symptom.group).into_iter().flat_map(CheckedAlloc::failures);
+    let own = failures.find(|one| *one.task.name == *symptom.task && one.run.first == symptom.since);
+    let Some(attempt) = own.and_then(|own| own.run.first_attempt) else { return false };
+    let earlier = symptom.good.filter(|good| good.placed == attempt.placed);
+    moment.is_after(earlier.unwrap_or(attempt).started)
 }
 
 /// Proposes the writes just before the first of these restarts that has any. A series by one sender counts once.

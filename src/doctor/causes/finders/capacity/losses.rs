@@ -106,7 +106,8 @@ impl CapacitySearch<'_, '_> {
             nodes::last_change(node, |change| lost(change).is_some()).filter(|act| act.index <= self.since.index)?;
         let ActChange::Reregistered { changes } = &act.what.change else { return None };
         let amount = changes.iter().find_map(lost).filter(|amount| *amount > 0)?;
-        let would_fit = self.job.cluster.node(node.id)?.free(self.resource).saturating_add(amount) >= self.asked;
+        let held = self.job.cluster.node(node.id)?.settled_usage().held(self.resource);
+        let would_fit = self.capacity_of(node).saturating_add(amount).saturating_sub(held) >= self.asked;
         let is_relevant = self.is_recent(act.at()) || self.fitted_until(act.index);
         let evidence = if would_fit { ShortageEvidence::Substantial } else { ShortageEvidence::Earlier };
         is_relevant.then_some(LostNodes { act, count: 1, amount, evidence })

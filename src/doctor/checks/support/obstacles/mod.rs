@@ -65,17 +65,17 @@ struct AbsentNode {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct ComparedGroup {
+pub(crate) struct ComparedGroup {
     group: String,
     #[serde(flatten)]
-    nodes: NearestNodes,
+    pub nodes: NearestNodes,
 }
 
 /// Why one group cannot be placed, as JSON has it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct GroupPlacement {
     #[serde(flatten)]
-    compared: ComparedGroup,
+    pub compared: ComparedGroup,
     /// The reasons that the scheduler gave.
     scheduler: Vec<String>,
 }

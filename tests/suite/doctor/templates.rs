@@ -1,0 +1,38 @@
+//! Which writes of a variable reach a task through its templates.
+
+use jiff::ToSpan;
+use serde_json::json;
+
+use super::assert_prints;
+use crate::support::story::{Story, service};
+
+#[test]
+fn a_leading_slash_is_no_part_of_the_path_of_a_variable() {
+    assert_prints("doctor slash", "reports/variable-with-leading-slash/raft.tar.xz", &["variable nomad/jobs/slash"]);
+}
+
+#[test]
+fn a_write_does_not_reach_a_running_task_through_a_template_with_once() {
+    let evidence = "reports/settings-that-are-off/raft.tar.xz";
+    assert_prints("doctor frozen", evidence, &["The cause is unknown"]);
+    assert_prints("doctor watching", evidence, &["variable nomad/jobs/watching"]);
+}
+
+#[test]
+fn a_write_reaches_a_later_allocation_through_a_template_with_once() {
+    let template = json!({"EmbeddedTmpl": "{{ nomadVar `/config//db/` }}", "ChangeMode": "restart", "Once": true});
+    for is_replaced in [false, true] {
+        let mut story = Story::new();
+        story.add_root_key("key").put_variable("config/db", "key");
+        let mut alloc = story.run(&service("web").task(json!({"Templates": [template]})));
+        story.wait(1.hour()).put_variable("config/db", "key").wait(10.seconds());
+        if is_replaced {
+            alloc = story.stop(alloc).shut_down(alloc).replace(alloc, "ash");
+            story.start(alloc);
+        } else {
+            story.restart_on_request(alloc);
+        }
+        let text = story.fail(alloc).wait(2.minutes()).ask(&["doctor", "web"]).stdout;
+        assert_eq!(text.contains("variable config/db"), is_replaced, "{text}");
+    }
+}
