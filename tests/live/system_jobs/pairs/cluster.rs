@@ -10,6 +10,8 @@ use crate::fleet::clients::rpc::Connection;
 use crate::fleet::server::Server;
 
 pub const VOLUMES: [&str; 8] = ["free", "south", "either", "archive", "taken", "shared", "foreign", "shard[0]"];
+/// Every node has given out this port on its first address.
+pub const HELD_PORT: u32 = 8443;
 const MORE_NAMES: [&str; 3] = ["zeta", "eta", "theta"];
 
 pub struct Node {
@@ -71,13 +73,21 @@ impl NodeGenerator<'_> {
 
     /// Nothing connects to the addresses. They only let the scheduler assign ports.
     fn resources(&mut self) -> Value {
-        let [own, inner] = [1, 2].map(|network| format!("127.{network}.0.{}", self.number + 1));
+        let [own, inner, second] = [1, 2, 3].map(|network| format!("127.{network}.0.{}", self.number + 1));
         let mut addresses = vec![json!({"Family": "ipv4", "Alias": "default", "Address": own})];
         if self.mostly() {
             addresses.push(json!({"Family": "ipv4", "Alias": "inner", "Address": inner, "ReservedPorts": "9000"}));
         }
         let mut modes =
             vec![json!({"Mode": "host", "Device": "lo", "IP": own, "CIDR": format!("{own}/32"), "MBits": 1000})];
+        let last_dynamic_port = if addresses.len() == 1 { 20_002 } else { 32_000 };
+        // Every other node has two addresses in its default network, as a machine with IPv4 and IPv6 has.
+        if self.number % 2 == 1 {
+            addresses.push(json!({"Family": "ipv4", "Alias": "default", "Address": second}));
+            modes.push(
+                json!({"Mode": "host", "Device": "lo", "IP": second, "CIDR": format!("{second}/32"), "MBits": 1000}),
+            );
+        }
         for mode in ["bridge", "cni/blue"] {
             modes.extend(self.mostly().then(|| json!({"Mode": mode})));
         }
@@ -88,7 +98,7 @@ impl NodeGenerator<'_> {
             "Cpu": {"CpuShares": 1000 * cores, "TotalCpuCores": cores, "ReservableCpuCores": Vec::from_iter(0..cores)},
             "Memory": {"MemoryMB": 2048 << self.dice.below(3)},
             "Disk": {"DiskMB": 10_000 << self.dice.below(2)},
-            "MinDynamicPort": 20_000, "MaxDynamicPort": if addresses.len() == 1 { 20_002 } else { 32_000 },
+            "MinDynamicPort": 20_000, "MaxDynamicPort": last_dynamic_port,
             "Networks": modes,
             "NodeNetworks": [{"Mode": "host", "Device": "lo", "Speed": 1000, "Addresses": addresses}],
             "Devices": devices,
@@ -177,6 +187,7 @@ impl Cluster {
         let wishes = claimed.map(|name| Wish::CsiVolume { name, is_read_only: false, is_per_alloc: false });
         self.register(&Job::new("owner", wishes.into()).on(self.nodes[0].name));
         for node in &self.nodes {
+            self.register(&Job::new(&format!("edge-{}", node.name), vec![Wish::Port(HELD_PORT)]).on(node.name));
             let ports = [Wish::Port(80), Wish::TaskPort(443), Wish::DynamicPorts(1)];
             let others = [
                 Wish::Memory(1000),

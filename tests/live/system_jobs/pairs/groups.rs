@@ -14,6 +14,7 @@ pub enum Wish {
     Pool(&'static str),
     Datacenter(&'static str),
     Constraint(Value),
+    GroupConstraint(Value),
     Service(&'static str),
     KillSignal(&'static str),
     Identity,
@@ -27,6 +28,7 @@ pub enum Wish {
     DynamicPorts(usize),
     Device { name: &'static str, count: usize, constraint: Option<Value> },
     Memory(usize),
+    MemoryWithSecrets { memory: usize, secrets: usize },
     Cpu(usize),
     Cores(usize),
     Disk(usize),
@@ -94,6 +96,7 @@ impl Wish {
             Wish::Pool(name) => job["NodePool"] = json!(name),
             Wish::Datacenter(name) => job["Datacenters"] = json!([name]),
             Wish::Constraint(rule) => push(&mut job["Constraints"], rule.clone()),
+            Wish::GroupConstraint(rule) => push(&mut group["Constraints"], rule.clone()),
             Wish::Service(provider) => group["Services"] = json!([{"Name": "web", "Provider": provider}]),
             Wish::KillSignal(signal) => task["KillSignal"] = json!(signal),
             Wish::Identity => task["Identities"] = json!([{"Name": "own", "Audience": ["own"]}]),
@@ -124,6 +127,10 @@ impl Wish {
                     json!([{"Name": name, "Count": count, "Constraints": constraint.as_slice()}]);
             }
             Wish::Memory(amount) => task["Resources"]["MemoryMB"] = json!(amount),
+            Wish::MemoryWithSecrets { memory, secrets } => {
+                task["Resources"]["MemoryMB"] = json!(memory);
+                task["Resources"]["SecretsMB"] = json!(secrets);
+            }
             Wish::Cpu(amount) => task["Resources"]["CPU"] = json!(amount),
             Wish::Cores(count) => (task["Resources"]["Cores"], task["Resources"]["CPU"]) = (json!(count), json!(0)),
             Wish::Disk(amount) => group["EphemeralDisk"]["SizeMB"] = json!(amount),
@@ -137,7 +144,7 @@ impl Wish {
                 let written = ["LTarget", "Operand", "RTarget"].map(|key| text(rule, key)).join(" ");
                 written.split_whitespace().eq(text(need, "text").split_whitespace())
             }
-            (Wish::Constraint(rule), kind, _) => rule["Operand"] == kind,
+            (Wish::Constraint(rule) | Wish::GroupConstraint(rule), kind, _) => rule["Operand"] == kind,
             (Wish::Port(port) | Wish::TaskPort(port) | Wish::HostNetwork { port, .. }, "port", _) => {
                 need["number"] == *port
             }
@@ -155,7 +162,7 @@ impl Wish {
             | (Wish::HostNetwork { .. }, "host_network", _)
             | (Wish::DynamicPorts(_), "dynamic_ports", _)
             | (Wish::Device { .. }, "device", _)
-            | (Wish::Memory(_), "resource", "memory")
+            | (Wish::Memory(_) | Wish::MemoryWithSecrets { .. }, "resource", "memory")
             | (Wish::Cpu(_), "resource", "cpu")
             | (Wish::Cores(_), "resource", "cores")
             | (Wish::Disk(_), "resource", "disk") => true,

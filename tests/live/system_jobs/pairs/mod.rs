@@ -14,7 +14,7 @@ use super::doctor;
 use super::jobs::constraint;
 use crate::agent::text;
 use crate::dice::{self, Dice};
-use cluster::Cluster;
+use cluster::{Cluster, HELD_PORT};
 use groups::{Job, Wish};
 
 const SAMPLE_JOBS: usize = 76;
@@ -41,6 +41,11 @@ struct Trial {
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn problem_of<'r>(job: &Job, report: &'r Value) -> &'r Value {
+    let is_own = |problem: &&Value| problem["object"] == job.id && problem["node_tables"].is_array();
+    list(&report["problems"]).iter().find(is_own).unwrap_or_else(|| panic!("no table: {job:?}"))
 }
 
 impl Tally {
@@ -80,6 +85,16 @@ impl Tally {
         }
     }
 
+    /// The answer must name `distinct_hosts` if the scheduler has placed one allocation, and not if it has placed two.
+    fn judge_distinct_hosts(&mut self, job: &Job, problem: &Value, cluster: &Cluster) {
+        let placed = list(&cluster.server.get(&format!("job/{}/allocations", job.id)).body).len();
+        let unmet = &problem["placement"][0]["nearest"][0]["unmet"];
+        let is_named = list(unmet).iter().any(|one| one["need"]["kind"] == "distinct_hosts");
+        if placed != if is_named { 1 } else { 2 } {
+            self.contradictions.push(format!("{placed} were placed, but doctor says {unmet}: {job:?}"));
+        }
+    }
+
     /// The last node is eligible by now. It is left out unless the answer asks for it.
     fn judge_repair(&mut self, job: &Job, nearest: &[Value], cluster: &Cluster) {
         let needs =
@@ -101,6 +116,38 @@ impl Tally {
     }
 }
 
+/// Registers a job for each way to write `distinct_hosts`. Each asks for three allocations on one node, where a
+/// `distinct_property` allows two, so it is blocked whether the rule is on or off.
+fn register_distinct_hosts(cluster: &Cluster) -> Vec<Job> {
+    let rule = |value| constraint("", "distinct_hosts", value);
+    let mut lists = Vec::new();
+    for value in ["", "true", "True", "TRUE", "t", "T", "1", "false", "False", "FALSE", "f", "F", "0", "fAlse", "no"] {
+        lists.push(vec![Wish::Constraint(rule(value))]);
+        lists.push(vec![Wish::GroupConstraint(rule(value))]);
+    }
+    for [first, second] in [["false", "true"], ["true", "false"]] {
+        lists.push(vec![Wish::Constraint(rule(first)), Wish::GroupConstraint(rule(second))]);
+        lists.push(vec![Wish::GroupConstraint(rule(first)), Wish::GroupConstraint(rule(second))]);
+    }
+    let mut jobs = Vec::new();
+    for (number, mut wishes) in lists.into_iter().enumerate() {
+        wishes.push(Wish::Constraint(constraint("${node.datacenter}", "distinct_property", "2")));
+        let node = cluster.nodes[number % (cluster.nodes.len() - 1)].name;
+        let job = Job { count: 3, ..Job::new(&format!("apart-{number}"), wishes) }.on(node);
+        cluster.register(&job);
+        jobs.push(job);
+    }
+    jobs
+}
+
+/// Returns the jobs that every seed has, because their needs depend on the version of Nomad or on a node's addresses.
+fn fixed_jobs() -> impl Iterator<Item = Job> {
+    let ports = [22, HELD_PORT].into_iter().flat_map(|port| [Wish::Port(port), Wish::TaskPort(port)]);
+    let secrets = [700, 1500, 2900, 5000].map(|memory| Wish::MemoryWithSecrets { memory, secrets: memory });
+    let wishes = ports.chain([4, 7].map(Wish::DynamicPorts)).chain(secrets);
+    wishes.enumerate().map(|(number, wish)| Job::new(&format!("fixed-{number}"), vec![wish]))
+}
+
 fn register_jobs(cluster: &Cluster, dice: &mut Dice) -> Vec<Trial> {
     let mut trials = Vec::new();
     for rule in [constraint("", "distinct_hosts", "true"), constraint("${node.datacenter}", "distinct_property", "2")] {
@@ -110,7 +157,9 @@ fn register_jobs(cluster: &Cluster, dice: &mut Dice) -> Vec<Trial> {
     }
     cluster.settle();
     let count = std::env::var("RAFTSCOPE_JOBS").map_or(SAMPLE_JOBS, |count| count.parse().unwrap());
-    for job in (0..count).map(|number| Job::generate(number, dice)).filter(|job| cluster.accepts(job)) {
+    for job in
+        (0..count).map(|number| Job::generate(number, dice)).chain(fixed_jobs()).filter(|job| cluster.accepts(job))
+    {
         let names = cluster.nodes.iter().map(|node| node.name);
         let fitting = Vec::from_iter(names.filter(|node| cluster.would_place(&job.on(node))));
         cluster.register(&if fitting.is_empty() { job.clone() } else { job.on(NO_NODE) });
@@ -124,6 +173,7 @@ fn register_jobs(cluster: &Cluster, dice: &mut Dice) -> Vec<Trial> {
 fn judge(version: &'static str, seed: u64) {
     let dice = &mut Dice(dice::seed(seed));
     let cluster = Cluster::start(version, dice);
+    let apart = register_distinct_hosts(&cluster);
     let trials = register_jobs(&cluster, dice);
     let folder = tempfile::tempdir().unwrap();
     let backup = folder.path().join("backup.snap");
@@ -134,15 +184,16 @@ fn judge(version: &'static str, seed: u64) {
     cluster.set_last_eligible(true);
     let mut tally = Tally::default();
     for trial in &trials {
-        let is_own = |problem: &&Value| problem["object"] == trial.job.id && problem["node_tables"].is_array();
-        let problem =
-            list(&report["problems"]).iter().find(is_own).unwrap_or_else(|| panic!("no table: {:?}", trial.job));
+        let problem = problem_of(&trial.job, &report);
         tally.judge_pairs(trial, problem);
         if trial.fitting.is_empty() {
             let nearest = list(&problem["placement"][0]["nearest"]);
             tally.judge_reasons(&trial.job, nearest, &cluster);
             tally.judge_repair(&trial.job, nearest, &cluster);
         }
+    }
+    for job in &apart {
+        tally.judge_distinct_hosts(job, problem_of(job, &report), &cluster);
     }
     println!("Nomad {version}: {tally:#?}");
     assert!(tally.contradictions.is_empty(), "the comparison contradicts the scheduler");
