@@ -1,5 +1,5 @@
 //! Makes a short quotation without secrets from what a task has printed. Everything here is pure, and no decision
-//! depends on the result. `docs/internals/task-output.md` has the rules.
+//! depends on the result. `docs/internals/doctor.md` has the design.
 //!
 //! 1. `text.rs` decodes the end of a log.
 //! 2. `hiding/` replaces the secrets in all of that text, because a secret is harder to recognise in a part of it.
