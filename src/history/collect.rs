@@ -8,7 +8,7 @@ use super::live::Announced;
 use super::revisions::SummaryRevisions;
 use super::shortfalls::Shortfalls;
 use super::stretches::{Causes, Folding, Summaries};
-use super::{OperationList, Wanted};
+use super::{OperationList, Wanted, order};
 use crate::acts::object::ObjectKind;
 use crate::acts::revealed_values::SecretValues;
 use crate::acts::senders::Namesakes;
@@ -157,7 +157,7 @@ impl<'b> ActHistory<'b> {
             acts.retain(|act| self.error_fits.get(&act.index()) == Some(best));
         }
         acts.extend(summaries.acts);
-        acts.sort_by_key(Act::index);
+        order::sort(&mut acts);
         acts
     }
 

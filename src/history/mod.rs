@@ -14,6 +14,7 @@ pub mod focus;
 mod fold;
 mod live;
 mod operations;
+mod order;
 #[doc(hidden)]
 pub mod panic;
 mod rendered;
