@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::keys::ends_with_word;
 use crate::entry::redact::search::{is_token, is_uuid, login, quoted_urls, random_words, repeats_of_login};
+use crate::quoting::signs::is_among;
 use crate::quoting::syntax::{around, is_in_key, until};
 
 /// Issuers begin their tokens in these ways. `eyJ` begins JSON in base64, and so every JWT.
@@ -141,9 +142,22 @@ pub(super) fn is_address(value: &str) -> bool {
     value.parse::<IpAddr>().is_ok() || value.parse::<SocketAddr>().is_ok()
 }
 
-/// Returns true for an absolute path without a random segment.
+/// Returns true for a path that begins with `/`, `./` or `../`, and has no random segment.
 pub(super) fn is_plain_path(value: &str) -> bool {
-    value.starts_with('/') && value.chars().all(|c| is_in_key(c) || c == '/') && !has_random_part(value)
+    matches!(value.split_once('/'), Some(("" | "." | "..", _))) && has_plain_segments(value)
+}
+
+/// Returns true for a path such as `local/run` or `bin/start.sh`. A slash or a dot alone is no sign of a path, because
+/// logins and passwords have those too.
+pub(super) fn is_plain_task_file(value: &str) -> bool {
+    const EXTENSIONS: &str = "bash cfg conf hcl ini jar js json php properties py rb sh sql toml xml yaml yml";
+    let is_in_task_directory = matches!(value.split_once('/'), Some(("alloc" | "local" | "secrets", _)));
+    let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| is_among(extension, EXTENSIONS));
+    (is_in_task_directory || has_extension) && !value.starts_with('-') && has_plain_segments(value)
+}
+
+fn has_plain_segments(value: &str) -> bool {
+    value.chars().all(|c| is_in_key(c) || c == '/') && !has_random_part(value)
 }
 
 pub(super) fn is_host_name(value: &str) -> bool {

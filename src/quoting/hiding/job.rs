@@ -5,7 +5,7 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
 use super::copies::KnownSecrets;
 use super::credentials_in;
-use super::forms::{is_address, is_host_name, is_plain_path, random_values};
+use super::forms::{is_address, is_host_name, is_plain_path, is_plain_task_file, random_values};
 use super::keys::{KeyMeaning, ends_with_word, may_take_password, suggests_host};
 use crate::entry::redact::search::{CREDENTIAL, SHORTEST_COPY, random_words};
 use crate::entry::redact::{Form, Secrecy, secret_part_of_command};
@@ -24,12 +24,14 @@ struct ValuePlace<'k> {
     key: &'k str,
     /// True if that key, or one above it, suggests a credential.
     is_credential: bool,
+    /// The name of a file in a payload is the data of a request, and not a part of the job.
+    is_payload: bool,
 }
 
 impl ValuePlace<'_> {
     fn under(self, key: &str) -> ValuePlace<'_> {
         let is_credential = self.is_credential || KeyMeaning::of(key) != KeyMeaning::Other;
-        ValuePlace { secrecy: self.secrecy, key, is_credential }
+        ValuePlace { key, is_credential, ..self }
     }
 
     fn marker(self) -> &'static str {
@@ -47,6 +49,9 @@ impl ValuePlace<'_> {
         }
         let host = without_port(value);
         let may_be_login = may_take_password(self.key) || ends_with_word(self.key, "u user login account");
+        if !may_be_login && !self.is_payload && is_plain_task_file(value) {
+            return "";
+        }
         if !may_be_login && is_host_name(host) { host } else { value }
     }
 }
@@ -57,7 +62,7 @@ fn without_port(value: &str) -> &str {
 
 pub(super) fn secrets_of(job: &Row) -> KnownSecrets {
     let mut known = KnownSecrets::default();
-    known.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false });
+    known.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false, is_payload: false });
     known
 }
 
@@ -78,7 +83,9 @@ impl KnownSecrets {
                     let (secrecy, form) = place.secrecy.value(key.as_bytes());
                     let place = ValuePlace { secrecy, ..place.under(key) };
                     match field.as_text() {
-                        Some(payload) if form == Form::Payload => self.add_payload(payload, place),
+                        Some(payload) if form == Form::Payload => {
+                            self.add_payload(payload, ValuePlace { is_payload: true, ..place });
+                        }
                         Some(command) if key == "command" => self.add_text(secret_part_of_command(command), place),
                         _ => self.add_row(field, place),
                     }

@@ -1,5 +1,7 @@
 //! How `--task-logs` presents its excerpt. The tests in `src/quoting/` cover the choice of lines and of secrets.
 
+use raftscope::quoting::OutputHider;
+use raftscope::rows::Row;
 use serde_json::{Value, json};
 
 use super::server::{PlayedCluster, Token, recorded_answer};
@@ -79,6 +81,25 @@ fn no_format_shows_a_credential() {
     for format in ["table", "json", "ndjson", "csv", "prometheus"] {
         let output = cluster.run_with(&[], &format!("doctor --task-logs -v --format {format} shop/api"));
         assert!(output.code < 2 && !(output.stdout + &output.stderr).contains("otter"), "{format}");
+    }
+}
+
+#[test]
+fn a_relative_path_is_readable_unless_it_may_be_a_secret() {
+    for (flag, value, is_shown) in [
+        ("-x", "../bin/start", true),
+        ("-x", "local/start", true),
+        ("--config", "conf/app.yml", true),
+        ("-x", "migrate.py", true),
+        ("-x", "scott/tiger", false),
+        ("-x", "./9f3a7c1e5b2d8046", false),
+        ("-x", "local/Xw2LpR7kQz8.sh", false),
+        ("--password", "./open/sesame", false),
+        ("-p", "opensesame.sh", false),
+    ] {
+        let job = Row::from(json!({"TaskGroups": [{"Tasks": [{"Config": {"args": [flag, value]}}]}]}));
+        let printed = OutputHider::for_job(&job).hide(&format!("cannot open {value} now"));
+        assert_eq!(printed.contains(value), is_shown, "{flag} {value}: {printed}");
     }
 }
 
