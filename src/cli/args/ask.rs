@@ -8,7 +8,7 @@ use raftscope::audit::words::job_name;
 use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
-use raftscope::evidence;
+use raftscope::evidence::{self, EvidenceError};
 use raftscope::filter::Filter;
 use raftscope::filter::attribution::roster::JobRoster;
 use raftscope::history::subject::{self, Haystack, JobLookup, Subject};
@@ -232,7 +232,7 @@ fn is_path(operand: &Path) -> bool {
     let holds_log = |path: &Path| replay::open(path).is_ok();
     is_spelled_as_path(operand)
         || (operand.exists() && !operand.is_dir())
-        || evidence::last_entry(operand).is_ok()
+        || matches!(evidence::last_entry(operand), Ok(_) | Err(EvidenceError::Unreadable { .. }))
         || !holds_log(Path::new("."))
         || holds_log(operand)
 }
