@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::fault::Fault;
 use super::finding::{self, Finding, FindingKind, Severity, Until};
 use super::selection::WholeAudit;
-use super::{Audited, remedy};
+use super::{Audited, remedy, restore};
 use crate::coverage::CoverageLimits;
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -302,9 +302,7 @@ impl AuditPlan<'_> {
         remedy::find(&mut audited.faults, replay.fsm(), at);
         let whole = WholeAudit { summary: EvidenceSummary::of(replay, &audited), audited, from, is_answered };
         let report = self.report_on_range(whole, notes);
-        let restores =
-            replay.holdings.holes.iter().map(|hole| hole.last).filter(|last| replay.evidence.restored_at(*last));
-        let restores = restores.filter(|index| (from..=replay.range.1).contains(index)).collect();
+        let restores = restore::indexes(replay).filter(|index| (from..=replay.range.1).contains(index)).collect();
         let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
         AuditReport { versions, version_words, restores, ..report }
     }

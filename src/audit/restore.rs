@@ -18,11 +18,15 @@ pub(crate) fn is_at(at: &EntryRef) -> bool {
     *at.entry == *NAME
 }
 
+/// Returns the indexes at which a backup was restored.
+pub(super) fn indexes(replay: &Replay) -> impl Iterator<Item = Index> {
+    replay.holdings.holes.iter().map(|hole| hole.last).filter(|index| replay.evidence.restored_at(*index))
+}
+
 /// Returns the time of each restore that a readable entry already follows.
 pub(super) fn times(replay: &Replay) -> BTreeMap<Index, EntryTime> {
     let evidence = &replay.evidence;
-    let restores = replay.holdings.holes.iter().map(|hole| hole.last).filter(|index| evidence.restored_at(*index));
-    restores.filter_map(|index| Some((index, EntryTime::at(&*evidence.log, index.next()).ok()??))).collect()
+    indexes(replay).filter_map(|index| Some((index, EntryTime::at(&*evidence.log, index.next()).ok()??))).collect()
 }
 
 /// Gives the restore at `index` its time. The leader appends an entry right after it; the one before can be much older.

@@ -23,7 +23,7 @@ impl RawResponse {
     }
 }
 
-/// Returns the agent's answer, whatever its status. The error says why there is none.
+/// Returns the agent's answer, whatever its status. The error says why the request failed.
 pub fn send(port: u16, secret: &str, method: &str, path: &str, body: &Value) -> Result<RawResponse, String> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let head = format!("{method} /v1/{path} HTTP/1.0\r\nHost: 127.0.0.1:{port}\r\nX-Nomad-Token: {secret}");
@@ -33,7 +33,7 @@ pub fn send(port: u16, secret: &str, method: &str, path: &str, body: &Value) -> 
     Ok(RawResponse { head: head.to_owned(), body: body.to_owned() })
 }
 
-/// The error is the agent's answer, or why there is none.
+/// The error is the agent's answer, or the reason why the request failed.
 pub fn request(port: u16, secret: &str, method: &str, path: &str, body: &Value) -> Result<Response, String> {
     let response = send(port, secret, method, path, body)?;
     if !response.is_success() {
