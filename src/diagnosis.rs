@@ -1,5 +1,6 @@
 //! Answers "what is wrong?" from a log or a ledger, in one call and in one form.
 
+mod claims;
 mod selection;
 
 use std::path::Path;
@@ -58,7 +59,7 @@ pub struct DiagnosisQuestion<'q> {
 pub struct ClusterDiagnosis {
     /// The problems that pass the filter, with the verdict.
     pub report: DoctorReport,
-    /// How many open problems the filter left out.
+    /// How many open problems the filter left out. It is 0 if a running cluster was asked about one object.
     pub unlisted: usize,
     /// The first entry of the range that was asked for.
     pub since: Option<Index>,
@@ -228,7 +229,10 @@ impl<'q> DiagnosisQuestion<'q> {
         if let Some(verdict) = verdict {
             verdict.add_to(&mut report, self.filter.has_only_names());
         }
-        let unlisted = all_open - open(&report);
+        if self.filter.subject().is_some() {
+            report.limit_to_named_object();
+        }
+        let unlisted = if report.is_for_one_object() { 0 } else { all_open - open(&report) };
         Ok(ClusterDiagnosis {
             report,
             unlisted,

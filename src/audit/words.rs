@@ -12,6 +12,7 @@ use super::remedy::{self, Remedy, RemedyCheck};
 use super::removal::is_collection;
 use super::report::{AuditReport, LEDGER, NothingChecked};
 use super::{negative, restore};
+use crate::coverage::CoverageLimits;
 use crate::entry::message_type::short;
 use crate::evidence::coverage::PartialSource;
 use crate::replay::clock::EntryRef;
@@ -512,6 +513,15 @@ pub fn totals(report: &AuditReport) -> String {
 #[doc(hidden)]
 pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
     format!("{} {}", answer(report, all_right), totals_after_answer(report))
+}
+
+/// Returns the totals without an all-clear for the jobs that a running cluster was not asked for.
+#[doc(hidden)]
+pub fn totals_within(report: &AuditReport, limits: Option<&CoverageLimits>) -> String {
+    match limits {
+        Some(limits) if limits.is_for_one_object => totals_with(report, "Every matching count is right."),
+        _ => totals(report),
+    }
 }
 
 /// The first sentence of the totals.

@@ -80,6 +80,9 @@ pub struct CoverageLimits {
     /// The question is about a job whose details could not be read.
     #[serde(skip)]
     pub(crate) lacks_jobs: bool,
+    /// A running cluster was asked about one object, so any other job may be unread.
+    #[serde(skip)]
+    pub(crate) is_for_one_object: bool,
 }
 
 impl CoverageLimits {
@@ -169,6 +172,7 @@ impl CoverageLimits {
             text,
             lacks_namespace,
             lacks_jobs: !unread.is_empty(),
+            is_for_one_object: coverage.source == PartialSource::Live && scope.job().is_some(),
         })
     }
 

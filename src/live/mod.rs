@@ -65,6 +65,7 @@ use failure::LiveError;
 use jobs::JobSpecs;
 use lists::{JobLists, OfJob};
 use names::{NameMeaning, NamedJobs, TypedName};
+pub use output::FailedAllocOutput;
 pub use owners::job_behind_id;
 use rights::TokenRights;
 use traffic::{locked, together};
@@ -99,6 +100,12 @@ pub struct LiveCluster {
     /// The one namespace that was read, if the request or the environment has named one.
     pub namespace: Option<String>,
     pub checks: Arc<LiveChecks>,
+    /// What was read and where, as in `the namespace shop from http://127.0.0.1:4646`.
+    pub origin: String,
+    /// A clause that names the regions that were not read, if the cluster has several.
+    pub other_regions: Option<String>,
+    /// The start of the ID through which `job` was found, if the question had an ID in place of its name.
+    pub asked_id: Option<String>,
 }
 
 impl LivePurpose {
@@ -239,15 +246,15 @@ fn read_in_mode(
     if let Some(regions) = &mut regions {
         regions.read = regions.read.take().or(specs.region);
     }
-    let of_regions = regions.as_ref().map(|all| format!("; {}", regions_in_words(all))).unwrap_or_default();
-    notes.note(format!("read {extent_in_words} from {}{of_regions}", api.address()));
+    let other_regions = regions.as_ref().map(regions_in_words);
+    let origin = format!("{extent_in_words} from {}", api.address());
     state.coverage.regions = regions;
     plan.failures_in_words().into_iter().chain(warnings).for_each(|warning| notes.warn(warning));
     let age = state.coverage.stale.and_then(|stale| stale.age_seconds).unwrap_or(0);
     let time = first.time.saturating_sub(SignedDuration::from_secs(age.into())).unwrap_or(first.time);
     let evidence = state.finish(api.address(), time).map_err(LiveError::from)?;
     let ReadExtent { job, namespace, .. } = extent;
-    Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks) }))
+    Ok((evidence, LiveCluster { api, job, namespace, checks: Arc::new(checks), origin, other_regions, asked_id: None }))
 }
 
 /// What is known before the extent is.
@@ -417,7 +424,7 @@ impl ReadPlan<'_> {
     }
 
     fn extent_in_words(&self) -> String {
-        let namespaces = match (self.extent.family(), &self.access.jobs.rows) {
+        let namespaces = match (&self.extent.root, &self.access.jobs.rows) {
             (Some(root), _) => return format!("the job {root}"),
             (None, CoveredRows::All) => &self.rights.namespaces,
             (None, CoveredRows::Namespaces(readable)) => readable,

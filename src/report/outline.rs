@@ -149,7 +149,7 @@ fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<Nu
     incidents.sort_by_cached_key(|incident| IncidentRank::of(incident, is_minor(incident)));
     let number = |(incident, number): (Incident<'p>, usize)| NumberedIncident {
         number,
-        view: incident.view(mortem.doctor.clock()),
+        view: mortem.doctor.view_of(&incident, mortem.doctor.clock()),
         is_minor: is_minor(&incident),
         rank: IncidentRank::of(&incident, is_minor(&incident)),
         incident,

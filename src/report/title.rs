@@ -26,13 +26,14 @@ pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     match &mortem.subject {
         _ if !clauses.is_empty() => clauses.join("; "),
         _ if mortem.has_no_entries() => "There are no entries to examine".to_owned(),
-        _ if !mortem.doctor.complete => "The evidence is incomplete".to_owned(),
+        _ if mortem.doctor.has_relevant_gap() => "The evidence is incomplete".to_owned(),
         ReportSubject::Job(job) if mortem.doctor.is_live() => format!("{} has no open incident", job_name(job)),
         ReportSubject::Job(job) => format!("The evidence shows no incident of {} in this period", job_name(job)),
         ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),
         ReportSubject::Cluster if outline.is_filtered || mortem.unlisted > 0 => {
             "The evidence shows no matching incident".to_owned()
         }
+        ReportSubject::Cluster if !mortem.doctor.complete => "No problem was found".to_owned(),
         ReportSubject::Cluster => "No problem is open".to_owned(),
     }
 }

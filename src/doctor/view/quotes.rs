@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 
 use super::report::DoctorReport;
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand, NomadCommand};
-use crate::doctor::problems::output::{OutputOrigin, QuotedOutput, RolledBackOutput, keep_best_lines};
+use crate::doctor::problems::output::{OutputOrigin, QuotedOutput, keep_best_lines};
 use crate::doctor::problems::problem::Problem;
 use crate::quoting::{MOST_LINES, SHORT_LINES, StreamExcerpt};
 
 impl DoctorReport {
-    /// The problems of one job share its lines.
-    pub(crate) fn limit_quotes(&mut self, is_job_named: bool) {
+    /// The problems of one job share its lines. The `earlier` quotations have lines of their own.
+    pub(crate) fn limit_quotes(&mut self, is_job_named: bool, earlier: &mut [QuotedOutput]) {
         let mut by_job = BTreeMap::<String, Vec<&mut QuotedOutput>>::new();
         for problem in &mut self.problems {
             let job = if is_job_named { String::new() } else { problem.object_name() };
             by_job.entry(job).or_default().extend(&mut problem.output);
         }
         by_job.entry(String::new()).or_default().extend(self.rolled_back.iter_mut().flat_map(|own| &mut own.output));
-        for quotes in by_job.into_values() {
+        for quotes in by_job.into_values().chain([earlier.iter_mut().collect()]) {
             keep_best_lines(quotes, if is_job_named { MOST_LINES } else { SHORT_LINES });
         }
     }
@@ -36,14 +36,12 @@ impl Problem {
     }
 }
 
-impl RolledBackOutput {
-    /// Returns `None` if no task has printed anything.
-    pub(crate) fn new(version: u64, output: Vec<QuotedOutput>, region: &str, namespace: &str) -> Option<Self> {
-        Some(RolledBackOutput { version, next: logs_command(&output, region, namespace)?.line(), output })
-    }
-}
-
 impl QuotedOutput {
+    /// Returns the command that prints the best stream, or `None` if no task has printed anything.
+    pub(crate) fn command_for(quotes: &[QuotedOutput], region: &str, namespace: &str) -> Option<String> {
+        Some(logs_command(quotes, region, namespace)?.line())
+    }
+
     pub(crate) fn new(allocation: String, origin: OutputOrigin, name: &str, excerpt: StreamExcerpt) -> Self {
         let StreamExcerpt { lines, has_reason, last_lines, condensed_lines } = excerpt;
         let (excerpt, ranks) = lines.into_iter().map(|line| (line.text, line.rank)).unzip();

@@ -2,8 +2,9 @@
 //! texts.
 //!
 //! `runs.rs` finds the run of a task that is to be quoted, and `rollback.rs` the allocation of a version that was
-//! rolled back. `quoter.rs` makes the quotations.
+//! rolled back. `earlier.rs` finds a failure that is no longer a problem. `quoter.rs` makes the quotations.
 
+mod earlier;
 mod quoter;
 mod rollback;
 mod runs;
@@ -16,7 +17,7 @@ use super::clients::{ClientAnswer, ClientFailure};
 use super::failure::{ApiOwner, LiveError};
 use crate::acts::job_name;
 use crate::acts::revealed_values::SecretValues;
-use crate::doctor::{DoctorReport, OutputSource, RolledBackOutput};
+use crate::doctor::{DoctorReport, OutputSource, QuotedOutput, RolledBackOutput};
 use crate::entry::body::details::AllocDetails;
 use crate::error::Error;
 use crate::fsm::row::Alloc;
@@ -36,10 +37,27 @@ const MOST_PROBLEMS: usize = 100;
 const TAIL: usize = 8 << 10;
 const MOST_RESPONSES: usize = 2;
 
+/// What a failed allocation of the named job printed, if no open problem quotes it.
+pub struct FailedAllocOutput {
+    /// The ID of the allocation's job, which can be a run of the named one.
+    pub job: String,
+    pub output: Vec<QuotedOutput>,
+    /// The command that prints the whole stream.
+    pub next: String,
+}
+
+/// The part of the answer that gets a quotation.
+#[derive(Clone, Copy)]
+enum QuotePlace {
+    /// The problem at this position in the report.
+    Problem(usize),
+    RolledBack,
+    EarlierFailure,
+}
+
 /// An allocation whose output is wanted.
 struct Question<'r> {
-    /// The position of its problem in the report, or `None` for a version that was rolled back.
-    position: Option<usize>,
+    place: QuotePlace,
     alloc: &'r Alloc,
     source: OutputSource,
 }
@@ -52,7 +70,7 @@ impl LiveCluster {
         replay: &Replay,
         secret_values: SecretValues,
         mut notes: impl Notes,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<FailedAllocOutput>, Error> {
         let bodies = LogBodies::of(&replay.evidence);
         let stored = StoredValues::new(&bodies);
         let mut questions = self.questions(report, replay, &stored);
@@ -67,10 +85,17 @@ impl LiveCluster {
         let consul = ApiEndpoint::from_environment(ApiOwner::Consul).ok();
         let endpoints = Vec::from_iter([&self.api.endpoint].into_iter().chain(&consul));
         let mut failures = BTreeMap::<String, Vec<String>>::new();
-        for ClientAnswer { item: Question { position, alloc, source }, result: logs } in answers {
+        let mut earlier = None;
+        let mut has_quotes = false;
+        for ClientAnswer { item: Question { place, alloc, source }, result: logs } in answers {
             // Without the job, its secrets could not be hidden.
             let Some(of_alloc) = &alloc.job else { continue };
             let Some(job) = stored.job(of_alloc.origin) else { continue };
+            if source.tasks.iter().any(|task| JobModel::of(&job).task(&alloc.task_group, task).is_none()) {
+                let reason = "its job was not read, so its secrets could not be hidden";
+                failures.entry(reason.to_owned()).or_default().push(job_name(&alloc.job_key));
+                continue;
+            }
             let hider = (secret_values == SecretValues::Hidden).then(|| OutputHider::for_job(&job));
             let mut quoter = AllocQuoter { endpoints: &endpoints, hider, alloc: &alloc.id };
             let checks = self.checks.of(&alloc.id).into_iter().flat_map(|checks| checks.unsound()).take(MOST_RESPONSES);
@@ -81,13 +106,24 @@ impl LiveCluster {
             let responses = checks.filter_map(|check| quoter.quote_response(&check.name, &check.response));
             let quotes = Vec::from_iter(responses.chain(tasks));
             let region = JobModel::of(&job).region();
-            if let Some(problem) = position.and_then(|position| report.problems.get_mut(position)) {
-                problem.quote(quotes, region);
-                if matches!(logs, Err(ClientFailure::Gone)) {
-                    problem.note_deleted_logs(&alloc.id);
+            let next = QuotedOutput::command_for(&quotes, region, &alloc.job_key.namespace);
+            has_quotes |= !quotes.is_empty();
+            match place {
+                QuotePlace::Problem(position) => {
+                    let Some(problem) = report.problems.get_mut(*position) else { continue };
+                    problem.quote(quotes, region);
+                    if matches!(logs, Err(ClientFailure::Gone)) {
+                        problem.note_deleted_logs(&alloc.id);
+                    }
                 }
-            } else {
-                report.rolled_back = RolledBackOutput::new(of_alloc.version, quotes, region, &alloc.job_key.namespace);
+                QuotePlace::RolledBack => {
+                    report.rolled_back =
+                        next.map(|next| RolledBackOutput { version: of_alloc.version, output: quotes, next });
+                }
+                QuotePlace::EarlierFailure => {
+                    earlier =
+                        next.map(|next| FailedAllocOutput { job: alloc.job_key.id.to_string(), output: quotes, next });
+                }
             }
             if let Err(reason) = logs {
                 let is_disabled = |task: &&String| {
@@ -100,26 +136,50 @@ impl LiveCluster {
                 failures.entry(words).or_default().push(job_name(&alloc.job_key));
             }
         }
+        if let Some(job) = &self.job
+            && !has_quotes
+            && failures.is_empty()
+            && report.gate.is_none()
+        {
+            let reason = if questions.is_empty() {
+                earlier::reason_for_no_source(job, replay.state())
+            } else {
+                "the logs that were read are empty"
+            };
+            notes.note(format!("no output of {} is quoted, because {reason}", job_name(job)));
+        }
         for (reason, jobs) in failures {
             notes.warn(format!("the output of {} is unknown, because {reason}", first_few(&jobs)));
         }
-        report.limit_quotes(self.job.is_some() || report.condition.is_some());
+        let earlier_quotes = earlier.as_mut().map(|own| own.output.as_mut_slice()).unwrap_or_default();
+        report.limit_quotes(self.job.is_some() || report.condition.is_some(), earlier_quotes);
         report.suggest_without_log(true);
-        Ok(())
+        Ok(earlier)
     }
 
     fn questions<'r>(&self, report: &DoctorReport, replay: &'r Replay, stored: &StoredValues<'_>) -> Vec<Question<'r>> {
         let of_problems = report.problems.iter().enumerate();
-        let of_problems = of_problems.filter_map(|(at, problem)| Some((Some(at), problem.output_source()?.clone())));
+        let of_problems =
+            of_problems.filter_map(|(at, problem)| Some((QuotePlace::Problem(at), problem.output_source()?.clone())));
         let rolled_back = self.job.as_ref().and_then(|job| rollback::output_source(job, replay.state(), stored));
         let mut seen = HashSet::new();
         let mut questions = Vec::new();
-        for (position, source) in of_problems.chain(rolled_back.map(|source| (None, source))) {
+        for (place, source) in of_problems.chain(rolled_back.map(|source| (QuotePlace::RolledBack, source))) {
             if let Some(alloc) = replay.state().alloc(&source.alloc)
                 && seen.insert(&alloc.id)
             {
-                questions.push(Question { position, alloc, source });
+                questions.push(Question { place, alloc, source });
             }
+        }
+        let quoted = Vec::from_iter(questions.iter().map(|question| question.alloc));
+        // A gate judges one deploy, which the failures before it do not explain.
+        if report.gate.is_none()
+            && let Some(job) = &self.job
+            && let Some(source) = earlier::output_source(job, self.asked_id.as_deref(), &quoted, replay.state(), stored)
+            && let Some(alloc) = replay.state().alloc(&source.alloc)
+            && seen.insert(&alloc.id)
+        {
+            questions.push(Question { place: QuotePlace::EarlierFailure, alloc, source });
         }
         questions
     }

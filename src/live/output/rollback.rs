@@ -1,10 +1,9 @@
 //! Finds the allocation whose output says why a job's previous version was rolled back.
 
-use super::runs::{is_start, last_failure};
+use super::runs::source_in;
 use crate::acts::job_changes::changes;
 use crate::doctor::{OutputSource, QuotedRun};
-use crate::entry::body::task_events::AllocTasks;
-use crate::fsm::row::{Alloc, Job};
+use crate::fsm::row::Job;
 use crate::fsm::state::{State, fold};
 use crate::health::rollouts::rollback_target;
 use crate::health::stored::StoredValues;
@@ -43,15 +42,4 @@ fn undoes(job: &Job, previous: u64, state: &State, stored: &StoredValues<'_>) ->
     let versions = state.versions(&fold(&job.key));
     versions.iter().any(|own| own.version == previous && !own.stop && !is_same(own))
         && versions.iter().any(|own| own.version < previous && is_same(own))
-}
-
-/// Chooses the tasks that have crashed, or else those that have run.
-fn source_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<OutputSource> {
-    let value = stored.value(alloc.task_states);
-    let mut tasks = value.read::<AllocTasks<'_>>().tasks.0;
-    let has_crash = tasks.iter().any(|(_, task)| last_failure(&task.events).is_some());
-    tasks.retain(|(_, task)| last_failure(&task.events).is_some() || (!has_crash && task.events.iter().any(is_start)));
-    let tasks = Vec::from_iter(tasks.iter().take(OutputSource::MOST_TASKS).map(|(name, _)| name.to_string()));
-    let run = if has_crash { QuotedRun::LastFailed } else { QuotedRun::Newest };
-    (!tasks.is_empty()).then(|| OutputSource { alloc: alloc.id.clone(), tasks, run })
 }

@@ -1,10 +1,21 @@
 //! Finds the runs of a task in its events. Their times are by the client's clock, as are those that the task prints.
 
-use crate::doctor::QuotedRun;
+use crate::doctor::{OutputSource, QuotedRun};
 use crate::entry::body::task_events::{AllocTasks, TaskEvent};
 use crate::fsm::row::Alloc;
 use crate::health::stored::StoredValues;
 use crate::quoting::RunPeriod;
+
+/// Chooses the tasks that have crashed, or else those that have run.
+pub(super) fn source_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<OutputSource> {
+    let value = stored.value(alloc.task_states);
+    let mut tasks = value.read::<AllocTasks<'_>>().tasks.0;
+    let has_crash = tasks.iter().any(|(_, task)| last_failure(&task.events).is_some());
+    tasks.retain(|(_, task)| last_failure(&task.events).is_some() || (!has_crash && task.events.iter().any(is_start)));
+    let tasks = Vec::from_iter(tasks.iter().take(OutputSource::MOST_TASKS).map(|(name, _)| name.to_string()));
+    let run = if has_crash { QuotedRun::LastFailed } else { QuotedRun::Newest };
+    (!tasks.is_empty()).then(|| OutputSource { alloc: alloc.id.clone(), tasks, run })
+}
 
 pub(super) fn period(stored: &StoredValues<'_>, alloc: &Alloc, task: &str, run: QuotedRun) -> Option<RunPeriod> {
     let value = stored.value(alloc.task_states);
@@ -25,7 +36,7 @@ fn period_in(events: &[TaskEvent<'_>], run: QuotedRun) -> Option<RunPeriod> {
     Some(RunPeriod { start: after_previous.clamp(started - 60, started), end })
 }
 
-pub(super) fn is_start(event: &TaskEvent<'_>) -> bool {
+fn is_start(event: &TaskEvent<'_>) -> bool {
     event.kind == "Started"
 }
 
@@ -34,7 +45,7 @@ fn is_exit(event: &TaskEvent<'_>) -> bool {
 }
 
 /// Returns the position of the last exit with an error, unless the client was stopping the task anyway.
-pub(super) fn last_failure(events: &[TaskEvent<'_>]) -> Option<usize> {
+fn last_failure(events: &[TaskEvent<'_>]) -> Option<usize> {
     let before_stop = events.split(|event| event.kind == "Killing").next()?;
     before_stop.iter().rposition(|event| is_exit(event) && (event.exit_code != 0 || event.signal != 0))
 }

@@ -46,7 +46,7 @@ impl ChartChoice<'_> {
 impl ReportRequest<'_> {
     pub(super) fn page_with_charts(
         &self,
-        report: AuditReport,
+        mut report: AuditReport,
         mortem: &PostMortem,
         replay: &mut Replay,
         options: HtmlOptions<'_>,
@@ -62,7 +62,12 @@ impl ReportRequest<'_> {
         let first = replay.since().unwrap_or(replay.base.index().max(Index(1)));
         let events = events(&report, &tracks, replay);
         let found = charts_of_faults(&report, &mut tracks);
-        let others = other_charts(&mut tracks, options.charts, self.filter, first);
+        let mut others = other_charts(&mut tracks, options.charts, self.filter, first);
+        if mortem.diagnosis().is_for_one_object() {
+            // Which other jobs are known to be wrong depends on which were read, so the page leaves them out.
+            let wrong = std::mem::take(&mut report.wrong_outside_filter);
+            others.retain(|chart| chart.parent.as_ref().is_none_or(|job| !wrong.contains(job)));
+        }
         let mut types: Vec<_> = tracks.types.into_iter().map(|(name, tally)| (name.to_string(), tally)).collect();
         types.sort_by_key(|(_, tally)| Reverse(tally.bytes));
         let mut jobs: Vec<_> = tracks.jobs.iter().map(|(job, tally)| (words::job_name(job), *tally)).collect();
@@ -81,7 +86,14 @@ impl ReportRequest<'_> {
             entries,
         };
         let is_filtered = !self.filter.is_empty();
-        Ok(ReportPage { is_filtered, secrets_shown: options.shows_secrets, left_out, ..ReportPage::new(report, log) })
+        let totals = words::totals_within(&report, mortem.diagnosis().coverage.as_ref());
+        Ok(ReportPage {
+            totals,
+            is_filtered,
+            secrets_shown: options.shows_secrets,
+            left_out,
+            ..ReportPage::new(report, log)
+        })
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &Repo
         @if let Some(checks) = &mortem.checks_read { p { (visible(checks)) } }
         @if let Some(limits) = doctor.coverage.as_ref().filter(|limits| !limits.short_text.is_empty()) {
             p.warn { (visible(&limits.short_text)) }
-        } @else if report.complete && !doctor.complete {
+        } @else if report.complete && doctor.has_relevant_gap() {
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }
         @if let Some(omission) = outline.omission(mortem) { p.warn { (omission) } }
@@ -59,12 +59,13 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> 
     let doctor = &mortem.doctor;
     let totals = doctor.totals();
     let is_on_cluster = mortem.subject == ReportSubject::Cluster;
-    let hides_some = is_on_cluster && (mortem.unlisted > 0 || !page.report.wrong_outside_filter.is_empty());
+    let hides_some = is_on_cluster
+        && (mortem.unlisted > 0 || doctor.is_for_one_object() || !page.report.wrong_outside_filter.is_empty());
     let outlook = if totals.errors > 0 {
         Outlook::Error
     } else if totals.warnings > 0 {
         Outlook::Warning
-    } else if !doctor.complete || hides_some {
+    } else if doctor.has_relevant_gap() || hides_some {
         Outlook::Unknown
     } else if totals.ended > 0 || !doctor.stops.is_empty() {
         Outlook::Over

@@ -54,10 +54,13 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
 fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let totals = mortem.doctor.totals();
     let mut answer = match totals.open_words() {
-        None if !mortem.doctor.complete => "**The evidence is incomplete.** It shows no open incident.".to_owned(),
+        None if mortem.doctor.has_relevant_gap() => {
+            "**The evidence is incomplete.** It shows no open incident.".to_owned()
+        }
         None => match &mortem.subject {
             ReportSubject::Job(job) => format!("**No incident of {} is open.**", plain(&job_name(job))),
             _ if outline.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
+            _ if !mortem.doctor.complete => "**No open incident was found.**".to_owned(),
             _ => "**No incident is open.**".to_owned(),
         },
         Some(problems) if totals.incidents == 1 => format!("**1 incident is open**, with {problems}."),

@@ -35,7 +35,8 @@ fn failing(start: &'static str, fault: Fault) -> PlayedCluster {
 }
 
 fn assert_recovery(faults: &[(&'static str, Fault)]) {
-    let undisturbed = PlayedCluster::new(Token::Recommended).run(1, "doctor").stdout;
+    let answer_of = |cluster: &PlayedCluster| cluster.run(1, "doctor").stdout.replace(&cluster.address, "ADDRESS");
+    let undisturbed = answer_of(&PlayedCluster::new(Token::Recommended));
     for &(start, fault) in faults {
         let has_failed = AtomicBool::new(false);
         let cluster = PlayedCluster::changed(Token::Recommended, move |path, answer| {
@@ -43,7 +44,7 @@ fn assert_recovery(faults: &[(&'static str, Fault)]) {
                 fault(answer);
             }
         });
-        assert_eq!(cluster.run(1, "doctor").stdout, undisturbed, "{start}");
+        assert_eq!(answer_of(&cluster), undisturbed, "{start}");
         assert_eq!(cluster.count(start), 2, "{start}");
     }
 }

@@ -7,6 +7,7 @@ mod consul;
 mod dependencies;
 mod faults;
 mod guesses;
+mod named;
 mod output;
 pub mod past;
 mod reach;

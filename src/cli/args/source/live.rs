@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgMatches, Args};
-use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks};
+use raftscope::doctor::{DoctorReport, GateVerdict, LiveChecks, QuotedOutput};
 use raftscope::error::Error;
 use raftscope::evidence::Evidence;
 use raftscope::fsm::table::TableName;
@@ -101,6 +101,37 @@ impl LiveAnswer {
     }
 }
 
+/// What was read, and from which address.
+#[derive(Clone, Copy)]
+pub struct LiveOrigin<'o> {
+    place: &'o str,
+    other_regions: Option<&'o str>,
+    is_of_job: bool,
+}
+
+impl LiveOrigin<'_> {
+    pub fn note(self, reporter: &Reporter) {
+        let regions = self.other_regions.map(|regions| format!("; {regions}")).unwrap_or_default();
+        reporter.note(format!("read {}{regions}", self.place));
+    }
+
+    /// Returns the sentence for the last line of a diagnosis. Without a job, that line already names the regions.
+    pub fn sentence(self) -> String {
+        match self.other_regions {
+            Some(regions) if self.is_of_job => format!("Read {}; {regions}.", self.place),
+            _ => format!("Read {}.", self.place),
+        }
+    }
+}
+
+/// The output of a failed allocation as `doctor` prints it. This type also exists without the feature `live`.
+#[derive(serde::Serialize)]
+pub struct EarlierFailure {
+    pub job: String,
+    pub output: Vec<QuotedOutput>,
+    pub next: String,
+}
+
 /// The options of the gate.
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "nothing is read"))]
 pub struct GateOptions<'o> {
@@ -143,7 +174,8 @@ impl LiveAnswer {
             let job_name = format!("job:{job}");
             let request = LiveRequest { purpose: purpose.clone(), name: Some(&job_name), namespace };
             match live::read(&request, reporter.live_progress(), reporter) {
-                Ok((evidence, cluster)) if cluster.job.as_ref() == Some(job) => {
+                Ok((evidence, mut cluster)) if cluster.job.as_ref() == Some(job) => {
+                    cluster.asked_id = name.map(str::to_lowercase);
                     let answer = LiveAnswer { evidence: Some(evidence).into(), cluster };
                     // A problem does not list every allocation that it has affected.
                     if purpose == LivePurpose::Diagnosis {
@@ -200,6 +232,15 @@ impl LiveAnswer {
         }
     }
 
+    pub fn origin(&self) -> Option<LiveOrigin<'_>> {
+        let cluster = &self.cluster;
+        Some(LiveOrigin {
+            place: &cluster.origin,
+            other_regions: cluster.other_regions.as_deref(),
+            is_of_job: cluster.job.is_some(),
+        })
+    }
+
     pub fn checks(&self) -> Option<&Arc<LiveChecks>> {
         Some(&self.cluster.checks)
     }
@@ -210,8 +251,9 @@ impl LiveAnswer {
         replay: &Replay,
         secret_values: SecretValues,
         reporter: &Reporter,
-    ) -> Result<(), Error> {
-        self.cluster.quote_output(report, replay, secret_values, reporter)
+    ) -> Result<Option<EarlierFailure>, Error> {
+        let earlier = self.cluster.quote_output(report, replay, secret_values, reporter)?;
+        Ok(earlier.map(|own| EarlierFailure { job: own.job, output: own.output, next: own.next }))
     }
 }
 
@@ -229,12 +271,22 @@ impl LiveAnswer {
         Err(lack_of_feature())
     }
 
+    pub fn origin(&self) -> Option<LiveOrigin<'_>> {
+        None
+    }
+
     pub fn checks(&self) -> Option<&Arc<LiveChecks>> {
         None
     }
 
-    pub fn quote_output(&self, _: &mut DoctorReport, _: &Replay, _: SecretValues, _: &Reporter) -> Result<(), Error> {
-        Ok(())
+    pub fn quote_output(
+        &self,
+        _: &mut DoctorReport,
+        _: &Replay,
+        _: SecretValues,
+        _: &Reporter,
+    ) -> Result<Option<EarlierFailure>, Error> {
+        Ok(None)
     }
 }
 

@@ -77,16 +77,22 @@ pub struct SourceRequest<'r> {
     form: OperandForm,
     /// This is `None` without `--live`.
     cluster: Option<LiveNeed>,
+    notes_origin: bool,
 }
 
 impl<'r> SourceRequest<'r> {
     pub fn new(line: &'r CommandLine, flags: &'r ReplayFlags, operands: &'r [PathBuf], form: OperandForm) -> Self {
-        SourceRequest { line, flags, operands, form, cluster: None }
+        SourceRequest { line, flags, operands, form, cluster: None, notes_origin: true }
     }
 
     /// Reads a running cluster in place of PATH if `--live` is given.
     pub fn or_cluster(self, live: &LiveFlag, need: LiveNeed) -> Self {
         SourceRequest { cluster: live.is_set.then_some(need), ..self }
+    }
+
+    /// Leaves it to the command to say which cluster was read.
+    pub fn without_origin_note(self) -> Self {
+        SourceRequest { notes_origin: false, ..self }
     }
 
     /// Finds the source, and gives the selection the name among the operands.
@@ -117,6 +123,11 @@ impl<'r> SourceRequest<'r> {
     }
 
     fn with_answer(&self, answer: LiveAnswer, reporter: &Reporter) -> Result<EvidenceSource, Error> {
+        if self.notes_origin
+            && let Some(origin) = answer.origin()
+        {
+            origin.note(reporter);
+        }
         let source =
             EvidenceSource::new(self.line, self.flags, vec![live::OPTION.into()], Content::Cluster(answer.into()));
         source.check_options(SourceKind::Cluster, reporter)?;

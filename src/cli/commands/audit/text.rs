@@ -43,7 +43,8 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
     if let Some(job) = &document.job_summary {
         text += &super::summary::text(job, style);
     }
-    let mut totals = summary(document.whole(), style) + &limits(document.coverage.as_ref(), style);
+    let coverage = document.coverage.as_ref();
+    let mut totals = summary_within(document.whole(), coverage, style) + &limits(coverage, style);
     for omission in &document.omissions {
         line(&mut totals, 0, &format!("Note: {omission}."), style);
     }
@@ -149,8 +150,12 @@ pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Find
 
 /// The last lines of the report.
 pub fn summary(report: &AuditReport, style: &Style) -> String {
+    summary_within(report, None, style)
+}
+
+fn summary_within(report: &AuditReport, limits: Option<&CoverageLimits>, style: &Style) -> String {
     let mut text = String::new();
-    line(&mut text, 0, &words::totals(report), style);
+    line(&mut text, 0, &words::totals_within(report, limits), style);
     if !report.complete && report.nothing_checked.is_none() && report.evidence.partial_source().is_none() {
         let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));
         let doubt = "Some entries are missing or unreadable, so a fault could hide there.";

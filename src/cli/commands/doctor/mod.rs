@@ -22,14 +22,14 @@ use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::types::Index;
 use raftscope::words::counted;
+use serde::Serialize;
 
 use super::follow::metrics::MetricsFlags;
 use crate::cli::args::ask::AskFlags;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
-use crate::cli::args::source::live::LiveNeed;
-use crate::cli::args::source::live::{GateOptions, LiveFlag};
+use crate::cli::args::source::live::{EarlierFailure, GateOptions, LiveAnswer, LiveFlag, LiveNeed, LiveOrigin};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::exit::Exit;
@@ -109,7 +109,8 @@ impl DoctorCommand {
         self.selection.filter.take_objects();
         self.selection.takes_ids = !self.follow;
         self.selection.add_options(&self.ask);
-        let request = SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name);
+        let request =
+            SourceRequest::new(line, &self.replay, &self.ask.operands, OperandForm::Name).without_origin_note();
         let source = if let Some(limit) = self.wait {
             if self.output.wants_metrics {
                 return Err(Error::Usage("--wait cannot print metrics; leave out --format prometheus".into()));
@@ -130,10 +131,12 @@ impl DoctorCommand {
         if let Some(ledger) = source.ledger() {
             let span = &crate::cli::args::source::ledger::asked_span(ledger, &self.selection, &self.replay, reporter)?;
             let stored = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
-            return self.print(diagnose(stored, &self.question(&source), reporter)?, reporter);
+            return self.print(diagnose(stored, &self.question(&source), reporter)?, LiveDetails::default(), reporter);
         }
-        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
-            return self.print(self.without_evidence(path), reporter);
+        let mut live = LiveDetails { origin: source.cluster().and_then(LiveAnswer::origin), earlier_failure: None };
+        let replay = source.replay(&self.selection, Purpose::History, reporter);
+        let Some(mut replay) = replay.inspect_err(|_| live.note_origin(reporter))? else {
+            return self.print(self.without_evidence(path), live, reporter);
         };
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.selection.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
@@ -142,11 +145,13 @@ impl DoctorCommand {
             &self.question(&source),
             reporter,
         )?;
+        diagnosis.report.gate = self.gate.clone();
         if self.task_logs
             && !self.output.wants_metrics
             && let Some(cluster) = source.cluster()
         {
-            cluster.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
+            live.earlier_failure =
+                cluster.quote_output(&mut diagnosis.report, &replay, self.output.secret_values(), reporter)?;
         }
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
@@ -154,7 +159,7 @@ impl DoctorCommand {
             let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
             reporter.note(format!("problems that ended before entry {} are not listed{hint}", replay.base.index()));
         }
-        let exit = self.print(diagnosis, reporter);
+        let exit = self.print(diagnosis, live, reporter);
         if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
             crate::cli::args::source::pipe::explain_suggestions(path, reporter);
         }
@@ -176,7 +181,8 @@ impl DoctorCommand {
     }
 
     fn without_evidence(&self, path: &Path) -> ClusterDiagnosis {
-        let report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, path);
+        let mut report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, path);
+        report.gate = self.gate.clone();
         let metrics = self.output.wants_metrics.then(|| Observation::of_nothing(report.clone()));
         ClusterDiagnosis {
             report,
@@ -212,10 +218,10 @@ impl DoctorCommand {
         Ok(Exit::Success)
     }
 
-    fn print(&self, mut diagnosis: ClusterDiagnosis, reporter: &Reporter) -> Result<Exit, Error> {
-        diagnosis.report.gate = self.gate.clone();
+    fn print(&self, diagnosis: ClusterDiagnosis, live: LiveDetails<'_>, reporter: &Reporter) -> Result<Exit, Error> {
         let id = self.selection.id.get();
         if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
+            live.note_origin(reporter);
             return Err(id.refusal());
         }
         let has_line = matches!(self.output.style.format, Format::Table | Format::Json) && !self.output.wants_metrics;
@@ -225,9 +231,10 @@ impl DoctorCommand {
             reporter.warn(limits.short_text.as_str());
         }
         if let Some(observation) = &diagnosis.metrics {
+            live.note_origin(reporter);
             return self.print_metrics(observation);
         }
-        let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit };
+        let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
         let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
             // A reader that closes the pipe must not turn a failed deploy into a success.
             (Err(error), Some(gate)) if Exit::from(&error) == Exit::Success => verdict_of(gate),
@@ -245,14 +252,40 @@ fn verdict_of(gate: &GateVerdict) -> AuditVerdict {
     }
 }
 
+/// What a running cluster adds to a diagnosis.
+#[derive(Default)]
+pub(super) struct LiveDetails<'l> {
+    origin: Option<LiveOrigin<'l>>,
+    earlier_failure: Option<EarlierFailure>,
+}
+
+impl LiveDetails<'_> {
+    /// Names the cluster on stderr, for an answer that has no line of totals.
+    fn note_origin(&self, reporter: &Reporter) {
+        if let Some(origin) = self.origin {
+            origin.note(reporter);
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct DoctorDocument<'d> {
+    #[serde(flatten)]
+    report: &'d DoctorReport,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    earlier_failure: Option<&'d EarlierFailure>,
+}
+
 /// Which problems of a diagnosis are printed.
-pub(super) struct ProblemListing {
+#[derive(Default)]
+pub(super) struct ProblemListing<'l> {
     /// Also the problems that ended, and every problem of an incident.
     pub all: bool,
     pub limit: Option<usize>,
+    pub live: LiveDetails<'l>,
 }
 
-impl ProblemListing {
+impl ProblemListing<'_> {
     pub fn print(
         &self,
         diagnosis: ClusterDiagnosis,
@@ -264,6 +297,14 @@ impl ProblemListing {
             reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));
         }
         let is_table = output.style.format == Format::Table;
+        let is_empty = report.at.index == Index(0) && report.problems.is_empty();
+        if !is_table || !report.is_examined || is_empty {
+            self.live.note_origin(reporter);
+        }
+        let earlier_failure = self.live.earlier_failure.as_ref();
+        if earlier_failure.is_some() && !is_table && output.style.format != Format::Json {
+            reporter.note("this format has only problems; use --json to see the output of the earlier failure");
+        }
         let verdict = match &report.gate {
             Some(gate) => verdict_of(gate),
             None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
@@ -285,7 +326,8 @@ impl ProblemListing {
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
         let limit = self.limit.unwrap_or(usize::MAX);
-        let tally = ProblemTally::new(&report, unlisted, limit, self.all);
+        let mut tally = ProblemTally::new(&report, unlisted, limit, self.all);
+        tally.origin = self.live.origin.map(LiveOrigin::sentence);
         if !is_table && report.problems.len() > limit {
             reporter.note(format!("--limit leaves out {}", counted(report.problems.len() - limit, "problem")));
         }
@@ -300,7 +342,7 @@ impl ProblemListing {
                 words.verdict();
                 output.ready_text(&words.text)?;
             }
-            Format::Table if report.at.index == Index(0) && report.problems.is_empty() => {
+            Format::Table if is_empty => {
                 output.text("There are no entries to examine, so there is no diagnosis.\n")?;
             }
             Format::Table => {
@@ -311,20 +353,20 @@ impl ProblemListing {
                 if !reporter.is_quiet() {
                     words.verdict();
                 }
-                words.rolled_back();
+                words.earlier_output(earlier_failure);
                 words.open(self.all);
                 if self.all {
                     words.resolved();
                 }
                 if reporter.is_verbose() {
                     words.text += &node_tables::text(&report.problems, &output.style)?;
-                    words.last_lines();
+                    words.last_lines(earlier_failure);
                     words.reasoning(self.all);
                 }
                 words.totals(&tally);
                 output.ready_text(&words.text)?;
             }
-            Format::Json => output.document(&report)?,
+            Format::Json => output.document(&DoctorDocument { report: &report, earlier_failure })?,
             _ => output.records(COLUMNS, &report.problems)?,
         }
         Ok(verdict)

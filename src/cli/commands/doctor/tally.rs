@@ -11,6 +11,8 @@ pub struct ProblemTally {
     pub unlisted: Option<String>,
     /// Counts the problems that ended, unless they were asked for.
     pub ended: Option<String>,
+    /// Says which running cluster was read.
+    pub origin: Option<String>,
 }
 
 impl ProblemTally {
@@ -19,8 +21,11 @@ impl ProblemTally {
         let cut = report.problems.get(limit..).unwrap_or_default();
         let cut_open = cut.iter().filter(|problem| problem.open).count();
         let cut_ended = if lists_ended { cut.len() - cut_open } else { 0 };
+        // Jobs that were not read rule out an all-clear, as problems that were filtered out do.
+        let possibly_open = if report.is_for_one_object() { 1 } else { filtered };
         ProblemTally {
-            outcome: report.outcome_words(filtered),
+            outcome: report.outcome_words(possibly_open),
+            origin: None,
             unlisted: open_and_ended(filtered + cut_open, cut_ended),
             ended: if lists_ended { None } else { report.totals().ended_words() },
         }

@@ -10,6 +10,7 @@ use raftscope::render::{Style, Tone, table};
 use raftscope::words::{self, counted};
 
 use super::tally::ProblemTally;
+use crate::cli::args::source::live::EarlierFailure;
 use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
@@ -65,7 +66,9 @@ impl<'t> ProblemText<'t> {
     }
 
     fn views(&self, open: bool) -> Vec<IncidentView<'t>> {
-        let mut views = Vec::from_iter(self.report.incidents(open).iter().map(|incident| incident.view(self.clock)));
+        let mut views = Vec::from_iter(
+            self.report.incidents(open).iter().map(|incident| self.report.view_of(incident, self.clock)),
+        );
         if !self.is_verbose {
             views.iter_mut().for_each(|view| view.shorten(self.report));
         }
@@ -227,10 +230,23 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    /// Quotes the version of the named job that was rolled back. On a terminal, it takes at most half of the rows.
-    pub fn rolled_back(&mut self) {
-        let Some(undone) = &self.report.rolled_back else { return };
-        if undone.output.iter().all(|quote| quote.excerpt.is_empty()) {
+    /// Quotes the output of the named job that belongs to no open problem.
+    pub fn earlier_output(&mut self, failure: Option<&EarlierFailure>) {
+        if let Some(EarlierFailure { job, output, next }) = failure
+            && let Some(first) = output.first()
+        {
+            let heading = format!("Allocation {} of {job} printed this before it failed:", first.allocation);
+            self.quotation(&heading, output, next);
+        }
+        if let Some(undone) = &self.report.rolled_back {
+            let heading = format!("Version {} printed this before it was rolled back:", undone.version);
+            self.quotation(&heading, &undone.output, &undone.next);
+        }
+    }
+
+    /// On a terminal, a quotation takes at most half of the rows.
+    fn quotation(&mut self, heading: &str, quotes: &[QuotedOutput], next: &str) {
+        if quotes.iter().all(|quote| quote.excerpt.is_empty()) {
             return;
         }
         let start = self.text.len();
@@ -238,9 +254,9 @@ impl<'t> ProblemText<'t> {
         for detail in [IncidentDetail::Usual, IncidentDetail::Background, IncidentDetail::BestLine] {
             self.text.truncate(start);
             self.continued_rows = continued_rows;
-            self.line(0, &format!("Version {} printed this before it was rolled back:", undone.version));
-            self.output(2, &undone.output, detail);
-            self.command("Next", &undone.next, Tone::Dim);
+            self.line(0, heading);
+            self.output(2, quotes, detail);
+            self.command("Next", next, Tone::Dim);
             if terminal::height().is_none_or(|height| self.rows() <= height / 2) {
                 break;
             }
@@ -249,11 +265,12 @@ impl<'t> ProblemText<'t> {
     }
 
     /// Prints the end of each stream that was read.
-    pub fn last_lines(&mut self) {
+    pub fn last_lines(&mut self, failure: Option<&EarlierFailure>) {
         let report = self.report;
         let rolled_back = report.rolled_back.iter().map(|own| (format!("version {}", own.version), &own.output));
         let of_problems = report.problems.iter().map(|problem| (problem.object_name(), &problem.output));
-        for (owner, quotes) in rolled_back.chain(of_problems) {
+        let earlier = failure.map(|own| (own.job.clone(), &own.output));
+        for (owner, quotes) in rolled_back.chain(earlier).chain(of_problems) {
             for quote in quotes.iter().filter(|quote| !quote.last_lines.is_empty()) {
                 self.line(0, &format!("Last lines of the {} ({owner}, {}):", quote.label(), quote.allocation));
                 self.quoted_lines(2, &quote.last_lines);
@@ -420,6 +437,9 @@ impl<'t> ProblemText<'t> {
         };
         if let Some(doubt) = doubt.filter(|doubt| !doubt.is_empty()) {
             words += &format!(" {doubt}");
+        }
+        if let Some(origin) = &tally.origin {
+            words += &format!(" {origin}");
         }
         self.line(0, &words);
     }

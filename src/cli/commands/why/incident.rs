@@ -64,7 +64,7 @@ impl WhyCommand {
         if diagnosis.unmatched_id == Some(UnmatchedId::Unknown) {
             return Ok(false);
         }
-        ProblemListing { all: true, limit: None }.print(diagnosis, &self.output, reporter)?;
+        ProblemListing { all: true, ..ProblemListing::default() }.print(diagnosis, &self.output, reporter)?;
         Ok(true)
     }
 }
