@@ -116,7 +116,7 @@ impl Doctor<'_> {
             tables.extend([TableName::CsiVolumes, TableName::CsiPlugins]);
         }
         for problem in report.problems.iter().filter(|one| one.open && scope.includes(&one.object_key())) {
-            if problem.links.needs.as_ref().is_some_and(|needed| needed.kind == ProblemObject::Scheduler) {
+            if problem.links.clues.needs.as_ref().is_some_and(|needed| needed.kind == ProblemObject::Scheduler) {
                 tables.insert(TableName::SchedulerConfig);
             }
             for stage in problem.stage_facts() {

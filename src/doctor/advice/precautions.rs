@@ -45,7 +45,8 @@ fn other_suspects(candidate: &RevertCandidate, job: &CheckedJob<'_>, symptoms: &
         gaps = gaps.without(TableName::Nodes);
     }
     // The same message in other jobs would clear the update, whereas an exit code alone hardly does.
-    let has_message = symptoms.problems.iter().filter_map(|one| one.links.error.as_ref()).any(|one| one.is_distinctive);
+    let has_message =
+        symptoms.problems.iter().filter_map(|one| one.links.clues.error.as_ref()).any(|one| one.is_distinctive);
     if has_message && !job.cluster.state.has_all(TableName::Allocs) {
         gaps = gaps | TableSet::of(&[TableName::Allocs]);
     }

@@ -242,9 +242,9 @@ impl DependencyStates {
         let last_error = problem.links.facts.as_ref().and_then(|facts| facts.errors.last());
         for stage in problem.stage_facts().filter(|stage| stage.until.is_none()) {
             if let Some(dependency) = problem.failing_dependency(stage) {
-                let is_refusal = stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::Denied);
+                let is_refusal = stage.details.error_kind.is_some_and(|kind| kind.reason == FailureReason::Denied);
                 let since = last_error.map_or(stage.since, |error| stage.since.max_by_entry(error.since));
-                self.entry(dependency).failures.push(failure(stage.given_up, is_refusal.then_some(since)));
+                self.entry(dependency).failures.push(failure(stage.details.given_up, is_refusal.then_some(since)));
             }
         }
     }
@@ -286,7 +286,7 @@ impl DependencyStates {
 
     fn note_missing_images(&mut self, problem: &Problem) {
         const MISSING_IMAGE: ErrorKind = ErrorKind { step: FailedStep::Pull, reason: FailureReason::NotFound };
-        for stage in problem.stage_facts().filter(|stage| stage.error_kind == Some(MISSING_IMAGE)) {
+        for stage in problem.stage_facts().filter(|stage| stage.details.error_kind == Some(MISSING_IMAGE)) {
             if let Some(registry) = stage.client_error().and_then(|error| error.server) {
                 keep_latest(&mut self.entry(Dependency::Registry(registry)).answer, stage.since, problem);
             }

@@ -52,7 +52,7 @@ impl Check for CheckWarning {
             let group = (new_version.is_some() && job.row.groups.len() > 1).then(|| first.row.task_group.to_string());
             let mut diagnosis = job.diagnose_checks(first, &allocs, CheckWarning { check, new_version, group });
             if new_version.is_some() {
-                diagnosis.since = first.tracked.running_since().unwrap_or(diagnosis.since);
+                diagnosis.finding.since = first.tracked.running_since().unwrap_or(diagnosis.finding.since);
             }
             diagnosis
         })

@@ -77,8 +77,9 @@ impl Check for ClaimStuck {
                 ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases, controller };
             let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).extent(claim.releases);
             diagnosis.inquiry = Inquiry::Claim(key, id, claim);
-            diagnosis.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
+            diagnosis.finding.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis
+                .finding
                 .evidence
                 .nodes
                 .extend(stuck.iter().filter_map(|(_, claim)| claim.node.as_ref()).map(ToString::to_string));

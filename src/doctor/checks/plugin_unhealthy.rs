@@ -92,7 +92,7 @@ impl Check for PluginUnhealthy {
                 .effect_if(blocks_volumes, SymptomEffect::Stuck)
                 .needing(ProblemObject::Job, needed);
             diagnosis.inquiry = Inquiry::Plugin(plugin);
-            diagnosis.evidence.nodes.extend(unhealthy.iter().map(|(node, _)| node.to_string()));
+            diagnosis.finding.evidence.nodes.extend(unhealthy.iter().map(|(node, _)| node.to_string()));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)
         })
     }

@@ -48,7 +48,7 @@ impl Check for RunsFailing {
                     .extent(runs.count)
                     .effect(effect(job, runs))
                     .in_child(&last.child);
-            diagnosis.evidence.allocations.push(last.end.alloc.to_string());
+            diagnosis.finding.evidence.allocations.push(last.end.alloc.to_string());
             let inquiry = match last.end.outcome {
                 RunOutcome::Killed(_) if runs.count > 1 => None,
                 RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),

@@ -41,7 +41,7 @@ impl Check for StaleService {
                 StaleService { address: format!("{address}:{port}"), alloc: short(id), status, job: Some(job.clone()) };
             let mut diagnosis =
                 Diagnosis::new(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
-            diagnosis.evidence.allocations.push(id.to_string());
+            diagnosis.finding.evidence.allocations.push(id.to_string());
             let is_left_behind = purge.is_none() || cluster.has_passed(TIME_TO_DEREGISTER, since);
             diagnosis.effect_if(is_left_behind, SymptomEffect::Damage).set_by(move || {
                 purge.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job), ActChange::Deleted))

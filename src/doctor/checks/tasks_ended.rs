@@ -47,7 +47,7 @@ impl Check for TasksEnded {
         found(move || {
             let symptom = TasksEnded { allocs: exit.allocs.len(), jobs: exit.jobs.iter().cloned().collect() };
             let mut diagnosis = Diagnosis::new(exit.first, symptom).extent(exit.allocs.len()).last_seen(exit.last);
-            diagnosis.evidence.allocations.extend(exit.allocs.iter().map(ToString::to_string));
+            diagnosis.finding.evidence.allocations.extend(exit.allocs.iter().map(ToString::to_string));
             diagnosis
         })
     }

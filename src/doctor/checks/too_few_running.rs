@@ -259,9 +259,9 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         .effect(effect)
         .needing(ProblemObject::Node, broken)
         .needing_scheduler(pending.is_some_and(|eval| eval.status() == EvalStatus::Pending) && due.is_none());
-    diagnosis.reason = objection.map(|(node, _)| node.row.id.to_string());
-    diagnosis.evidence.nodes.extend(absent.iter().map(ToString::to_string));
-    diagnosis.evidence.evaluations.extend(pending.map(|eval| eval.id.to_string()));
+    diagnosis.finding.reason = objection.map(|(node, _)| node.row.id.to_string());
+    diagnosis.finding.evidence.nodes.extend(absent.iter().map(ToString::to_string));
+    diagnosis.finding.evidence.evaluations.extend(pending.map(|eval| eval.id.to_string()));
     diagnosis.about(job, group.map(|group| JobInquiry::MissingAlloc { group, node }))
 }
 

@@ -51,8 +51,9 @@ impl Unplaceable {
         let (error, needs, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
         // The scheduler reports a failure before it places what does fit, so the first description may only quote it.
         let extent = usize::from(obstacles.is_compared());
-        let mut diagnosis = Diagnosis { needs, ..Diagnosis::new(since, self) }.with_error(error).extent(extent);
-        diagnosis.evidence.nodes = nodes;
+        let mut diagnosis = Diagnosis::new(since, self).with_error(error).extent(extent);
+        diagnosis.finding.clues.needs = needs;
+        diagnosis.finding.evidence.nodes = nodes;
         diagnosis
     }
 }
@@ -128,7 +129,7 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             .about(job, JobInquiry::Placement)
             .for_reason(format!("{reason} since {}", unplaced.since.index))
             .in_eval(&eval.id);
-        if let Some(error) = &mut diagnosis.error {
+        if let Some(error) = &mut diagnosis.finding.clues.error {
             error.is_distinctive &= !is_queued;
         }
         if job.tracked.allocs.is_empty() { diagnosis } else { diagnosis.with_counts() }

@@ -25,7 +25,7 @@ impl Check for VolumeUnreachable {
             let needed = node.map(|_| name.clone());
             let symptom = VolumeUnreachable { node: name, is_gone: node.is_none() };
             let mut diagnosis = Diagnosis::new(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom);
-            diagnosis.evidence.nodes.push(volume.node_id.to_string());
+            diagnosis.finding.evidence.nodes.push(volume.node_id.to_string());
             diagnosis.needing(ProblemObject::Node, needed).set_by(|| act)
         })
     }

@@ -36,7 +36,7 @@ impl Episodes {
             outage.since.index < ended.until.index
                 && (!outage.is_over(cluster.now) || cluster.health.is_outage_returning(&key.object))
         });
-        if goes_on || found.iter().any(|one| ended.covers(one.since)) {
+        if goes_on || found.iter().any(|one| ended.covers(one.finding.since)) {
             self.withdraw_ending(&ended.episode);
             self.open.insert(key.clone(), ended.episode);
         } else if job.allocs.awaits_client() {

@@ -70,7 +70,7 @@ struct Stage {
 
 impl Stage {
     fn check(&self) -> CheckId {
-        self.latest.symptom.check()
+        self.latest.check()
     }
 
     /// A stage that has ended is described by its worst moment.
@@ -114,10 +114,10 @@ impl Episode {
         is_outage: bool,
         outage: Option<&Outage>,
     ) -> Option<Self> {
-        let first = found.iter().min_by_key(|one| (one.since.index, one.symptom.check()))?;
+        let first = found.iter().min_by_key(|one| (one.finding.since.index, one.check()))?;
         // A snapshot shows only the last entry that changed an allocation, so its failures are compared by their times.
-        let bounds = found.iter().map(|one| one.since).filter(|since| since.or_earlier && since.time.is_some());
-        let start = Mark { index: first.since.index, ..bounds.fold(first.since, earlier_start) };
+        let bounds = found.iter().map(|one| one.finding.since).filter(|since| since.or_earlier && since.time.is_some());
+        let start = Mark { index: first.finding.since.index, ..bounds.fold(first.finding.since, earlier_start) };
         let since = outage.map_or(start, |outage| start_of(outage, start));
         let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
         episode.update(found, since);
@@ -146,7 +146,7 @@ impl Episode {
 
     /// Whether the problem says how many nodes have a trait.
     pub fn counts_nodes(&self) -> bool {
-        let mut places = self.current().filter_map(|stage| stage.latest.place.as_ref());
+        let mut places = self.current().filter_map(|stage| stage.latest.finding.clues.place.as_ref());
         places.any(|place| !place.traits.is_empty())
     }
 
@@ -161,28 +161,28 @@ impl Episode {
         self.stages
             .iter()
             .find(|stage| stage.check() == check && !stage.is_after(recovered))
-            .map(|stage| stage.latest.since.index)
+            .map(|stage| stage.latest.finding.since.index)
     }
 
     /// Takes all the symptoms that the problem has `now`. The other stages end.
     pub fn update(&mut self, found: Vec<Description>, now: Mark) {
-        if found.iter().any(|one| one.symptom.check() != CheckId::Interrupted) {
+        if found.iter().any(|one| one.check() != CheckId::Interrupted) {
             self.stages.retain(|stage| stage.check() != CheckId::Interrupted);
         }
         for stage in &mut self.stages {
-            if found.iter().all(|one| one.symptom.check() != stage.check()) {
+            if found.iter().all(|one| one.check() != stage.check()) {
                 stage.until.get_or_insert(now);
             }
         }
         for description in found {
             self.was_down |= description.is_down;
             self.has_paged |= description.is_error();
-            let since = description.since;
+            let since = description.finding.since;
             self.share_explanation(&description);
             self.note_error(&description, now);
-            let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
+            let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.check()) else {
                 // The job was short before, but the wait for a retry or for the repair begins only now.
-                let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
+                let is_wait = description.check().info().role == CheckRole::LastResort;
                 let since = if is_wait && !self.stages.is_empty() { now } else { since };
                 self.stages.push(Stage {
                     since,
@@ -194,34 +194,38 @@ impl Episode {
                 });
                 continue;
             };
-            let has_facts = |one: &Description| !matches!(one.symptom, Symptom::Older(_));
-            let badness = |one: &Description| (one.is_fault || one.is_error(), one.extent, has_facts(one));
+            let has_facts = |one: &Description| !matches!(one.finding.symptom, Symptom::Older(_));
+            let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.extent, has_facts(one));
             // A setting explains only a moment of the symptom, such as the wait for a replacement.
-            let setting = description.setting.clone().or(stage.worst.setting.take());
+            let setting = description.finding.details.setting.clone().or(stage.worst.finding.details.setting.take());
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
             } else if !description.has_other_reason(&stage.worst) {
                 stage.worst.explanation = description.explanation.clone();
                 // Clients report one by one, so the first report of the worst failure has only some of its allocations.
-                let scopes = description.symptom.scope().zip(stage.worst.symptom.scope());
-                if description.extent == stage.worst.extent && scopes.is_some_and(|(new, old)| new.is_wider_than(old)) {
-                    stage.worst.symptom = description.symptom.clone();
+                let scopes = description.finding.symptom.scope().zip(stage.worst.finding.symptom.scope());
+                if description.finding.extent == stage.worst.finding.extent
+                    && scopes.is_some_and(|(new, old)| new.is_wider_than(old))
+                {
+                    stage.worst.finding.symptom = description.finding.symptom.clone();
                 }
             }
-            stage.worst.setting = setting;
+            stage.worst.finding.details.setting = setting;
             (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }
     }
 
     /// Remembers the error of a failing task with its start.
     fn note_error(&mut self, description: &Description, now: Mark) {
-        let symptom = &description.symptom;
-        let (Some(failure), Some(_), Some(error)) = (symptom.failure(), symptom.scope(), &description.error) else {
+        let symptom = &description.finding.symptom;
+        let (Some(failure), Some(_), Some(error)) =
+            (symptom.failure(), symptom.scope(), &description.finding.clues.error)
+        else {
             return;
         };
         // A run of failures keeps its start when its error changes.
-        let is_new_run = self.errors.iter().all(|known| known.since.index != description.since.index);
-        let since = if is_new_run { description.since } else { now };
+        let is_new_run = self.errors.iter().all(|known| known.since.index != description.finding.since.index);
+        let since = if is_new_run { description.finding.since } else { now };
         self.add_error(DatedError { failure: failure.clone(), pattern: error.pattern.clone(), since });
     }
 
@@ -245,16 +249,16 @@ impl Episode {
             return;
         }
         for Stage { worst, .. } in self.stages.iter_mut().filter(|stage| stage.until.is_none()) {
-            let Symptom::CrashLoop(crash_loop) = &mut worst.symptom else { continue };
+            let Symptom::CrashLoop(crash_loop) = &mut worst.finding.symptom else { continue };
             for task in cluster.state.allocs_of(job).flat_map(|alloc| &cluster.health.alloc(&alloc.id).tasks) {
-                crash_loop.recount(task, worst.since);
+                crash_loop.recount(task, worst.finding.since);
             }
         }
     }
 
     /// Takes a newer description of a current symptom, without judging the problem anew.
     pub fn reword(&mut self, mut description: Description) {
-        let check = description.symptom.check();
+        let check = description.check();
         if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
             description.explanation = stage.latest.explanation.clone();
             description.severity = stage.latest.severity;
@@ -281,16 +285,16 @@ impl Episode {
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
             let known = &most_telling.1.worst;
-            problem.check = known.symptom.check().name().to_owned();
-            problem.links.error.clone_from(&known.error);
-            problem.links.place.clone_from(&known.place);
-            if lead.latest.reason.is_none() {
-                problem.links.external = known.external;
+            problem.check = known.check().name().to_owned();
+            problem.links.clues.error.clone_from(&known.finding.clues.error);
+            problem.links.clues.place.clone_from(&known.finding.clues.place);
+            if lead.latest.finding.reason.is_none() {
+                problem.links.clues.external = known.finding.clues.external;
                 problem.set_cause(known.explanation.cause().cloned());
             }
         }
         problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), false));
-        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.since.index);
+        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.finding.since.index);
         let own_start =
             Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
         let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
@@ -323,7 +327,7 @@ impl Episode {
         described.sort_by_key(|(_, stage)| stage.rank());
         let (first, lead) = described.first().map(|(position, stage)| (*position, (*stage).clone()))?;
         described.retain(|(position, stage)| *position == first || !stage.check().info().is_vague);
-        let until = recovered.or(lead.latest.last_seen).unwrap_or(now);
+        let until = recovered.or(lead.latest.finding.last_seen).unwrap_or(now);
         let described = described.into_iter().map(|(position, _)| position).collect();
         for stage in &mut ended.stages {
             stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
@@ -331,7 +335,7 @@ impl Episode {
         let mut problem = ended.problem(&lead.worst, described, self.fewest_running.clone());
         (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
         problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), true));
-        problem.links.is_in_past_tense = !matches!(lead.worst.symptom, Symptom::Older(_));
+        problem.links.is_in_past_tense = !matches!(lead.worst.finding.symptom, Symptom::Older(_));
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.ended(until));
         Some(problem)
@@ -342,28 +346,26 @@ impl Episode {
         let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.to_problem() };
         // A failed deployment or an exhausted policy must stay in the incident of the failures that led to it.
         let mut earlier = self.stages.iter().map(|stage| &stage.latest);
-        if lead.symptom.failure().is_some()
-            && lead.place.is_none()
+        if lead.finding.symptom.failure().is_some()
+            && lead.finding.clues.place.is_none()
             && let Some(failure) =
-                earlier.rfind(|other| other.symptom.scope().is_some() && !other.has_other_reason(lead))
+                earlier.rfind(|other| other.finding.symptom.scope().is_some() && !other.has_other_reason(lead))
         {
-            problem.links.place.clone_from(&failure.place);
-            problem.links.error.clone_from(&failure.error);
+            problem.links.clues.place.clone_from(&failure.finding.clues.place);
+            problem.links.clues.error.clone_from(&failure.finding.clues.error);
         }
-        let mut wants_counts = lead.wants_counts;
+        let mut wants_counts = lead.finding.wants_counts;
         for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(Stage::shown) {
-            problem.evidence.add(other.evidence.clone());
-            problem.links.needs = problem.links.needs.or_else(|| other.needs.clone());
-            wants_counts |= other.wants_counts;
+            problem.evidence.add(other.finding.evidence.clone());
+            problem.links.clues.needs = problem.links.clues.needs.or_else(|| other.finding.clues.needs.clone());
+            wants_counts |= other.finding.wants_counts;
         }
         let stages = self.stages.iter().map(|stage| StageFacts {
-            symptom: stage.shown().symptom.clone(),
+            symptom: stage.shown().finding.symptom.clone(),
             since: stage.since,
             until: stage.until,
             explanation: stage.shown().explanation.clone(),
-            error_kind: stage.shown().error_kind,
-            given_up: stage.shown().given_up,
-            setting: stage.shown().setting.clone(),
+            details: stage.shown().finding.details.clone(),
         });
         problem.links.lowest = self.outage.as_ref().and_then(OutageReading::measure);
         problem.links.facts = Some(Arc::new(ProblemFacts {

@@ -182,7 +182,7 @@ impl Episodes {
         if gap != CheckGap::None {
             self.gaps.insert(target.clone(), gap);
         }
-        if found.values().flatten().all(|one| one.symptom.check() != CheckId::CrashLoop) {
+        if found.values().flatten().all(|one| one.check() != CheckId::CrashLoop) {
             for key in &before {
                 if let Some(episode) = self.open.get_mut(key) {
                     episode.count_last_failure(target, cluster);
@@ -247,10 +247,12 @@ impl Episodes {
         let ended = self
             .recent
             .get(&key.object)
-            .filter(|ended| key.topic == ProblemTopic::Outage && ended.covers(description.since));
+            .filter(|ended| key.topic == ProblemTopic::Outage && ended.covers(description.finding.since));
         match episode.or(ended.map(|ended| &ended.episode)) {
             Some(episode) => episode.explain(&mut description, inquiry, cluster),
-            None => description.explanation = Arc::new(CauseExplanation::find(inquiry, description.since, cluster)),
+            None => {
+                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.finding.since, cluster))
+            }
         }
         Some(description)
     }
@@ -333,7 +335,7 @@ impl Episodes {
         if cluster.occasion == Occasion::Restore {
             outage = None;
             for description in &mut found {
-                description.since = cluster.now;
+                description.finding.since = cluster.now;
                 let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
                 description.explanation =
                     Arc::new(CauseExplanation::of(vec![Candidate::new(restore, CauseEvidence::SetState)]));

@@ -7,6 +7,7 @@ use crate::acts::{job_key, job_name, short};
 use crate::coverage::{TableSet, Traced, topics};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
+use crate::doctor::checks::support::finding::CheckFinding;
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::checks::support::terms::{NeededObject, ProblemObject};
 use crate::doctor::checks::{CheckId, CheckRole};
@@ -195,29 +196,14 @@ impl<'e> CheckResult<'e> {
     /// Returns the description without an explanation, and the inquiry from which a caller that needs one can get it.
     pub fn describe(self) -> (Description, Inquiry<'e>) {
         let (object, object_kind) = (self.object(), self.target.kind());
-        let Diagnosis {
-            effect,
-            since,
-            symptom,
-            last_seen,
-            mut reason,
-            error_kind,
-            extent,
-            inquiry,
-            next,
-            mut evidence,
-            error,
-            mut place,
-            mut needs,
-            setting,
-            wants_counts,
-        } = (self.diagnosis)();
+        let Diagnosis { mut finding, effect, inquiry } = (self.diagnosis)();
+        let CheckFinding { since, reason, evidence, details, clues, .. } = &mut finding;
         let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));
         let (subject, history_of) = match (self.target, object_kind) {
             (CheckTarget::Job(key), _) => (job_name(key), object.to_string()),
             (CheckTarget::Node(id), _) => {
                 evidence.nodes.push(id.to_string());
-                place = self.cluster.health.nodes.get(id).map(|node| self.cluster.place_of_node(node));
+                clues.place = self.cluster.health.nodes.get(id).map(|node| self.cluster.place_of_node(node));
                 (format!("node {}", object.id), short(id))
             }
             (CheckTarget::Token(accessor), _) => {
@@ -233,28 +219,29 @@ impl<'e> CheckResult<'e> {
         };
         evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
         evidence.tidy();
-        let next = match next {
+        clues.next = Some(match clues.next.take() {
             Some(NextCommand::Nomad(command)) => NextCommand::Nomad(command.in_region(&self.cluster.region())),
             Some(other) => other,
             None => NextCommand::History(vec![history_of]),
-        };
+        });
         let job = self.job.filter(|_| self.is_about_allocations);
         if reason.is_none() && self.check.info().role != CheckRole::LastResort {
-            reason = error.as_ref().map(|error| error.pattern.clone());
+            *reason = clues.error.as_ref().map(|error| error.pattern.clone());
         }
         let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
         let never_worked =
             is_about_work && self.cluster.state.known(|| self.job.is_some_and(has_never_worked)) == Some(true);
         // A job that has never worked may ask for something that never existed.
-        let external = error_kind
+        clues.external = details
+            .error_kind
             .filter(|kind| kind.reason == FailureReason::Unreachable || !never_worked)
             .and_then(ErrorKind::system);
-        let is_outside_fault = error_kind.is_some_and(ErrorKind::is_outside_fault);
+        let is_outside_fault = details.error_kind.is_some_and(ErrorKind::is_outside_fault);
         // A parent keeps trying with each run.
-        let given_up = match (self.job, &inquiry) {
+        details.given_up = match (self.job, &inquiry) {
             (Some(job), _) if !is_outside_fault || job.row.is_parent() => None,
             (_, Inquiry::Job(job, JobInquiry::TaskFailure(failing))) => job.last_attempt_like(*failing),
-            (Some(_), _) => Some(since),
+            (Some(_), _) => Some(*since),
             (None, _) => None,
         };
         let storage = self.cluster.state.as_far_as_known(|| job.and_then(CheckedJob::storage_fault));
@@ -262,7 +249,7 @@ impl<'e> CheckResult<'e> {
         if let Some(StorageFault { table, key, .. }) = &storage {
             let kind = CheckTarget::Row(*table, key.clone()).kind();
             let name = if kind == ProblemObject::Plugin { key.id.to_string() } else { job_name(key) };
-            needs.get_or_insert(NeededObject { kind, name });
+            clues.needs.get_or_insert(NeededObject { kind, name });
         }
         let harm = match job {
             Some(job) => MeasuredHarm { has_broken_storage: storage.is_some(), ..MeasuredHarm::of(job, never_worked) },
@@ -272,27 +259,12 @@ impl<'e> CheckResult<'e> {
             object,
             object_kind,
             subject,
-            symptom,
+            finding,
             severity: severity(effect, &harm, self.cluster),
             is_fault: effect.is_fault(),
-            since,
             is_down: job.is_some_and(|job| job.is_down() || job.open.is_looking_back),
             never_worked,
             explanation: Arc::default(),
-            evidence,
-            error,
-            place,
-            needs,
-            external,
-            next_line: next.line(),
-            next: Some(next),
-            reason,
-            error_kind,
-            given_up,
-            setting,
-            last_seen,
-            extent,
-            wants_counts,
         };
         (description, inquiry)
     }

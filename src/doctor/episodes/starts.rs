@@ -20,24 +20,24 @@ pub fn may_have_begun_unseen(target: &CheckTarget, found: &Description, cluster:
     let job = CheckedJob::new(cluster, row);
     let outage = job.tracked.timeline.ongoing_outage(cluster.now);
     let was_short_at_base = outage.is_some_and(|outage| outage.since.or_earlier);
-    match found.symptom.check() {
+    match found.check() {
         CheckId::Unplaceable
             if was_short_at_base
-                && cluster.has_seen_all_since(found.since.index)
+                && cluster.has_seen_all_since(found.finding.since.index)
                 && job.row.job_modify_index > base.index =>
         {
             true
         }
         CheckId::RunsFailing => job.tracked.runs().last_success == Index(0) && !has_all_children(cluster, key),
-        CheckId::EvalFlood => found.since.is_within(FLOOD_WINDOW, base),
+        CheckId::EvalFlood => found.finding.since.is_within(FLOOD_WINDOW, base),
         CheckId::Unplaceable => {
             let earlier = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.earlier_failure);
             earlier.is_some_and(|entry| !cluster.has_seen_all_since(entry))
-                && found.since.is_within(UNRELATED_FAILURES, base)
+                && found.finding.since.is_within(UNRELATED_FAILURES, base)
         }
-        CheckId::CrashLoop | CheckId::TaskFailed if found.since.is_within(UNRELATED_FAILURES, base) => {
+        CheckId::CrashLoop | CheckId::TaskFailed if found.finding.since.is_within(UNRELATED_FAILURES, base) => {
             job.allocs().any(|alloc| {
-                let is_recent = |at: Mark| found.since.is_within(UNRELATED_FAILURES, at);
+                let is_recent = |at: Mark| found.finding.since.is_within(UNRELATED_FAILURES, at);
                 (job.replaces_collected_failure(alloc) && is_recent(alloc.tracked.placed))
                     || alloc.failures().any(|failing| failing.run.first.or_earlier && is_recent(failing.run.latest))
             })

@@ -176,11 +176,11 @@ impl<'p> IncidentMember<'p> {
     }
 
     pub fn error(&self) -> Option<&'p SharedError> {
-        self.problem.links.error.as_ref()
+        self.problem.links.clues.error.as_ref()
     }
 
     pub fn place(&self) -> Option<&'p Place> {
-        self.problem.links.place.as_ref()
+        self.problem.links.clues.place.as_ref()
     }
 
     /// The explanation, or else the suspect.

@@ -73,7 +73,7 @@ pub(super) fn incident_id(founder: &Problem) -> String {
 /// The problem that says most about an incident sorts first: that of a node before those of its jobs.
 fn prominence(problem: &Problem) -> impl Ord + use<'_> {
     let is_passed_on =
-        problem.cause.as_ref().is_some_and(|cause| cause.through.is_some()) || problem.links.needs.is_some();
+        problem.cause.as_ref().is_some_and(|cause| cause.through.is_some()) || problem.links.clues.needs.is_some();
     let kind = match problem.object_kind {
         ProblemObject::Job => 1,
         ProblemObject::Service => 2,

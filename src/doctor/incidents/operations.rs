@@ -65,7 +65,7 @@ fn is_part_of(problem: &Problem, cause: &ProblemCause, operation: &Operation) ->
     let sender = operation.sender.as_ref();
     let has_sender = cause.by.is_some() == sender.is_some()
         && cause.accessor.as_ref() == sender.and_then(|one| one.accessor.as_ref());
-    let own_pool = problem.links.place.as_ref().and_then(|place| place.pool.as_ref());
+    let own_pool = problem.links.clues.place.as_ref().and_then(|place| place.pool.as_ref());
     match (&operation.kind, &act.change) {
         _ if cause.index == operation.id() => true,
         (OperationKind::NodeReplacement { pool, .. }, ActChange::Joined { .. }) => own_pool == Some(pool),

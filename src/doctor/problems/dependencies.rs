@@ -94,7 +94,7 @@ impl Problem {
     /// Returns the outside system that fails in this stage of the problem, unless an act explains the error. A job that
     /// has never worked may lack a login that it never had.
     pub(crate) fn failing_dependency(&self, stage: &StageFacts) -> Option<Dependency> {
-        let kind = stage.error_kind.filter(|kind| kind.is_outside_fault())?;
+        let kind = stage.details.error_kind.filter(|kind| kind.is_outside_fault())?;
         if stage.cause().is_some() || (self.never_worked && kind.reason == FailureReason::Denied) {
             return None;
         }

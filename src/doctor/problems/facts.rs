@@ -10,10 +10,11 @@ use super::reasoning::Exposure;
 use crate::acts::trouble::Trouble;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::checks::support::finding::FindingDetails;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
-use crate::doctor::cluster::errors::{ClientError, ErrorKind};
+use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::settings::DecidingSetting;
 use crate::health::Mark;
 use crate::health::runs::FailedTaskFacts;
@@ -58,13 +59,8 @@ pub(crate) struct StageFacts {
     pub until: Option<Mark>,
     #[serde(flatten)]
     pub explanation: Arc<CauseExplanation>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error_kind: Option<ErrorKind>,
-    /// When the last attempt failed, if the error is an outside fault and Nomad is not trying again now.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub given_up: Option<Mark>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub setting: Option<DecidingSetting>,
+    #[serde(flatten)]
+    pub details: FindingDetails,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -286,8 +282,10 @@ impl Problem {
                 .find_map(|stage| stage.explanation.exposure())
                 .filter(|act| !facts.suspects(act))
                 .map(Exposure::of);
-            let setting =
-                facts.described_stages().filter_map(|stage| stage.setting.as_ref()).min_by_key(|one| one.rank());
+            let setting = facts
+                .described_stages()
+                .filter_map(|stage| stage.details.setting.as_ref())
+                .min_by_key(|one| one.rank());
             self.setting = setting.map(|one| Box::new(WordedSetting { text: one.words(), setting: one.clone() }));
             self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
             self.placement.clear();

@@ -188,7 +188,7 @@ impl Problem {
 
     /// Older releases stored a problem's error beside the sentence that quotes it.
     fn with_excerpt(&self, sentence: &str) -> String {
-        match &self.links.error {
+        match &self.links.clues.error {
             Some(error) => sentence.replace(&error.text, &excerpt(&error.text)),
             None => sentence.to_owned(),
         }

@@ -128,8 +128,8 @@ impl Problem {
             stored: &self.explanation(),
             found: &later.explanation(),
             since: self.since,
-            is_same_symptom: self.check == later.check || self.links.error == later.links.error,
-            names_outside_system: later.links.external.is_some(),
+            is_same_symptom: self.check == later.check || self.links.clues.error == later.links.clues.error,
+            names_outside_system: later.links.clues.external.is_some(),
             replayed_from: None,
         };
         let chosen = handover.choose();

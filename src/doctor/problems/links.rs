@@ -11,34 +11,20 @@ use super::hint::ProblemHint;
 use super::node_table::NodeTable;
 use super::output::OutputSource;
 use super::repair::{DependentRepair, RepairBasis};
-use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
-use crate::doctor::checks::support::places::Place;
-use crate::doctor::checks::support::shared_error::SharedError;
-use crate::doctor::checks::support::terms::NeededObject;
-use crate::doctor::cluster::errors::ExternalSystem;
+use crate::doctor::checks::support::commands::LiveDetail;
+use crate::doctor::checks::support::finding::FindingClues;
 use crate::health::timeline::OutageMeasure;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct ProblemLinks {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) error: Option<SharedError>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) place: Option<Place>,
-    /// A broken object that the problem's own object needs.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) needs: Option<NeededObject>,
-    /// The system outside Nomad that the error names.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) external: Option<ExternalSystem>,
+    #[serde(flatten)]
+    pub(crate) clues: FindingClues,
     pub(crate) is_in_past_tense: bool,
     /// Something has gone wrong, even if it has not done enough harm yet to be an error.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_fault: bool,
-    /// The command that the check suggests. An older ledger has only its text.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) next: Option<NextCommand>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) live_detail: Option<Box<LiveDetail>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

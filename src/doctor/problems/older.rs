@@ -8,6 +8,7 @@ use super::facts::{ProblemFacts, StageFacts};
 use super::problem::Problem;
 use crate::acts::job_name;
 use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::checks::support::finding::FindingDetails;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
 use crate::types::JobKey;
@@ -48,9 +49,7 @@ impl ProblemFacts {
             since: problem.since,
             until: None,
             explanation: Arc::new(CauseExplanation::stored(problem.cause.clone())),
-            error_kind: None,
-            given_up: None,
-            setting: None,
+            details: FindingDetails::default(),
         };
         Some(ProblemFacts {
             subject,

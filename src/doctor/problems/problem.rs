@@ -13,6 +13,7 @@ use super::repair::ProblemRepair;
 use crate::acts::is_zero;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
+use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::obstacles::GroupPlacement;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
@@ -209,8 +210,13 @@ impl Problem {
 
     /// Sets the cause. Only a problem without one points to the outside system that its error names.
     pub(crate) fn set_cause(&mut self, cause: Option<ProblemCause>) {
-        self.outside_log = if cause.is_none() { self.links.external } else { None };
+        self.outside_log = if cause.is_none() { self.links.clues.external } else { None };
         self.cause = cause;
+    }
+
+    /// Returns the command that the check has suggested. An older ledger has only its text.
+    pub(crate) fn command_of_check(&self) -> NextCommand {
+        self.links.clues.next.clone().unwrap_or_else(|| NextCommand::Released(self.next.clone()))
     }
 
     pub fn is_open_error(&self) -> bool {

@@ -64,7 +64,7 @@ fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
 fn weigh_shared_failures(problems: &mut [Problem]) {
     let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
-        if let Some(error) = &problem.links.error {
+        if let Some(error) = &problem.links.clues.error {
             by_error.entry(error.signature()).or_default().push((position, problem));
         }
     }
@@ -121,11 +121,11 @@ fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bo
 
 /// Returns what speaks against an update, given the `others` that have the problem's error.
 fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<CauseEvidence> {
-    let is_distinctive = problem.links.error.as_ref().is_some_and(|error| error.is_distinctive);
+    let is_distinctive = problem.links.clues.error.as_ref().is_some_and(|error| error.is_distinctive);
     let mut weights = HashMap::<_, usize>::default();
     // A job that has never found room may simply ask for too much.
     let may_ask_too_much =
-        |other: &Problem| other.never_worked && other.links.error.as_ref().is_some_and(|error| error.is_shortage);
+        |other: &Problem| other.never_worked && other.links.clues.error.as_ref().is_some_and(|error| error.is_shortage);
     for other in others.iter().filter(|other| !has_own_update(other) && !may_ask_too_much(other)) {
         let known = weights.entry(other.object_key()).or_default();
         *known = weight(other, problem, update, is_distinctive).max(*known);
@@ -137,7 +137,7 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
     let recent = Vec::from_iter(
         others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)),
     );
-    let works_elsewhere = |other: &Problem| other.links.place.as_ref().is_some_and(|place| place.works_elsewhere);
+    let works_elsewhere = |other: &Problem| other.links.clues.place.as_ref().is_some_and(|place| place.works_elsewhere);
     let neighbours = recent.iter().filter(|other| !has_own_update(other) || works_elsewhere(other));
     let nodes = HashSet::from_iter(problem.failing_nodes());
     if neighbours.flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
@@ -191,7 +191,7 @@ fn are_within(limit: SignedDuration, a: Mark, b: Mark) -> bool {
 impl Problem {
     /// Returns false if the review can neither change the problem nor learn anything from it.
     pub(crate) fn bears_on_others(&self) -> bool {
-        self.links.error.is_some()
+        self.links.clues.error.is_some()
     }
 
     pub(crate) fn has_cause_from_earlier_release(&self) -> bool {
@@ -200,7 +200,7 @@ impl Problem {
 
     /// Returns the IDs of the nodes that have the problem, and of those on which earlier attempts are known to have failed.
     fn failing_nodes(&self) -> impl Iterator<Item = &String> {
-        self.evidence.nodes.iter().chain(self.links.place.iter().flat_map(|place| &place.nodes))
+        self.evidence.nodes.iter().chain(self.links.clues.place.iter().flat_map(|place| &place.nodes))
     }
 
     /// Replaces the explanation of each stage for which `revise` returns one. The problem's cause follows its stage.

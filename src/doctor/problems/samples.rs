@@ -11,6 +11,7 @@ use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::checks::support::finding::FindingDetails;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::SharedError;
@@ -46,16 +47,14 @@ pub fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<
         since: moment(second),
         until: None,
         explanation: Arc::new(CauseExplanation::of(candidates)),
-        error_kind: Some(parsed.kind),
-        given_up: None,
-        setting: None,
+        details: FindingDetails { error_kind: Some(parsed.kind), ..FindingDetails::default() },
     };
     let mut problem = Problem::new("task_failed", ProblemObject::Job, &RowKey::new("default", job), stage.since);
     problem.id = job.to_owned();
     problem.cause = stage.cause().cloned();
     problem.evidence.nodes.push(node.to_owned());
-    problem.links.error = Some(shared);
-    problem.links.place = Some(Place { pool: Some("default".to_owned()), ..Place::default() });
+    problem.links.clues.error = Some(shared);
+    problem.links.clues.place = Some(Place { pool: Some("default".to_owned()), ..Place::default() });
     problem.links.facts = serde_json::from_value(json!({"subject": job, "stages": [stage], "described": [0]})).unwrap();
     problem.worded()
 }

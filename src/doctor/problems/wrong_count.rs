@@ -10,6 +10,7 @@ use crate::audit::words::{self, entry_clause};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::finding::FindingClues;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
@@ -49,7 +50,10 @@ pub fn problem(fault: &Fault) -> Problem {
         repair,
         cause,
         next: next.line(),
-        links: ProblemLinks { next: Some(next), ..ProblemLinks::default() },
+        links: ProblemLinks {
+            clues: FindingClues { next: Some(next), ..FindingClues::default() },
+            ..ProblemLinks::default()
+        },
         ..Problem::new(Problem::WRONG_COUNT, ProblemObject::Job, &job, mark(&fault.since))
     }
 }

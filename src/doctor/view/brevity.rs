@@ -42,7 +42,7 @@ impl Problem {
 
     /// Returns true if the suggested command is the history of a blocked job, which only has the reason again.
     fn has_redundant_command(&self) -> bool {
-        matches!(&self.links.next, Some(NextCommand::History(arguments)) if arguments.len() == 1)
+        matches!(&self.links.clues.next, Some(NextCommand::History(arguments)) if arguments.len() == 1)
             && [CheckId::Unplaceable, CheckId::MissingVolume].iter().any(|check| check.name() == self.check)
     }
 }

@@ -25,7 +25,7 @@ impl NextCommand {
         if let Some(history) = problem.cause.as_ref().and_then(NextCommand::listing_parts) {
             return Some(history);
         }
-        Some(match (problem.links.next.as_ref()?, &problem.cause, &problem.repair) {
+        Some(match (problem.links.clues.next.as_ref()?, &problem.cause, &problem.repair) {
             (NextCommand::History(_), None, Some(repair)) => NextCommand::Repair(repair.command.clone()),
             // The cause already says what happened to this allocation, and the history adds what became of its job.
             (NextCommand::Why(_), Some(_), _) if problem.object_kind == ProblemObject::Job => {
@@ -132,13 +132,14 @@ impl Problem {
 
     /// Replaces the command of the problem's check by the one that adds most to its cause.
     pub(super) fn choose_command(&mut self) {
-        self.links.next = Some(NextCommand::choose(self).unwrap_or_else(|| NextCommand::Released(self.next.clone())));
+        self.links.clues.next =
+            Some(NextCommand::choose(self).unwrap_or_else(|| NextCommand::Released(self.next.clone())));
     }
 
     /// Chooses the command again if it depends on whether the reader has a log.
     pub(super) fn choose_command_for(&mut self, log: Option<&Evidence>) {
         if let Some(command) = NextCommand::showing_update(self, log) {
-            self.links.next = Some(command);
+            self.links.clues.next = Some(command);
         }
     }
 }

@@ -31,7 +31,7 @@ impl Problem {
             && let Some(command) = logs_command(&self.output, region, self.namespace.as_deref().unwrap_or_default())
         {
             self.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command.clone())));
-            self.links.next = Some(NextCommand::Nomad(command));
+            self.links.clues.next = Some(NextCommand::Nomad(command));
         }
     }
 }

@@ -161,7 +161,7 @@ impl DoctorReport {
     /// Fills in the command lines of the problems and the incidents.
     fn print_commands(&mut self, print: impl Fn(&NextCommand) -> String) {
         for problem in &mut self.problems {
-            if let Some(command) = &problem.links.next {
+            if let Some(command) = &problem.links.clues.next {
                 problem.next = print(command);
             }
         }

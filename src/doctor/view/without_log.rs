@@ -28,13 +28,13 @@ impl Problem {
     #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `--task-logs` asks a client for logs"))]
     pub(crate) fn note_deleted_logs(&mut self, alloc: &Id) {
         if matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))) {
-            self.links.next = Some(NextCommand::Why(short(alloc)));
+            self.links.clues.next = Some(NextCommand::Why(short(alloc)));
         }
     }
 
     fn command_without_log(&self, has_output: bool) -> String {
         let namespace = self.namespace.as_deref().unwrap_or_default();
-        match &self.links.next {
+        match &self.links.clues.next {
             _ if !has_output && self.output_source().is_some() => {
                 format!("raftscope doctor --live --task-logs {}", quote(&format!("{namespace}/{}", self.object)))
             }

@@ -35,7 +35,7 @@ fn trying(job: &str, error: &str) -> Problem {
 
 fn given_up(second: u64) -> Problem {
     let mut problem = trying("stuck", UNREACHABLE);
-    Arc::make_mut(problem.links.facts.as_mut().unwrap()).stages[0].given_up = Some(moment(second));
+    Arc::make_mut(problem.links.facts.as_mut().unwrap()).stages[0].details.given_up = Some(moment(second));
     problem
 }
 

@@ -4,14 +4,15 @@ use std::rc::Rc;
 
 use super::commands::{NextCommand, NomadCommand};
 use super::effect::SymptomEffect;
+use super::finding::CheckFinding;
 use super::inquiry::{Inquiry, JobInquiry};
 use super::places::Place;
 use super::shared_error::SharedError;
-use super::terms::{NeededObject, ProblemEvidence, ProblemObject};
+use super::terms::{NeededObject, ProblemObject};
 use crate::acts::short;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::KnownAct;
-use crate::doctor::cluster::errors::{ClientError, ErrorKind};
+use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::id::Id;
@@ -29,50 +30,17 @@ pub(crate) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
     Some(Box::new(describe))
 }
 
-/// `since` counts only when the symptom is new.
+/// A finding, with what its severity and its cause are worked out from.
 pub(crate) struct Diagnosis<'e> {
+    pub finding: CheckFinding,
     pub effect: SymptomEffect,
-    pub since: Mark,
-    pub symptom: Symptom,
-    /// The last event of a series. A problem that ends because no further event comes has ended with this one.
-    pub last_seen: Option<Mark>,
-    /// The error or the obstacle. The cause is looked for again when this changes. By default, it is that of `error`.
-    pub reason: Option<String>,
-    pub error_kind: Option<ErrorKind>,
-    /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
-    pub extent: usize,
     pub inquiry: Inquiry<'e>,
-    /// `None` for the history of the object.
-    pub next: Option<NextCommand>,
-    pub evidence: ProblemEvidence,
-    pub error: Option<SharedError>,
-    pub place: Option<Place>,
-    pub needs: Option<NeededObject>,
-    pub setting: Option<DecidingSetting>,
-    /// How many allocations run is worth saying even if all do.
-    pub wants_counts: bool,
 }
 
 impl<'e> Diagnosis<'e> {
     pub fn new(since: Mark, symptom: impl Into<Symptom>) -> Self {
-        let (next, evidence) = Default::default();
-        Diagnosis {
-            effect: SymptomEffect::Nothing,
-            since,
-            symptom: symptom.into(),
-            last_seen: None,
-            reason: None,
-            error_kind: None,
-            extent: 0,
-            inquiry: Inquiry::Nothing,
-            next,
-            evidence,
-            error: None,
-            place: None,
-            needs: None,
-            setting: None,
-            wants_counts: false,
-        }
+        let finding = CheckFinding::new(since, symptom.into());
+        Diagnosis { finding, effect: SymptomEffect::Nothing, inquiry: Inquiry::Nothing }
     }
 
     pub fn effect(self, effect: SymptomEffect) -> Self {
@@ -83,44 +51,52 @@ impl<'e> Diagnosis<'e> {
         if applies { self.effect(effect) } else { self }
     }
 
-    pub fn extent(self, extent: usize) -> Self {
-        Diagnosis { extent, ..self }
+    pub fn extent(mut self, extent: usize) -> Self {
+        self.finding.extent = extent;
+        self
     }
 
-    pub fn last_seen(self, at: Mark) -> Self {
-        Diagnosis { last_seen: Some(at), ..self }
+    pub fn last_seen(mut self, at: Mark) -> Self {
+        self.finding.last_seen = Some(at);
+        self
     }
 
-    pub fn with_counts(self) -> Self {
-        Diagnosis { wants_counts: true, ..self }
+    pub fn with_counts(mut self) -> Self {
+        self.finding.wants_counts = true;
+        self
     }
 
-    pub fn with_error(self, error: impl Into<Option<SharedError>>) -> Self {
-        Diagnosis { error: error.into(), ..self }
+    pub fn with_error(mut self, error: impl Into<Option<SharedError>>) -> Self {
+        self.finding.clues.error = error.into();
+        self
     }
 
     /// Says what the cause explains, for a symptom that has no error which does.
     pub fn for_reason(mut self, reason: String) -> Self {
-        self.reason = Some(reason);
+        self.finding.reason = Some(reason);
         self
     }
 
-    pub fn with_client_error(self, error: Option<Rc<ClientError>>) -> Self {
-        Diagnosis { error_kind: error.map(|error| error.kind), ..self }
+    pub fn with_client_error(mut self, error: Option<Rc<ClientError>>) -> Self {
+        self.finding.details.error_kind = error.map(|error| error.kind);
+        self
     }
 
     /// Names the setting that explains what Nomad does about the symptom.
-    pub fn decided_by(self, setting: Option<DecidingSetting>) -> Self {
-        Diagnosis { setting, ..self }
+    pub fn decided_by(mut self, setting: Option<DecidingSetting>) -> Self {
+        self.finding.details.setting = setting;
+        self
     }
 
-    pub fn at(self, place: impl Into<Option<Place>>) -> Self {
-        Diagnosis { place: place.into(), ..self }
+    pub fn at(mut self, place: impl Into<Option<Place>>) -> Self {
+        self.finding.clues.place = place.into();
+        self
     }
 
     /// Names a broken object that this one needs, unless an earlier call has.
-    pub fn needing(self, kind: ProblemObject, name: Option<String>) -> Self {
-        Diagnosis { needs: self.needs.or(name.map(|name| NeededObject { kind, name })), ..self }
+    pub fn needing(mut self, kind: ProblemObject, name: Option<String>) -> Self {
+        self.finding.clues.needs = self.finding.clues.needs.or(name.map(|name| NeededObject { kind, name }));
+        self
     }
 
     /// Names the scheduler as needed if the job waits for it.
@@ -138,8 +114,9 @@ impl<'e> Diagnosis<'e> {
         Diagnosis { inquiry: inquiry.into().map_or(Inquiry::Nothing, |inquiry| Inquiry::Job(job, inquiry)), ..self }
     }
 
-    pub fn next(self, command: NextCommand) -> Self {
-        Diagnosis { next: Some(command), ..self }
+    pub fn next(mut self, command: NextCommand) -> Self {
+        self.finding.clues.next = Some(command);
+        self
     }
 
     pub fn next_why(self, id: &Id) -> Self {
@@ -153,24 +130,24 @@ impl<'e> Diagnosis<'e> {
 
     pub fn in_allocs<'a>(mut self, allocs: impl IntoIterator<Item = &'a Alloc>) -> Self {
         for alloc in allocs {
-            self.evidence.allocations.push(alloc.id.to_string());
-            self.evidence.nodes.push(alloc.node_id.to_string());
+            self.finding.evidence.allocations.push(alloc.id.to_string());
+            self.finding.evidence.nodes.push(alloc.node_id.to_string());
         }
         self
     }
 
     pub fn in_eval(mut self, id: &Id) -> Self {
-        self.evidence.evaluations.push(id.to_string());
+        self.finding.evidence.evaluations.push(id.to_string());
         self
     }
 
     pub fn in_deployment(mut self, deployment: &Deployment) -> Self {
-        self.evidence.deployments.push(deployment.id.to_string());
+        self.finding.evidence.deployments.push(deployment.id.to_string());
         self
     }
 
     pub fn in_child(mut self, child: &JobKey) -> Self {
-        self.evidence.jobs.push(child.id.to_string());
+        self.finding.evidence.jobs.push(child.id.to_string());
         self
     }
 }

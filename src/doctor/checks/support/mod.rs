@@ -5,6 +5,7 @@ pub mod diagnosis;
 pub mod effect;
 pub mod excerpt;
 pub mod failures;
+pub mod finding;
 pub mod inquiry;
 pub mod name_list;
 pub mod obstacles;

@@ -100,7 +100,7 @@ impl Episode {
         self.was_down = measure.worst_state() == ServiceState::Down;
         if cluster.health.job(job).timeline.has_allocs_that_ran_on(self.since.index) {
             for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
-                if let Symptom::AllocsLost(lost) = &mut description.symptom {
+                if let Symptom::AllocsLost(lost) = &mut description.finding.symptom {
                     lost.set_ran_on();
                 }
             }

@@ -23,12 +23,12 @@ impl Episode {
 
     /// Gives a new description its explanation, from what is known of the same symptom or from a new search.
     pub fn explain<'e>(&self, description: &mut Description, inquiry: Inquiry<'e>, cluster: &'e ClusterView<'e>) {
-        let check = description.symptom.check();
+        let check = description.check();
         let is_wait = check.info().role == CheckRole::LastResort;
         let Some(stage) = self.stage_like(description) else {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
-            if !is_wait || description.reason.is_some() || self.is_only_interrupted() {
-                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.since, cluster));
+            if !is_wait || description.finding.reason.is_some() || self.is_only_interrupted() {
+                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.finding.since, cluster));
             }
             return;
         };
@@ -36,21 +36,21 @@ impl Episode {
         let mut known =
             earlier.explanation.with_hindsight(&inquiry).map_or_else(|| earlier.explanation.clone(), Arc::new);
         let is_new = if is_wait {
-            description.reason.is_some() && earlier.reason.is_none()
+            description.finding.reason.is_some() && earlier.finding.reason.is_none()
         } else {
             stage.until.is_some() || stage.check() != check
         };
         let is_unexplained = is_new && known.cause().is_none();
         let may_precede_loss = cluster.tracker.provider_lost.is_some_and(|lost| {
-            lost.is_after(description.since)
-                && lost.is_within(REPORT_DELAY, description.since)
+            lost.is_after(description.finding.since)
+                && lost.is_within(REPORT_DELAY, description.finding.since)
                 && cluster.now.is_within(TIME_TO_PLACE, lost)
         });
         if stage.is_cause_outdated || is_unexplained || may_precede_loss {
-            let found = CauseExplanation::find(inquiry, description.since, cluster);
+            let found = CauseExplanation::find(inquiry, description.finding.since, cluster);
             known = with_dead_nodes(&known, &found).map_or(known, Arc::new);
             if is_unexplained && !stage.is_cause_outdated {
-                let since = if earlier.symptom.failure().is_some() { stage.since } else { cluster.now };
+                let since = if earlier.finding.symptom.failure().is_some() { stage.since } else { cluster.now };
                 known = Arc::new(known.with_later(&found, since));
             } else if stage.is_cause_outdated
                 && (known.cause().is_none() || found.cause().is_some_and(|cause| cause.operation.is_some()))
@@ -59,22 +59,22 @@ impl Episode {
             }
         }
         description.explanation = known;
-        if description.reason.is_none() {
-            description.reason.clone_from(&earlier.reason);
+        if description.finding.reason.is_none() {
+            description.finding.reason.clone_from(&earlier.finding.reason);
         }
     }
 
     /// Returns the stage whose explanation also holds for this description. A first failure, the crash loop and the
     /// failed deployment have one error, and so one cause.
     fn stage_like(&self, description: &Description) -> Option<&Stage> {
-        if let Some(own) = self.stages.iter().find(|stage| stage.check() == description.symptom.check()) {
+        if let Some(own) = self.stages.iter().find(|stage| stage.check() == description.check()) {
             return (!description.has_other_reason(&own.latest)).then_some(own);
         }
-        let is_deployment = description.symptom.check().info().role == CheckRole::Deployment;
+        let is_deployment = description.check().info().role == CheckRole::Deployment;
         self.stages.iter().rfind(|stage| {
-            description.reason.is_some()
-                && stage.latest.reason == description.reason
-                && (is_deployment || stage.latest.since == description.since)
+            description.finding.reason.is_some()
+                && stage.latest.finding.reason == description.finding.reason
+                && (is_deployment || stage.latest.finding.since == description.finding.since)
         })
     }
 
@@ -82,7 +82,10 @@ impl Episode {
     pub(super) fn share_explanation(&mut self, description: &Description) {
         let Some(outdated) = self.stage_like(description).map(|stage| stage.latest.explanation.clone()) else { return };
         for other in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
-            if other.explanation == outdated && other.reason.is_some() && other.reason == description.reason {
+            if other.explanation == outdated
+                && other.finding.reason.is_some()
+                && other.finding.reason == description.finding.reason
+            {
                 other.explanation = description.explanation.clone();
             }
         }

@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{Episode, OutageReading, Stage};
 use crate::doctor::causes::handover::CauseHandover;
+use crate::doctor::checks::support::finding::{CheckFinding, FindingClues};
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
-use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::timeline::Supply;
@@ -53,34 +53,25 @@ impl Stage {
     fn of_recorded(stage: &StageFacts, recorded: &Problem, subject: &str, at: Index) -> Self {
         // The record has the error and the place of its leading symptom only.
         let is_leading = stage.symptom.check().name() == recorded.check;
-        let links = if is_leading { recorded.links.clone() } else { ProblemLinks::default() };
-        let reason = links.error.as_ref().map(|error| error.pattern.clone());
+        let clues = if is_leading { recorded.links.clues.clone() } else { FindingClues::default() };
+        let finding = CheckFinding {
+            reason: clues.error.as_ref().map(|error| error.pattern.clone()),
+            evidence: recorded.evidence.clone(),
+            details: stage.details.clone(),
+            clues: FindingClues { next: Some(recorded.command_of_check()), ..clues },
+            ..CheckFinding::new(stage.since, stage.symptom.clone())
+        };
         let is_outdated = stage.cause().is_some_and(|cause| cause.index > at || cause.is_first_registration());
         let description = Description {
             object: recorded.object_key(),
             object_kind: recorded.object_kind,
             subject: subject.to_owned(),
-            symptom: stage.symptom.clone(),
+            finding,
             severity: recorded.severity,
             is_fault: recorded.links.is_fault || recorded.severity == ProblemSeverity::Error,
-            since: stage.since,
-            last_seen: None,
-            extent: 0,
-            wants_counts: false,
             is_down: recorded.outage,
             never_worked: recorded.never_worked,
             explanation: if is_outdated { Arc::default() } else { stage.explanation.clone() },
-            reason,
-            error_kind: stage.error_kind,
-            given_up: stage.given_up,
-            setting: stage.setting.clone(),
-            evidence: recorded.evidence.clone(),
-            error: links.error,
-            place: links.place,
-            needs: links.needs,
-            external: links.external,
-            next: recorded.links.next.clone(),
-            next_line: recorded.next.clone(),
         };
         Stage {
             since: stage.since,
@@ -148,17 +139,17 @@ impl Episode {
             self.note_error(&known.latest, known.since);
             // A task that fails once more has the same cause, although a replay that began late sees no loop.
             let is_same_failure = |own: &Stage| {
-                own.latest.symptom.scope().is_some()
-                    && own.latest.reason.is_some()
-                    && own.latest.reason == known.latest.reason
+                own.latest.finding.symptom.scope().is_some()
+                    && own.latest.finding.reason.is_some()
+                    && own.latest.finding.reason == known.latest.finding.reason
             };
             for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
                 let handover = CauseHandover {
                     stored: &known.latest.explanation,
                     found: &own.latest.explanation,
-                    since: known.latest.since,
+                    since: known.latest.finding.since,
                     is_same_symptom: true,
-                    names_outside_system: own.latest.external.is_some(),
+                    names_outside_system: own.latest.finding.clues.external.is_some(),
                     replayed_from: Some(replayed_from),
                 };
                 own.latest.explanation = Arc::new(handover.choose());

@@ -44,7 +44,8 @@ fn silent_node(name: &str, pool: &str, rack: &str) -> Problem {
     problem.id = name.to_owned();
     problem.evidence.nodes.push(name.to_owned());
     let traits = vec![NodeTrait { text: format!("meta.rack = {rack}"), nodes: 4 }];
-    problem.links.place = Some(Place { traits, pool: Some(pool.to_owned()), cluster_size: 20, ..Place::default() });
+    problem.links.clues.place =
+        Some(Place { traits, pool: Some(pool.to_owned()), cluster_size: 20, ..Place::default() });
     problem
 }
 
@@ -61,7 +62,7 @@ fn three_jobs_of_a_pool_that_begin_to_fail_together_are_one_incident() {
     for error in [FAILED_CHECK, EXIT] {
         assert_eq!(incidents(failing(error, &[100, 110, 125, 300])), "a b c | d", "{error}");
         let mut in_two_pools = failing(error, &[100, 110, 125]);
-        in_two_pools[2].links.place.as_mut().unwrap().pool = Some("edge".to_owned());
+        in_two_pools[2].links.clues.place.as_mut().unwrap().pool = Some("edge".to_owned());
         assert_eq!(incidents(in_two_pools), "a | b | c", "{error}");
     }
 }
@@ -112,7 +113,7 @@ fn a_node_does_not_join_jobs_that_each_have_another_exit_code() {
         let mut problems = Vec::new();
         for ((job, second), error) in [("a", 100), ("b", 200), ("c", 300)].into_iter().zip(errors) {
             let mut problem = failure(job, second, "ash", error, Vec::new());
-            problem.links.place = Some(place.clone());
+            problem.links.clues.place = Some(place.clone());
             problems.push(problem);
         }
         incidents(problems)

@@ -25,7 +25,7 @@ pub fn add_late_reports(problems: &mut [Problem]) {
         if own.is_empty()
             || !problem
                 .stage_facts()
-                .any(|stage| stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown))
+                .any(|stage| stage.details.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown))
         {
             continue;
         }
@@ -35,7 +35,7 @@ pub fn add_late_reports(problems: &mut [Problem]) {
                 .iter()
                 .filter(|report| are_within(REPORT_DELAY, report.act.at(), stage.since))
                 .min_by_key(|report| report.act.index)?;
-            let fits = match stage.error_kind {
+            let fits = match stage.details.error_kind {
                 Some(kind) => kind.reason == FailureReason::DriverDown,
                 None => stage.symptom.scope().is_some_and(|scope| scope.follows_steady_run),
             };

@@ -20,7 +20,7 @@ struct UnexplainedRequest {
 
 impl UnexplainedRequest {
     fn of(problem: &Problem, stage: &StageFacts) -> Option<Self> {
-        let kind = stage.error_kind.filter(|kind| kind.system().is_some())?;
+        let kind = stage.details.error_kind.filter(|kind| kind.system().is_some())?;
         let is_general = kind.is_outside_fault() || kind.reason == FailureReason::Waiting;
         (is_general && stage.cause().is_none() && !problem.never_worked).then(|| UnexplainedRequest {
             job: problem.object_key(),
@@ -64,6 +64,7 @@ pub fn weigh_failing_systems(problems: &mut [Problem]) {
         problem.revise_stages(&|stage| {
             stage.cause()?;
             let kind = stage
+                .details
                 .error_kind
                 .filter(|kind| matches!(kind.reason, FailureReason::Waiting | FailureReason::Denied))?;
             let mut others = requests

@@ -1,0 +1,76 @@
+//! What a check has found. An episode keeps a finding whole, and a problem stores its details and its clues.
+
+use serde::{Deserialize, Serialize};
+
+use super::commands::NextCommand;
+use super::places::Place;
+use super::shared_error::SharedError;
+use super::terms::{NeededObject, ProblemEvidence};
+use crate::doctor::checks::Symptom;
+use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem};
+use crate::doctor::settings::DecidingSetting;
+use crate::health::Mark;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct CheckFinding {
+    pub symptom: Symptom,
+    /// The start counts only when the symptom is new.
+    pub since: Mark,
+    /// The last event of a series. A problem that ends because no further event comes has ended with this one.
+    pub last_seen: Option<Mark>,
+    /// The error or the obstacle. The cause is looked for again when this changes. By default, it is the shared error.
+    pub reason: Option<String>,
+    /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
+    pub extent: usize,
+    /// How many allocations run is worth saying even if all do.
+    pub wants_counts: bool,
+    pub evidence: ProblemEvidence,
+    pub details: FindingDetails,
+    pub clues: FindingClues,
+}
+
+/// Ledgers store these facts for each stage of a problem.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FindingDetails {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_kind: Option<ErrorKind>,
+    /// When the last attempt failed, if the error is an outside fault and Nomad is not trying again now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub given_up: Option<Mark>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setting: Option<DecidingSetting>,
+}
+
+/// These facts lead to related problems and to further evidence. Ledgers store them for a problem's leading stage.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FindingClues {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<SharedError>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<Place>,
+    /// A broken object that the problem's own object needs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs: Option<NeededObject>,
+    /// The system outside Nomad that the error names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external: Option<ExternalSystem>,
+    /// The command that the check suggests, which is the object's history by default. An older ledger has only its text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<NextCommand>,
+}
+
+impl CheckFinding {
+    pub fn new(since: Mark, symptom: Symptom) -> Self {
+        CheckFinding {
+            symptom,
+            since,
+            last_seen: None,
+            reason: None,
+            extent: 0,
+            wants_counts: false,
+            evidence: ProblemEvidence::default(),
+            details: FindingDetails::default(),
+            clues: FindingClues::default(),
+        }
+    }
+}
