@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::checks::{CheckFamily, CheckId, Symptom};
 use crate::doctor::problems::dependencies::Dependency;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
@@ -15,10 +15,10 @@ pub struct JobSymptoms<'p> {
 
 /// Returns true if the problem is about the job's allocations, runs or deployment. No repair ends any other problem.
 pub fn takes_advice(problem: &Problem) -> bool {
-    use CheckId::{AwaitingPromotion, DeploymentPaused, DeploymentStalled, EvalsFailing, RunsFailing};
-    problem.stage_facts().map(|stage| stage.symptom.check()).any(|check| {
-        (check.info().role != CheckRole::Other && !check.is_replacement())
-            || matches!(check, AwaitingPromotion | DeploymentPaused | DeploymentStalled | EvalsFailing | RunsFailing)
+    problem.stage_facts().map(|stage| stage.symptom.check().info()).any(|check| match check.family {
+        CheckFamily::Replacement => false,
+        CheckFamily::WaitingDeployment | CheckFamily::FailedEvaluations => true,
+        _ => check.is_about_work(),
     })
 }
 

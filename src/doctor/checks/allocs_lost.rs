@@ -22,6 +22,7 @@ impl Check for AllocsLost {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "lost allocations", past: "lost allocations" }),
+        noun: Some("loss of allocations"),
         ..CheckInfo::new(
             "allocs_lost",
             "allocations on a node that is down or disconnected, until their replacements run",

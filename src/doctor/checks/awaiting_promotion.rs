@@ -21,7 +21,11 @@ pub fn awaits_promotion(deployment: &Deployment) -> bool {
 }
 
 impl Check for AwaitingPromotion {
-    const INFO: CheckInfo = CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`");
+    const INFO: CheckInfo = CheckInfo {
+        hiding_time: HidingTime::Never,
+        family: CheckFamily::WaitingDeployment,
+        ..CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`")
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let last = job.deployments().pop().filter(|last| awaits_promotion(last))?;

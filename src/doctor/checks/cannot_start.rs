@@ -12,6 +12,8 @@ impl Check for CannotStart {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "cannot start", past: "could not start" }),
+        noun: Some("failure to start"),
+        has_answer_in_reason: true,
         ..CheckInfo::new("cannot_start", "an error of a driver, an artifact or a template")
     };
 

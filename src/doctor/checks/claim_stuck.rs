@@ -57,6 +57,7 @@ impl AwaitedController {
 impl Check for ClaimStuck {
     const INFO: CheckInfo = CheckInfo {
         blocks_others: true,
+        has_answer_in_reason: true,
         ..CheckInfo::new(
             "claim_stuck",
             "a claim on a CSI volume whose allocation has ended, after 90 seconds or ten attempts to \

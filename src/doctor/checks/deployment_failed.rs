@@ -41,6 +41,9 @@ impl Check for DeploymentFailed {
         role: CheckRole::Deployment,
         rank: CheckRank::Result,
         plural: Some(PluralPhrase { present: "have failed deployments", past: "had failed deployments" }),
+        noun: Some("failed deployment"),
+        is_restated_by: |act| matches!(act, ActChange::MarkedFailed),
+        hiding_time: HidingTime::UntilNewVersion,
         ..CheckInfo::new("deployment_failed", "a failed deployment of the current version")
     };
 

@@ -9,7 +9,12 @@ pub struct DeploymentPaused {
 }
 
 impl Check for DeploymentPaused {
-    const INFO: CheckInfo = CheckInfo::new("deployment_paused", "a paused deployment");
+    const INFO: CheckInfo = CheckInfo {
+        is_restated_by: |act| matches!(act, ActChange::Paused),
+        hiding_time: HidingTime::Never,
+        family: CheckFamily::WaitingDeployment,
+        ..CheckInfo::new("deployment_paused", "a paused deployment")
+    };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let paused = job.deployments().pop().filter(|last| last.status() == DeploymentStatus::Paused)?;

@@ -33,6 +33,8 @@ impl Check for DeploymentReverted {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::Deployment,
         rank: CheckRank::Result,
+        noun: Some("rollback"),
+        is_restated_by: |act| matches!(act, ActChange::MarkedFailed),
         ..CheckInfo::new("deployment_reverted", "an automatic rollback, until it is done")
     };
 

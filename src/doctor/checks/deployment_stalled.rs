@@ -34,6 +34,9 @@ enum StallReason {
 impl Check for DeploymentStalled {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::Result,
+        noun: Some("stalled deployment"),
+        hiding_time: HidingTime::UpTo(STEADY_RUN),
+        family: CheckFamily::WaitingDeployment,
         ..CheckInfo::new("deployment_stalled", "a running deployment in which nothing becomes healthy")
     };
 

@@ -31,6 +31,9 @@ impl Check for DrainUnfinished {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are draining", past: "were draining" }),
         quotes_jobs_on_node: true,
+        is_restated_by: |act| matches!(act, ActChange::DrainStarted { message: None }),
+        hiding_time: HidingTime::Never,
+        family: CheckFamily::Maintenance,
         ..CheckInfo::new("drain_unfinished", "a drain, with the jobs that hold it up")
     };
 

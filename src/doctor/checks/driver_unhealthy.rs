@@ -31,6 +31,8 @@ impl Check for DriverUnhealthy {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "have a broken driver", past: "had a broken driver" }),
         blocks_others: true,
+        is_restated_by: |act| matches!(act, ActChange::Reregistered { .. }),
+        hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
         ..CheckInfo::new("driver_unhealthy", "a driver that is unhealthy or no longer detected")
     };
 

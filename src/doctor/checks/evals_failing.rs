@@ -18,6 +18,7 @@ impl Check for EvalsFailing {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "have failed evaluations", past: "had failed evaluations" }),
+        family: CheckFamily::FailedEvaluations,
         ..CheckInfo::new("evals_failing", "evaluations that the scheduler gave up, mostly after rejected plans")
     };
 

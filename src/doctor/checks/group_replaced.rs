@@ -11,6 +11,8 @@ pub struct GroupReplaced {
 impl Check for GroupReplaced {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
+        noun: Some("replacement of the group"),
+        family: CheckFamily::Replacement,
         ..CheckInfo::new("group_replaced", "a group that had nothing working for 10 seconds because it was renamed")
     };
 

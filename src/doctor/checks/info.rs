@@ -1,5 +1,8 @@
 //! What is known of a check without running it.
 
+use jiff::SignedDuration;
+
+use crate::doctor::cluster::acts::ActChange;
 use crate::words::Tense;
 
 pub struct CheckInfo {
@@ -11,6 +14,14 @@ pub struct CheckInfo {
 
     pub role: CheckRole,
     pub rank: CheckRank,
+    pub family: CheckFamily,
+    pub hiding_time: HidingTime,
+    /// The noun for its symptom, such as `failed placement`, unless the name of the check is one.
+    pub noun: Option<&'static str>,
+    /// Returns true for an act that is the symptom itself, as a missed heartbeat is for a dead node.
+    pub is_restated_by: fn(&ActChange) -> bool,
+    /// True if its reason says what to change, even if nobody is known to have caused the symptom.
+    pub has_answer_in_reason: bool,
     pub plural: Option<PluralPhrase>,
     /// True if its problem also breaks whatever depends on the object. An outage always does.
     pub blocks_others: bool,
@@ -58,6 +69,30 @@ pub enum CheckRank {
     SideEffect,
 }
 
+/// Advice, pages and views treat the checks of one family alike.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum CheckFamily {
+    /// Working allocations are only being replaced, so nothing needs a repair.
+    Replacement,
+    WaitingDeployment,
+    FailedRuns,
+    FailedEvaluations,
+    Heartbeats,
+    Maintenance,
+    Other,
+}
+
+/// How long a snapshot can lack a symptom although its problem goes on.
+#[derive(Clone, Copy)]
+pub enum HidingTime {
+    /// The check reads settings and live objects, which every snapshot has.
+    Never,
+    UpTo(SignedDuration),
+    UntilNewVersion,
+    /// If the symptom can be a stage of an outage, a steady run disproves it. Otherwise nothing does.
+    Unknown,
+}
+
 impl CheckRole {
     pub fn is_about_allocations(self) -> bool {
         matches!(self, CheckRole::ExplainsShortfall | CheckRole::LastResort)
@@ -71,6 +106,11 @@ impl CheckInfo {
             finds,
             role: CheckRole::Other,
             rank: CheckRank::Fault,
+            family: CheckFamily::Other,
+            hiding_time: HidingTime::Unknown,
+            noun: None,
+            is_restated_by: |_| false,
+            has_answer_in_reason: false,
             plural: None,
             blocks_others: false,
             quotes_nodes: false,
@@ -79,6 +119,11 @@ impl CheckInfo {
             is_series: false,
             is_listed_by_id: false,
         }
+    }
+
+    /// Returns true if the symptom is about the allocations or the runs of a job.
+    pub fn is_about_work(&self) -> bool {
+        self.role != CheckRole::Other || self.family == CheckFamily::FailedRuns
     }
 
     pub fn plural_words(&self, tense: Tense) -> Option<&'static str> {

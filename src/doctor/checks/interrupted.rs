@@ -25,6 +25,8 @@ impl Check for Interrupted {
         rank: CheckRank::Stage,
         plural: Some(PluralPhrase { present: "were interrupted", past: "were interrupted" }),
         is_vague: true,
+        noun: Some("interruption"),
+        family: CheckFamily::Replacement,
         ..CheckInfo::new(
             "interrupted",
             "a group that had been working, and then had nothing working for 10 seconds, if no other check says why",

@@ -14,6 +14,7 @@ pub struct MissingKey {
 impl Check for MissingKey {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "cannot be decrypted", past: "could not be decrypted" }),
+        hiding_time: HidingTime::Never,
         ..CheckInfo::new("missing_key", "a variable whose root key was removed")
     };
 

@@ -72,7 +72,7 @@ use crate::health::thresholds::*;
 use crate::types::JobKey;
 use crate::words::{Tense, counted, time_span};
 pub(crate) use eval_flood::EvalFlood;
-pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase};
+pub(crate) use info::{CheckFamily, CheckInfo, CheckRank, CheckRole, HidingTime, PluralPhrase};
 pub(crate) use scheduler_paused::SchedulerPaused;
 use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
 use support::effect::SymptomEffect;
@@ -306,9 +306,8 @@ impl CheckId {
         CheckId::ALL.iter().copied().find(|check| check.name() == name)
     }
 
-    /// Returns true if the symptom is only that working allocations are being replaced, so that nothing needs a repair.
     pub fn is_replacement(self) -> bool {
-        matches!(self, CheckId::Interrupted | CheckId::GroupReplaced)
+        self.info().family == CheckFamily::Replacement
     }
 
     pub fn name(self) -> &'static str {

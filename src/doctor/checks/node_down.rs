@@ -20,6 +20,9 @@ impl Check for NodeDown {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "went down", past: "went down" }),
         blocks_others: true,
+        is_restated_by: |act| matches!(act, ActChange::MissedHeartbeat { restore: None } | ActChange::MarkedDown),
+        hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
+        family: CheckFamily::Heartbeats,
         ..CheckInfo::new("node_down", "a node that is down or disconnected, unless it was drained first")
     };
 

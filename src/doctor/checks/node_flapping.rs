@@ -15,6 +15,8 @@ pub struct NodeFlapping {
 impl Check for NodeFlapping {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are flapping", past: "were flapping" }),
+        hiding_time: HidingTime::UpTo(NODE_FAILURES.longest_gap),
+        family: CheckFamily::Heartbeats,
         ..CheckInfo::new("node_flapping", "a node that went down three times, each within 10 minutes of the last")
     };
 

@@ -12,6 +12,9 @@ pub struct NodeIneligible {
 impl Check for NodeIneligible {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are ineligible", past: "were ineligible" }),
+        is_restated_by: |act| matches!(act, ActChange::MadeIneligible { were_plans_rejected: false }),
+        hiding_time: HidingTime::Never,
+        family: CheckFamily::Maintenance,
         ..CheckInfo::new(
             "node_ineligible",
             "a node that is up but ineligible, also because the leader rejected its plans",

@@ -37,6 +37,7 @@ enum PluginTrouble {
 impl Check for PluginUnhealthy {
     const INFO: CheckInfo = CheckInfo {
         blocks_others: true,
+        hiding_time: HidingTime::Never,
         ..CheckInfo::new("plugin_unhealthy", "a CSI plugin that has been unhealthy for a minute")
     };
     const BEFORE_REASON: &'static str = "; ";

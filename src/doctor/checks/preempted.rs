@@ -14,6 +14,7 @@ impl Check for Preempted {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "were preempted", past: "were preempted" }),
+        noun: Some("preemption"),
         ..CheckInfo::new(
             "preempted",
             "preempted allocations, until their replacements run, with the job that took their place",

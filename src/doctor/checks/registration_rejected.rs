@@ -6,7 +6,11 @@ use super::*;
 pub struct RegistrationRejected;
 
 impl Check for RegistrationRejected {
-    const INFO: CheckInfo = CheckInfo::new("registration_rejected", "`RejectJobRegistration`");
+    const INFO: CheckInfo = CheckInfo {
+        is_restated_by: |act| matches!(act, ActChange::SwitchedOn { .. }),
+        hiding_time: HidingTime::Never,
+        ..CheckInfo::new("registration_rejected", "`RejectJobRegistration`")
+    };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let switch = cluster.tracker.scheduler.rejecting.as_ref()?;

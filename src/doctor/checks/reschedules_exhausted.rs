@@ -13,6 +13,8 @@ impl Check for ReschedulesExhausted {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         rank: CheckRank::Stage,
+        noun: Some("final failure"),
+        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
         ..CheckInfo::new("reschedules_exhausted", "a failed allocation that its policy does not replace")
     };
 

@@ -12,6 +12,7 @@ impl Check for RunUnfinished {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "did not complete", past: "did not complete" }),
+        noun: Some("unfinished run"),
         ..CheckInfo::new("run_unfinished", "a batch job that was killed or timed out, and will not run again")
     };
 

@@ -14,8 +14,12 @@ pub struct SchedulerPaused {
 }
 
 impl Check for SchedulerPaused {
-    const INFO: CheckInfo =
-        CheckInfo { blocks_others: true, ..CheckInfo::new("scheduler_paused", "`PauseEvalBroker`") };
+    const INFO: CheckInfo = CheckInfo {
+        blocks_others: true,
+        is_restated_by: |act| matches!(act, ActChange::SwitchedOn { .. }),
+        hiding_time: HidingTime::Never,
+        ..CheckInfo::new("scheduler_paused", "`PauseEvalBroker`")
+    };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let pause = cluster.tracker.scheduler.paused.as_ref()?;

@@ -16,6 +16,8 @@ impl Check for TaskFailed {
         role: CheckRole::ExplainsShortfall,
         rank: CheckRank::Stage,
         is_vague: true,
+        noun: Some("task failure"),
+        hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
         ..CheckInfo::new("task_failed", "a failed task that no other check explains")
     };
 

@@ -40,6 +40,8 @@ impl Check for TemplateWaiting {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "are blocked", past: "were blocked" }),
+        noun: Some("blocked template"),
+        has_answer_in_reason: true,
         ..CheckInfo::new("template_waiting", "a template that waits for a variable, secret or service")
     };
 

@@ -23,6 +23,8 @@ impl Check for Unplaceable {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "cannot be placed", past: "could not be placed" }),
         quotes_nodes: true,
+        noun: Some("failed placement"),
+        has_answer_in_reason: true,
         ..CheckInfo::new(
             "unplaceable",
             "a group that fits no node, with [what it needs and what the nearest nodes have](#placement)",

@@ -10,8 +10,11 @@ pub struct VolumeUnreachable {
 }
 
 impl Check for VolumeUnreachable {
-    const INFO: CheckInfo =
-        CheckInfo::new("volume_unreachable", "a dynamic host volume on a node that is down or gone");
+    const INFO: CheckInfo = CheckInfo {
+        hiding_time: HidingTime::Never,
+        has_answer_in_reason: true,
+        ..CheckInfo::new("volume_unreachable", "a dynamic host volume on a node that is down or gone")
+    };
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let volume = row.host_volume()?;

@@ -12,6 +12,7 @@ pub struct WaitingForScheduler {
 impl Check for WaitingForScheduler {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::MayExplainShortfall,
+        noun: Some("wait for the scheduler"),
         ..CheckInfo::new("waiting_for_scheduler", "a job with an evaluation that is due while the scheduler is paused")
     };
 

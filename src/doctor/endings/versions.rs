@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
 use crate::acts::job_changes::JobChange;
-use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
@@ -108,8 +108,7 @@ fn evidence_for(
 
 fn is_about_deployment(ended: EndedProblem<'_>) -> bool {
     ended.checks().any(|check| {
-        check.info().role == CheckRole::Deployment
-            || matches!(check, CheckId::DeploymentStalled | CheckId::DeploymentPaused | CheckId::AwaitingPromotion)
+        check.info().role == CheckRole::Deployment || check.info().family == CheckFamily::WaitingDeployment
     })
 }
 

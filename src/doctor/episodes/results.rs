@@ -228,9 +228,8 @@ impl<'e> CheckResult<'e> {
         if reason.is_none() && self.check.info().role != CheckRole::LastResort {
             *reason = clues.error.as_ref().map(|error| error.pattern.clone());
         }
-        let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
-        let never_worked =
-            is_about_work && self.cluster.state.known(|| self.job.is_some_and(has_never_worked)) == Some(true);
+        let never_worked = self.check.info().is_about_work()
+            && self.cluster.state.known(|| self.job.is_some_and(has_never_worked)) == Some(true);
         // A job that has never worked may ask for something that never existed.
         clues.external = details
             .error_kind

@@ -11,7 +11,7 @@ use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::checks::{CheckId, CheckRank};
+use crate::doctor::checks::{CheckFamily, CheckId, CheckRank};
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
@@ -172,7 +172,7 @@ impl<'p> IncidentMember<'p> {
 
     /// Whether the problem is that a node sends no heartbeats, once or again and again.
     pub fn is_silence(&self) -> bool {
-        matches!(self.check, Some(CheckId::NodeDown | CheckId::NodeFlapping))
+        self.check.is_some_and(|check| check.info().family == CheckFamily::Heartbeats)
     }
 
     pub fn error(&self) -> Option<&'p SharedError> {

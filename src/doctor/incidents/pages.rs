@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use super::group::Group;
 use super::summary::IncidentSummary;
 use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
 
@@ -26,9 +26,9 @@ impl Problem {
     /// Identifies what is wrong with which object. With more or less evidence, different checks describe one fault, so
     /// those checks have the same ID here.
     pub(crate) fn error_id(&self) -> String {
-        let fault = match CheckId::named(&self.check) {
-            Some(CheckId::NodeDown | CheckId::NodeFlapping) => "heartbeats",
-            Some(check) if check == CheckId::RunsFailing || check.info().role != CheckRole::Other => "allocations",
+        let fault = match CheckId::named(&self.check).map(CheckId::info) {
+            Some(check) if check.family == CheckFamily::Heartbeats => "heartbeats",
+            Some(check) if check.is_about_work() => "allocations",
             _ => &self.check,
         };
         short_hash(&[&self.page_id(), fault])

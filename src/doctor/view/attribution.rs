@@ -7,7 +7,6 @@ use jiff::Timestamp;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::CheckId;
-use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::facts::{ProblemFacts, WordedSetting};
@@ -99,16 +98,7 @@ impl<'p> CauseAttribution<'p> {
     pub(crate) fn restates(&self, problem: &Problem) -> bool {
         let Some(cause) = self.act() else { return self.is_unknown() && !problem.count_explanation.is_empty() };
         let (Some(act), Some(check)) = (&cause.act, CheckId::named(&problem.check)) else { return false };
-        let is_the_symptom = matches!(
-            (check, &act.change),
-            (CheckId::NodeDown, ActChange::MissedHeartbeat { restore: None } | ActChange::MarkedDown)
-                | (CheckId::DriverUnhealthy, ActChange::Reregistered { .. })
-                | (CheckId::DrainUnfinished, ActChange::DrainStarted { message: None })
-                | (CheckId::NodeIneligible, ActChange::MadeIneligible { were_plans_rejected: false })
-                | (CheckId::DeploymentPaused, ActChange::Paused)
-                | (CheckId::DeploymentFailed | CheckId::DeploymentReverted, ActChange::MarkedFailed)
-                | (CheckId::SchedulerPaused | CheckId::RegistrationRejected, ActChange::SwitchedOn { .. })
-        );
+        let is_the_symptom = (check.info().is_restated_by)(&act.change);
         is_the_symptom && cause.by.is_none() && cause.operation.is_none() && cause.index == problem.since.index
     }
 
@@ -208,25 +198,8 @@ impl<'p> CauseAttribution<'p> {
 
 /// Returns a noun for the symptom of a check, such as `failed placement` for `unplaceable`.
 pub(crate) fn check_words(check: &str) -> String {
-    let noun = match CheckId::named(check) {
-        Some(CheckId::Unplaceable) => "failed placement",
-        Some(CheckId::RunUnfinished) => "unfinished run",
-        Some(CheckId::AllocsLost) => "loss of allocations",
-        Some(CheckId::Preempted) => "preemption",
-        Some(CheckId::CannotStart) => "failure to start",
-        Some(CheckId::TemplateWaiting) => "blocked template",
-        Some(CheckId::ReschedulesExhausted) => "final failure",
-        Some(CheckId::TaskFailed) => "task failure",
-        Some(CheckId::WaitingForScheduler) => "wait for the scheduler",
-        Some(CheckId::GroupReplaced) => "replacement of the group",
-        Some(CheckId::TooFewRunning) => "shortfall",
-        Some(CheckId::Interrupted) => "interruption",
-        Some(CheckId::DeploymentFailed) => "failed deployment",
-        Some(CheckId::DeploymentReverted) => "rollback",
-        Some(CheckId::DeploymentStalled) => "stalled deployment",
-        _ => return check.replace('_', " "),
-    };
-    noun.to_owned()
+    let noun = CheckId::named(check).and_then(|check| check.info().noun);
+    noun.map_or_else(|| check.replace('_', " "), str::to_owned)
 }
 
 impl ExternalSystem {

@@ -11,21 +11,11 @@ use crate::doctor::problems::repair::{ProblemRepair, RepairBasis};
 impl Problem {
     /// Returns true if the problem's reason says what to change, even if nobody is known to have caused it.
     fn has_answer_in_reason(&self) -> bool {
-        use CheckId::*;
         let mut stages = self.links.facts.iter().flat_map(|facts| facts.described_stages());
         stages.any(|stage| match &stage.symptom {
             Symptom::CheckFailing(failing) => !failing.is_about_job(),
             Symptom::TooFewRunning(shortfall) => shortfall.is_kept_from_node(),
-            other => matches!(
-                other.check(),
-                Unplaceable
-                    | Misplaced
-                    | MissingVolume
-                    | VolumeUnreachable
-                    | ClaimStuck
-                    | TemplateWaiting
-                    | CannotStart
-            ),
+            other => other.check().info().has_answer_in_reason,
         })
     }
 

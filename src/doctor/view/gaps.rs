@@ -5,11 +5,11 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 
 use super::verdict::{HealthStanding, IdleReason};
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::checks::{CheckId, CheckRole, HidingTime, Symptom};
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::runs::RunOutcome;
-use crate::health::thresholds::{NODE_FAILURES, STEADY_RUN, UNRELATED_FAILURES};
+use crate::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 
 /// The stretch between a known state and the snapshot that has the next one.
 #[derive(Clone, Copy)]
@@ -91,13 +91,6 @@ pub(crate) struct EndEvidence {
     pub has_same_trouble: bool,
 }
 
-/// How long a snapshot can lack a symptom although its problem goes on.
-enum HidingTime {
-    Never,
-    UpTo(SignedDuration),
-    Unknown,
-}
-
 impl EndEvidence {
     pub fn proves_end_of(&self, problem: &Problem) -> bool {
         if self.has_same_trouble {
@@ -108,30 +101,14 @@ impl EndEvidence {
     }
 
     fn disproves(&self, check: CheckId) -> bool {
-        match self.hiding_time(check) {
-            HidingTime::Never => true,
-            HidingTime::UpTo(limit) => self.time_well().is_some_and(|time| time >= limit),
-            HidingTime::Unknown => false,
-        }
-    }
-
-    fn hiding_time(&self, check: CheckId) -> HidingTime {
-        use CheckId::*;
-        match check {
-            // These checks read settings and live objects, which every snapshot has.
-            AwaitingPromotion | Misplaced | PluginUnhealthy | DeploymentPaused | DrainUnfinished | DuplicateName
-            | MissingKey | NodeIneligible | RegistrationRejected | ScheduleUnreadable | SchedulerPaused
-            | StaleService | VolumeUnreachable => HidingTime::Never,
-            DriverUnhealthy | NodeDown => HidingTime::UpTo(SignedDuration::ZERO),
-            // A deployment stays failed for as long as its version is wanted.
-            DeploymentFailed if !self.has_new_version => HidingTime::UpTo(SignedDuration::MAX),
-            // A new version need not be a repair, because scaling makes one too.
-            CrashLoop | ReschedulesExhausted | TaskFailed => HidingTime::UpTo(UNRELATED_FAILURES),
-            NodeFlapping => HidingTime::UpTo(NODE_FAILURES.longest_gap),
-            DeploymentStalled => HidingTime::UpTo(STEADY_RUN),
-            _ if check.info().role != CheckRole::Other => HidingTime::UpTo(STEADY_RUN),
-            _ => HidingTime::Unknown,
-        }
+        let limit = match check.info().hiding_time {
+            HidingTime::Never => return true,
+            HidingTime::Unknown if check.info().role == CheckRole::Other => return false,
+            HidingTime::UpTo(limit) => limit,
+            HidingTime::UntilNewVersion if !self.has_new_version => SignedDuration::MAX,
+            HidingTime::UntilNewVersion | HidingTime::Unknown => STEADY_RUN,
+        };
+        self.time_well().is_some_and(|time| time >= limit)
     }
 
     /// Returns the least time for which the object has been well. That has no limit if a job has nothing left to run.

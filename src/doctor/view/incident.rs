@@ -9,9 +9,9 @@ use super::attribution::CauseAttribution;
 use super::ending::EndingView;
 use super::report::DoctorReport;
 use super::screen::IncidentClaim;
-use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::support::wording::Audience;
+use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::{Account, ViewHeadline};
 use crate::doctor::problems::hint::ProblemHint;
@@ -252,7 +252,7 @@ fn is_clearly_before(start: Mark, other: Mark) -> bool {
 }
 
 fn is_maintenance(problem: &Problem) -> bool {
-    [CheckId::DrainUnfinished, CheckId::NodeIneligible].iter().any(|check| check.name() == problem.check)
+    CheckId::named(&problem.check).is_some_and(|check| check.info().family == CheckFamily::Maintenance)
 }
 
 impl<'p> Incident<'p> {
