@@ -84,11 +84,7 @@ impl Doctor<'_> {
             }
             report.coverage = Some(limits);
         }
-        let mut report = report.suggesting_backups(&replay.evidence);
-        if report.is_live() {
-            report.suggest_without_log(false);
-        }
-        report
+        report.suggesting_backups(&replay.evidence)
     }
 
     /// Returns the topics that could add a problem to this answer, or a reason or a cause to one of its problems.

@@ -105,6 +105,7 @@ pub(crate) use problems::wrong_count;
 pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
+pub(crate) use view::command_source::CommandSource;
 #[doc(hidden)]
 pub use view::ending::EndingView;
 pub(crate) use view::gaps::{EndEvidence, StateGap};

@@ -14,7 +14,9 @@ use std::time::{Duration, Instant};
 use super::pacing::{CheckpointPacing, FlushPacing};
 use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
-use crate::doctor::{DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
+use crate::doctor::{
+    CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count,
+};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
@@ -282,7 +284,8 @@ impl<'b> Recorder<'b> {
         let mut report =
             watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay);
         // The server may have compacted its log by the time that somebody runs a suggested command.
-        report.suggest_ledger(&self.writer.absolute_path(), |id| self.writer.knows_object(id));
+        let path = &self.writer.absolute_path();
+        report.suggest(CommandSource::Ledger { path, knows_id: &|id| self.writer.knows_object(id) });
         Ok(report)
     }
 

@@ -35,6 +35,9 @@ pub(crate) struct ProblemLinks {
     /// Only an open problem of placement has these, and only if it was described from a state.
     #[serde(skip)]
     pub(crate) node_tables: Vec<NodeTable>,
+    /// The suggested command would add nothing to the problem. Only a report knows that.
+    #[serde(skip)]
+    pub(crate) is_next_redundant: bool,
     /// Only the problems of a running cluster have one.
     #[serde(skip)]
     pub(crate) output_source: Option<Box<OutputSource>>,

@@ -3,7 +3,6 @@
 use super::attribution::CauseAttribution;
 use super::incident::IncidentView;
 use super::report::DoctorReport;
-use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis};
@@ -29,12 +28,6 @@ impl Problem {
             })
             || self.cause.as_ref().is_some_and(|cause| cause.is_proven())
     }
-
-    /// Returns true if the suggested command is the history of a blocked job, which only has the reason again.
-    fn has_redundant_command(&self) -> bool {
-        matches!(&self.links.clues.next, Some(NextCommand::History(arguments)) if arguments.len() == 1)
-            && [CheckId::Unplaceable, CheckId::MissingVolume].iter().any(|check| check.name() == self.check)
-    }
 }
 
 impl<'p> IncidentView<'p> {
@@ -43,7 +36,7 @@ impl<'p> IncidentView<'p> {
         let is_answered = self.lead.is_some_and(Problem::has_answer_in_reason)
             || (report.do_facts_answer && !self.facts_in(report).is_empty());
         self.attributions.retain(|one| !(one.is_routine() || (is_answered && one.is_unknown())));
-        if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.has_redundant_command()) {
+        if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.links.is_next_redundant) {
             self.next = None;
         }
         self.is_short = true;

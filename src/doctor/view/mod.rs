@@ -2,7 +2,7 @@
 
 pub mod attribution;
 mod brevity;
-mod command_evidence;
+pub mod command_source;
 pub mod ending;
 pub mod gaps;
 pub mod gate_verdict;
@@ -15,4 +15,3 @@ mod quotes;
 pub mod report;
 pub mod screen;
 pub mod verdict;
-mod without_log;

@@ -1,36 +1,39 @@
 //! Chooses the command that shows more about a problem or an incident. Its output must add to the problem's cause.
 
+use std::ops::RangeInclusive;
+
+use super::command_source::{CommandEvidence, CommandSource, status_command};
 use crate::acts::job_changes::JobChange;
 use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
-use crate::evidence::Evidence;
 use crate::fsm::id::Id;
-use crate::types::{Index, JobKey};
+use crate::shell::quote;
+use crate::types::Index;
 
 impl NextCommand {
-    /// Returns the command for a reader who has no log, or `None` if an older release stored only its text.
-    fn choose(problem: &Problem) -> Option<Self> {
+    /// Returns the command that adds most to the problem's cause. The reader can replay the entries `replayable`.
+    fn choose(problem: &Problem, replayable: Option<&RangeInclusive<Index>>) -> Self {
         if let Some(question) = problem.question_for_client() {
-            return Some(question);
+            return question;
         }
-        if let Some(changes) = NextCommand::showing_update(problem, None) {
-            return Some(changes);
+        if let Some(changes) = NextCommand::showing_update(problem, replayable) {
+            return changes;
         }
         if let Some(history) = problem.cause.as_ref().and_then(NextCommand::listing_parts) {
-            return Some(history);
+            return history;
         }
-        Some(match (problem.links.clues.next.as_ref()?, &problem.cause, &problem.repair) {
+        match (problem.command_of_check(), &problem.cause, &problem.repair) {
             (NextCommand::History(_), None, Some(repair)) => NextCommand::Repair(repair.command.clone()),
             // The cause already says what happened to this allocation, and the history adds what became of its job.
             (NextCommand::Why(_), Some(_), _) if problem.object_kind == ProblemObject::Job => {
-                let job = JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
-                NextCommand::History(vec![format!("job:{job}")])
+                NextCommand::History(vec![format!("job:{}", problem.object_key())])
             }
             (NextCommand::History(_), Some(_), _) if problem.object_kind == ProblemObject::Scheduler => {
                 NextCommand::History(Vec::new())
@@ -39,15 +42,15 @@ impl NextCommand {
             (of_check @ NextCommand::History(_), Some(cause), _) if problem.object_kind == ProblemObject::Volume => {
                 match cause.act.as_ref().map(|act| &act.object) {
                     Some(ChangedObject::Node { id, .. }) => NextCommand::History(vec![short(&Id::new(id))]),
-                    _ => of_check.clone(),
+                    _ => of_check,
                 }
             }
-            (of_check, ..) => of_check.clone(),
-        })
+            (of_check, ..) => of_check,
+        }
     }
 
     /// Returns a command that prints the fields which the blamed version changed. Without a log, only Nomad can.
-    fn showing_update(problem: &Problem, log: Option<&Evidence>) -> Option<Self> {
+    fn showing_update(problem: &Problem, replayable: Option<&RangeInclusive<Index>>) -> Option<Self> {
         let (job, entry) = problem.blamed_update()?;
         let LiveDetail::VersionChanges { entry: known, command } = problem.live_detail()? else { return None };
         if *known != entry {
@@ -55,7 +58,7 @@ impl NextCommand {
         }
         // `diff` hides the same values as the cause does, so only Nomad can show those.
         let has_hidden_values = problem.cause.as_ref()?.job_changes().iter().any(JobChange::hides_values);
-        if !has_hidden_values && log.is_some_and(|log| has_state_before(log, entry)) {
+        if !has_hidden_values && replayable.is_some_and(|entries| entries.contains(&entry)) {
             return Some(NextCommand::JobDiff { job: job.clone(), entry });
         }
         Some(NextCommand::Nomad(command.clone()))
@@ -94,13 +97,6 @@ impl NextCommand {
     }
 }
 
-/// Returns true if the log has this entry, and a replay can reach the entry before it.
-fn has_state_before(evidence: &Evidence, entry: Index) -> bool {
-    let Some((first, last)) = evidence.log.bounds() else { return false };
-    let mut bases = evidence.snapshots.iter().map(|snapshot| snapshot.info().index).chain([Index(0)]);
-    entry <= last && bases.any(|base| base < entry && first <= base.next())
-}
-
 /// Returns who sent the acts of an operation. The nodes of an upgrade or a replacement register by themselves.
 fn sender_of(operation: &Operation) -> Option<&str> {
     match operation.kind {
@@ -124,23 +120,31 @@ impl Problem {
 
     /// Returns the command for what only the client of an allocation knows.
     fn question_for_client(&self) -> Option<NextCommand> {
-        let (LiveDetail::TaskLogs(command) | LiveDetail::CheckResults(command)) = self.live_detail()? else {
-            return None;
-        };
-        Some(NextCommand::Nomad(command.clone()))
-    }
-
-    /// Replaces the command of the problem's check by the one that adds most to its cause.
-    pub(super) fn choose_command(&mut self) {
-        self.links.clues.next =
-            Some(NextCommand::choose(self).unwrap_or_else(|| NextCommand::Released(self.next.clone())));
-    }
-
-    /// Chooses the command again if it depends on whether the reader has a log.
-    pub(super) fn choose_command_for(&mut self, log: Option<&Evidence>) {
-        if let Some(command) = NextCommand::showing_update(self, log) {
-            self.links.clues.next = Some(command);
+        match self.live_detail()? {
+            LiveDetail::TaskLogs(command) | LiveDetail::CheckResults(command) => {
+                Some(NextCommand::Nomad(command.clone()))
+            }
+            LiveDetail::DeletedLogs { alloc } => Some(NextCommand::Why(alloc.clone())),
+            LiveDetail::VersionChanges { .. } => None,
         }
+    }
+
+    /// Sets `next`, and notes whether that command would show anything new. Nothing else decides either.
+    pub(super) fn suggest(&mut self, source: CommandSource<'_>, files: &CommandEvidence) {
+        let replayable = if matches!(source, CommandSource::Files) { files.replayable.as_ref() } else { None };
+        let command = NextCommand::choose(self, replayable);
+        let namespace = self.namespace.as_deref().unwrap_or_default();
+        // The history of a blocked job only has the reason again.
+        self.links.is_next_redundant = matches!(&command, NextCommand::History(arguments) if arguments.len() == 1)
+            && matches!(CheckId::named(&self.check), Some(CheckId::Unplaceable | CheckId::MissingVolume));
+        self.next = if matches!(source, CommandSource::Cluster { has_output: false }) && self.output_source().is_some()
+        {
+            format!("raftscope doctor --live --task-logs {}", quote(&format!("{namespace}/{}", self.object)))
+        } else {
+            source
+                .line(&command, files)
+                .unwrap_or_else(|| status_command(self, &command).in_namespace(namespace).line())
+        };
     }
 }
 

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::report::DoctorReport;
-use crate::doctor::checks::support::commands::{LiveDetail, NextCommand, NomadCommand};
+use crate::acts::short;
+use crate::doctor::checks::support::commands::{LiveDetail, NomadCommand};
 use crate::doctor::problems::output::{OutputOrigin, QuotedOutput, keep_best_lines};
 use crate::doctor::problems::problem::Problem;
+use crate::fsm::id::Id;
 use crate::quoting::{MOST_LINES, SHORT_LINES, StreamExcerpt};
 
 impl DoctorReport {
@@ -30,8 +32,13 @@ impl Problem {
         if (self.quotes_error() || matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))))
             && let Some(command) = logs_command(&self.output, region, self.namespace.as_deref().unwrap_or_default())
         {
-            self.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command.clone())));
-            self.links.clues.next = Some(NextCommand::Nomad(command));
+            self.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command)));
+        }
+    }
+
+    pub(crate) fn note_deleted_logs(&mut self, alloc: &Id) {
+        if matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))) {
+            self.links.live_detail = Some(Box::new(LiveDetail::DeletedLogs { alloc: short(alloc) }));
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::{Serialize, Serializer};
 
-use super::command_evidence::CommandEvidence;
+use super::command_source::{CommandEvidence, CommandSource};
 use super::gate_verdict::GateVerdict;
 use super::next::operation_history;
 use super::verdict::JobCondition;
@@ -16,7 +16,6 @@ use crate::audit::fault::Fault;
 use crate::coverage::CoverageLimits;
 use crate::doctor::advice::cross_check;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
@@ -24,6 +23,7 @@ use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::output::RolledBackOutput;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::wrong_count;
+use crate::evidence::coverage::PartialSource;
 use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::health::Mark;
@@ -131,11 +131,10 @@ impl DoctorReport {
         complete_operations(&mut problems);
         for problem in &mut problems {
             problem.measure(at);
-            problem.choose_command();
+            problem.links.clues.next = Some(problem.command_of_check());
         }
         let incidents = incidents::find(&mut problems);
         let (summary, condition, standing, healthy_since) = (None, None, None, None);
-        let evidence = CommandEvidence::at(path);
         let mut report = DoctorReport {
             complete,
             coverage: None,
@@ -152,22 +151,25 @@ impl DoctorReport {
             rolled_back: None,
             stops: Vec::new(),
             incidents,
-            evidence: evidence.clone(),
+            evidence: CommandEvidence::at(path),
         };
-        report.print_commands(|command| evidence.line(command));
+        report.suggest(CommandSource::Files);
         report
     }
 
     /// Fills in the command lines of the problems and the incidents.
-    fn print_commands(&mut self, print: impl Fn(&NextCommand) -> String) {
+    pub(crate) fn suggest(&mut self, source: CommandSource<'_>) {
         for problem in &mut self.problems {
-            if let Some(command) = &problem.links.clues.next {
-                problem.next = print(command);
-            }
+            problem.suggest(source, &self.evidence);
         }
         for incident in &mut self.incidents {
-            incident.operation_history = incident.cause.as_ref().and_then(operation_history).as_ref().map(&print);
+            let command = incident.cause.as_ref().and_then(operation_history);
+            incident.operation_history = command.and_then(|command| source.line(&command, &self.evidence));
         }
+    }
+
+    pub(crate) fn is_live(&self) -> bool {
+        self.coverage.as_ref().is_some_and(|limits| limits.source == PartialSource::Live)
     }
 
     /// Returns true if the lack of an error answers the question, even if other objects could not be checked.
@@ -179,37 +181,17 @@ impl DoctorReport {
     /// Suggests the commands that need this log, and adds its backups to the commands that replay it.
     #[doc(hidden)]
     pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
-        self.problems.iter_mut().for_each(|problem| problem.choose_command_for(Some(evidence)));
-        self.evidence.add_backups(evidence);
-        let log = self.evidence.clone();
-        self.print_commands(|command| log.line(command));
+        self.evidence.add_log(evidence);
+        self.suggest(if self.is_live() { CommandSource::Cluster { has_output: false } } else { CommandSource::Files });
         self
-    }
-
-    /// Puts a ledger in place of the log and its backups, in the suggested commands that a ledger can answer.
-    /// `knows_id` says whether the ledger has an event of an allocation or another object.
-    pub(crate) fn suggest_ledger(&mut self, ledger: &Path, knows_id: impl Fn(&str) -> bool) {
-        self.problems.iter_mut().for_each(|problem| problem.choose_command_for(None));
-        let log = self.evidence.clone();
-        let ledger = CommandEvidence::at(ledger);
-        self.print_commands(|command| match command {
-            NextCommand::History(_) => ledger.line(command),
-            NextCommand::Why(id) if knows_id(id) => ledger.line(command),
-            _ => log.line(command),
-        });
-    }
-
-    pub(super) fn forget_operation_histories(&mut self) {
-        self.incidents.iter_mut().for_each(|incident| incident.operation_history = None);
     }
 
     /// Puts `PATH` in place of the evidence and its backups in the suggested commands, for readers on other machines.
     pub(crate) fn hide_local_paths(&mut self) {
-        if self.is_live() {
-            return;
+        if !self.is_live() {
+            self.evidence.hide_paths();
+            self.suggest(CommandSource::Files);
         }
-        let placeholder = CommandEvidence::at(Path::new("PATH"));
-        self.print_commands(|command| placeholder.line(command));
     }
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.

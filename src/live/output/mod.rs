@@ -17,7 +17,7 @@ use super::clients::{ClientAnswer, ClientFailure};
 use super::failure::{ApiOwner, LiveError};
 use crate::acts::job_name;
 use crate::acts::revealed_values::SecretValues;
-use crate::doctor::{DoctorReport, OutputSource, QuotedOutput, RolledBackOutput};
+use crate::doctor::{CommandSource, DoctorReport, OutputSource, QuotedOutput, RolledBackOutput};
 use crate::entry::body::details::AllocDetails;
 use crate::error::Error;
 use crate::fsm::row::Alloc;
@@ -153,7 +153,7 @@ impl LiveCluster {
         }
         let earlier_quotes = earlier.as_mut().map(|own| own.output.as_mut_slice()).unwrap_or_default();
         report.limit_quotes(self.job.is_some() || report.condition.is_some(), earlier_quotes);
-        report.suggest_without_log(true);
+        report.suggest(CommandSource::Cluster { has_output: true });
         Ok(earlier)
     }
 

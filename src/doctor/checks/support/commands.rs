@@ -36,6 +36,8 @@ pub(crate) enum NextCommand {
 pub(crate) enum LiveDetail {
     /// The command prints the error output of a task that crashed.
     TaskLogs(NomadCommand),
+    /// The client has deleted the logs of the allocation with this short ID, so only its events remain.
+    DeletedLogs { alloc: String },
     /// The command prints the results of the health checks of an allocation that has not passed them.
     CheckResults(NomadCommand),
     /// The command prints how the version that this entry made differs from the one before it.
