@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 
 use super::checks::CheckId;
 use super::checks::support::terms::ProblemObject;
 use super::cluster::targets::CheckTarget;
 use super::episodes::CheckGap;
-use super::{Doctor, DoctorReport};
+use super::{DescriptionSource, Doctor, DoctorReport};
 use crate::acts::{Subject, job_name};
 use crate::audit::report::AuditReport;
 use crate::coverage::topics::CheckTopic;
@@ -43,7 +44,8 @@ impl Doctor<'_> {
         path: &Path,
     ) -> DoctorReport {
         let (state, complete) = (replay.state(), audit.complete && self.is_complete());
-        let mut report = DoctorReport::new(self.problems(state), &audit.faults, self.now, complete, path);
+        let problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
+        let mut report = DoctorReport::new(problems, &audit.faults, self.now, complete, path);
         let scope = match question.subject {
             Some(Subject::Job(key)) => QuestionScope::Job(key),
             _ => question.scope,

@@ -62,7 +62,7 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
-pub(crate) use advice::cross_check;
+pub(crate) use advice::final_pass;
 pub use causes::cause::{CauseBasis, ProblemCause};
 pub use checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub use cluster::errors::ExternalSystem;
@@ -187,11 +187,11 @@ impl<'b> Doctor<'b> {
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
         let mut problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
-        cross_check(&mut problems);
+        final_pass(&mut problems);
         problems
     }
 
-    /// Returns the problems as they would be after `quiet` passes without a new entry, before they are cross-checked.
+    /// Returns the problems as they would be after `quiet` passes without a new entry, before the final pass.
     /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
     pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
         let now = self.now.after(quiet);

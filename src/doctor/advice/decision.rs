@@ -5,7 +5,7 @@
 
 use super::revert::RevertCandidate;
 use super::situation::{DeploymentState, JobSituation, NewVersion};
-use super::steps::{Hint, RepairStep, RevertCost};
+use super::steps::{Hint, Objection, RepairStep, RevertCost};
 use super::versions::VersionHealth;
 use crate::doctor::cluster::retries::NoRetry;
 
@@ -15,26 +15,19 @@ const SIGNS_OF_REMOVAL: &[&str] = &["terminat", "interrupt", "preempt", "decommi
 #[derive(Debug, Default, PartialEq)]
 pub struct Advice {
     pub repair: Option<RepairStep>,
+    pub objection: Option<Objection>,
     pub hints: Vec<Hint>,
 }
 
 pub fn decide(job: &JobSituation) -> Advice {
-    let mut advice = choose(job);
-    if let Some(step) = advice.repair.take_if(|step| job.lacks_room && step.is_retry()) {
-        advice.hints.insert(0, Hint::NeedsRoom(step));
-    }
-    advice
-}
-
-fn choose(job: &JobSituation) -> Advice {
     // Every other step needs the scheduler.
     if job.is_scheduler_paused {
-        return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), hints: Vec::new() };
+        return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), ..Advice::default() };
     }
     let mut hints = Vec::from_iter(job.stopped_cause.clone().map(Hint::StartStoppedJob));
     // A revert gives up a version, so the steps that keep it come first.
     if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|step_for| step_for(job)) {
-        return Advice { repair: Some(step), hints };
+        return propose(Some(step), hints, job);
     }
     let revert = job.revert.as_ref().filter(|candidate| would_revert_help(candidate));
     let repair = match revert {
@@ -59,7 +52,12 @@ fn choose(job: &JobSituation) -> Advice {
     if repair.is_none() && can_skip_reschedule_delay(job) {
         hints.push(Hint::SkipRescheduleDelay);
     }
-    Advice { repair, hints }
+    propose(repair, hints, job)
+}
+
+fn propose(repair: Option<RepairStep>, hints: Vec<Hint>, job: &JobSituation) -> Advice {
+    let needs_room = job.lacks_room && repair.as_ref().is_some_and(RepairStep::is_retry);
+    Advice { repair, objection: needs_room.then_some(Objection::NeedsRoom), hints }
 }
 
 /// A forced reschedule overrides a delay, also in a deployment that is under way.

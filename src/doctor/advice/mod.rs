@@ -2,11 +2,11 @@
 //!
 //! 1. `situation.rs` turns a job and all its open problems into plain data, with the help of `revert.rs`,
 //!    `eligibility.rs`, `stalled.rs` and `stopped.rs`. These modules only observe.
-//! 2. `decision.rs` chooses the repair and the hints from that data alone. If the evidence lacks a table on which the
-//!    repair depends, `precautions.rs` makes a hint of it.
+//! 2. `decision.rs` proposes a repair and chooses the hints from that data alone. `precautions.rs` objects to a repair
+//!    that depends on a table which the evidence lacks.
 //! 3. `steps.rs` words the choice as commands and sentences.
-//! 4. `prerequisites.rs` makes a hint of a repair while the problems show that something which it needs is broken.
-//! 5. `withdrawal.rs` removes a repair that the other problems refute, or that an older release chose.
+//! 4. In the final pass, `prerequisites.rs` objects to a repair that needs something broken, and `objections.rs`
+//!    settles every repair.
 //!
 //! `services.rs` adds the advice on registrations, which competes with no other.
 //!
@@ -15,6 +15,7 @@
 mod decision;
 mod details;
 mod eligibility;
+mod objections;
 mod precautions;
 mod prerequisites;
 mod revert;
@@ -25,7 +26,6 @@ mod steps;
 mod stopped;
 mod symptoms;
 mod versions;
-mod withdrawal;
 
 use std::collections::BTreeSet;
 
@@ -37,17 +37,17 @@ use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::problems::repair::DependentRepair;
+use crate::doctor::problems::repair::RepairProposal;
 use crate::fsm::table::TableName;
 use crate::health::Mark;
 use crate::types::JobKey;
 use decision::Advice;
+pub(crate) use objections::final_pass;
 use prerequisites::RepairNeeds;
 pub(super) use prerequisites::recoveries;
 use situation::JobSituation;
 use steps::{CommandScope, RepairStep};
 use symptoms::JobSymptoms;
-pub(crate) use withdrawal::cross_check;
 
 /// What the advice for a job depends on, apart from the job itself and the scheduler's settings.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -71,8 +71,7 @@ impl AdviceInputs {
 pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &ClusterView<'_>) -> AdviceInputs {
     let mut inputs = AdviceInputs::default();
     for problem in problems.iter_mut() {
-        problem.withdraw_repair();
-        problem.edit_hints(Vec::clear);
+        problem.clear_advice();
         problem.links.live_detail = None;
     }
     match target {
@@ -101,7 +100,7 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
         return;
     }
     let scope = CommandScope { region: &cluster.region(), job: &JobKey::new("", "") };
-    problem.take_advice(&Advice { repair, hints: Vec::new() }, &RepairNeeds::default(), scope);
+    problem.take_advice(&Advice { repair, ..Advice::default() }, &RepairNeeds::default(), scope);
 }
 
 fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
@@ -130,33 +129,29 @@ fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'
 
 impl Problem {
     fn take_advice(&mut self, advice: &Advice, needs: &RepairNeeds, scope: CommandScope<'_>) {
-        self.repair = advice.repair.as_ref().map(|step| step.repair(scope));
-        self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
-        let cause = self.cause.as_ref();
-        self.links.note_beside_cause = advice.repair.as_ref().and_then(|step| step.note_beside(cause));
-        let worded = Vec::from_iter(advice.hints.iter().map(|hint| hint.words(scope, cause)));
-        self.edit_hints(|hints| *hints = worded);
-        if let (Some(repair), Some(basis), false) =
-            (self.repair.clone(), self.links.repair_basis, *needs == RepairNeeds::default())
-        {
-            let replaces_working = advice.repair.as_ref().is_some_and(RepairStep::replaces_working);
-            let dependent = DependentRepair {
-                replaces_working,
-                repair,
-                basis,
-                needs: needs.all.clone(),
-                choices: needs.choices.clone(),
-                hint: None,
-            };
-            self.links.dependent_repair = Some(Box::new(dependent));
+        self.edit_hints(|hints| hints.extend(advice.hints.iter().map(|hint| hint.words(scope))));
+        let Some(step) = &advice.repair else { return };
+        self.links.repair_basis = Some(step.basis());
+        self.links.note_beside_cause = step.note_beside(self.cause.as_ref());
+        self.repair = advice.objection.is_none().then(|| step.repair(scope));
+        if self.repair.is_some() && *needs == RepairNeeds::default() {
+            return;
         }
+        self.links.proposal = Some(Box::new(RepairProposal {
+            replaces_working: step.replaces_working(),
+            repair: step.repair(scope),
+            basis: step.basis(),
+            needs: needs.all.clone(),
+            choices: needs.choices.clone(),
+            objection: advice.objection.as_ref().map(|objection| objection.words(step, scope, self.cause.as_ref())),
+            hint: None,
+        }));
     }
 
-    fn withdraw_repair(&mut self) {
-        if let Some(outdated) = self.links.dependent_repair.take().and_then(|dependent| dependent.hint) {
-            self.remove_hint(&outdated);
-        }
+    fn clear_advice(&mut self) {
+        self.edit_hints(Vec::clear);
         self.repair = None;
+        self.links.proposal = None;
         self.links.repair_basis = None;
         self.links.note_beside_cause = None;
     }

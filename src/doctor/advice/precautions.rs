@@ -1,11 +1,11 @@
-//! Turns a repair into a hint if its safety depends on a table that the evidence lacks.
+//! Objects to a repair if its safety depends on a table that the evidence lacks.
 
 use std::collections::BTreeSet;
 
 use super::decision::Advice;
 use super::revert::RevertCandidate;
 use super::situation::JobSituation;
-use super::steps::{Hint, Precaution, RepairStep};
+use super::steps::{Objection, Precaution, RepairStep};
 use super::symptoms::JobSymptoms;
 use crate::coverage::{TableSet, Traced};
 use crate::doctor::cluster::job::CheckedJob;
@@ -28,9 +28,8 @@ pub fn limit(
     if let (Some(RepairStep::Revert(_)), Some(candidate)) = (&advice.repair, &situation.value.revert) {
         gaps = gaps | other_suspects(candidate, job, symptoms);
     }
-    if let Some(step) = advice.repair.take_if(|_| !gaps.is_empty()) {
-        let precautions = BTreeSet::from_iter(gaps.iter().map(precaution));
-        advice.hints.insert(0, Hint::Unverified { step, precautions });
+    if advice.repair.is_some() && !gaps.is_empty() {
+        advice.objection.get_or_insert(Objection::Unverified(gaps.iter().map(precaution).collect()));
     }
     advice
 }

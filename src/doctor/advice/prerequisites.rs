@@ -19,6 +19,7 @@ use crate::doctor::problems::dependencies::{Dependency, DependencyId};
 use crate::doctor::problems::ending::EndingKind;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::repair::RepairProposal;
 use crate::health::Mark;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::model::dependencies::{FacilityNeed, services_needed};
@@ -148,7 +149,7 @@ impl DependencyState {
         let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
         if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
             && problem.outage
-            && problem.links.dependent_repair.as_ref().is_some_and(|repair| !repair.replaces_working)
+            && problem.links.proposal.as_ref().is_some_and(|repair| !repair.replaces_working)
             && current.iter().all(|failure| failure.job == *other && self.has_answered_since_refusal(failure))
         {
             current.clear();
@@ -180,10 +181,10 @@ impl DependencyState {
 }
 
 #[derive(Default)]
-struct DependencyStates(BTreeMap<DependencyId, DependencyState>);
+pub struct DependencyStates(BTreeMap<DependencyId, DependencyState>);
 
 impl DependencyStates {
-    fn of(problems: &[Problem]) -> Self {
+    pub fn of(problems: &[Problem]) -> Self {
         let mut states = DependencyStates::default();
         for problem in problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
             if problem.open {
@@ -223,6 +224,13 @@ impl DependencyStates {
         }
     }
 
+    /// Returns the hint that takes the place of a repair while something that it needs is broken.
+    pub fn objection(&self, problem: &Problem, proposal: &RepairProposal) -> Option<ProblemHint> {
+        let hint_for = |id| self.0.get(id)?.hint_for(problem, &proposal.repair.command);
+        let without_choice = proposal.choices.iter().filter(|choice| choice.iter().all(|id| hint_for(id).is_some()));
+        proposal.needs.iter().chain(without_choice.flatten()).find_map(hint_for)
+    }
+
     fn entry(&mut self, dependency: Dependency) -> &mut DependencyState {
         let id = dependency.id();
         self.0.entry(id).or_insert(DependencyState { dependency, failures: Vec::new(), recovery: None, answer: None })
@@ -230,7 +238,7 @@ impl DependencyStates {
 
     fn note_failures(&mut self, problem: &Problem) {
         let failure = |last_attempt, refused_since| {
-            let repairs = problem.links.dependent_repair.iter();
+            let repairs = problem.links.proposal.iter();
             let needs =
                 repairs.flat_map(|repair| repair.choices.iter().flatten().chain(&repair.needs)).cloned().collect();
             DependencyFailure { job: problem.object_name(), last_attempt, refused_since, needs }
@@ -298,30 +306,6 @@ impl DependencyStates {
 pub fn recoveries(problems: &[Problem]) -> BTreeSet<String> {
     let states = DependencyStates::of(problems).0.into_values().filter(|state| !state.failures.is_empty());
     states.flat_map(|state| [state.recovery, state.answer]).flatten().map(|sign| sign.problem).collect()
-}
-
-/// Turns each repair that needs something broken into a hint, and back again if that has recovered since.
-pub fn apply(problems: &mut [Problem]) {
-    if !problems.iter().any(|problem| problem.open && problem.links.dependent_repair.is_some()) {
-        return;
-    }
-    let states = DependencyStates::of(problems);
-    for problem in problems.iter_mut().filter(|problem| problem.open) {
-        let Some(dependent) = problem.links.dependent_repair.as_deref() else { continue };
-        let hint_for = |id| states.0.get(id)?.hint_for(problem, &dependent.repair.command);
-        let without_choice = dependent.choices.iter().filter(|choice| choice.iter().all(|id| hint_for(id).is_some()));
-        let hint = dependent.needs.iter().chain(without_choice.flatten()).find_map(hint_for);
-        let Some(dependent) = problem.links.dependent_repair.as_deref_mut() else { continue };
-        let outdated = std::mem::replace(&mut dependent.hint, hint.as_ref().map(ToString::to_string));
-        problem.repair = hint.is_none().then(|| dependent.repair.clone());
-        problem.links.repair_basis = Some(dependent.basis);
-        if let Some(outdated) = outdated {
-            problem.remove_hint(&outdated);
-        }
-        if let Some(hint) = hint {
-            problem.edit_hints(|hints| hints.insert(0, hint));
-        }
-    }
 }
 
 #[cfg(test)]

@@ -44,14 +44,7 @@ pub enum Hint {
     },
     /// Nomad has stopped trying, and the job has a repair.
     NeedsRepair,
-    /// The step would be the repair, but the nodes cannot hold all that the job wants.
-    NeedsRoom(RepairStep),
     StartStoppedJob(StoppedJob),
-    /// The step would be the repair, but the evidence cannot show that it is safe.
-    Unverified {
-        step: RepairStep,
-        precautions: BTreeSet<Precaution>,
-    },
     /// The step would continue a deployment whose version has only just become healthy.
     AfterTrial(RepairStep),
     CostlyRevert {
@@ -63,6 +56,15 @@ pub enum Hint {
         short_id: String,
         working_tasks: Vec<String>,
     },
+}
+
+/// What speaks against a repair, apart from the problems of other jobs.
+#[derive(Debug, PartialEq)]
+pub enum Objection {
+    /// The nodes cannot hold all that the job wants.
+    NeedsRoom,
+    /// The evidence cannot show that the repair is safe.
+    Unverified(BTreeSet<Precaution>),
 }
 
 /// What a person must look at before a step, because the evidence does not show it.
@@ -266,26 +268,34 @@ impl Revert {
     }
 }
 
+impl Objection {
+    pub fn words(&self, step: &RepairStep, scope: CommandScope<'_>, cause: Option<&ProblemCause>) -> ProblemHint {
+        let job = job_name(scope.job);
+        match self {
+            Objection::NeedsRoom => {
+                let lack = format!("The nodes cannot hold all that {job} wants.");
+                let condition = format!("{lack} Once it has room and the fault of its tasks is fixed, ");
+                ProblemHint::new(condition, step.command(scope), " starts them again.")
+            }
+            Objection::Unverified(precautions) => {
+                let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
+                let note = step.note_beside(cause).or(step.note()).filter(|note| !note.is_empty());
+                let note = note.map(|note| format!(" {note}")).unwrap_or_default();
+                ProblemHint::new("", step.command(scope), format!(" may repair {job}.{note} First check {checks}."))
+            }
+        }
+    }
+}
+
 impl Hint {
-    pub fn words(&self, scope: CommandScope<'_>, cause: Option<&ProblemCause>) -> ProblemHint {
+    pub fn words(&self, scope: CommandScope<'_>) -> ProblemHint {
         let job = job_name(scope.job);
         match self {
             Hint::GivenUp { reason, is_partial, step, replaced } => {
                 given_up_words(*reason, *is_partial, step.as_ref(), *replaced, scope)
             }
             Hint::NeedsRepair => ProblemHint::plain("Nomad does not try again by itself."),
-            Hint::NeedsRoom(step) => {
-                let lack = format!("The nodes cannot hold all that {job} wants.");
-                let condition = format!("{lack} Once it has room and the fault of its tasks is fixed, ");
-                ProblemHint::new(condition, step.command(scope), " starts them again.")
-            }
             Hint::StartStoppedJob(stopped) => stopped.words(scope.region),
-            Hint::Unverified { step, precautions } => {
-                let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
-                let note = step.note_beside(cause).or(step.note()).filter(|note| !note.is_empty());
-                let note = note.map(|note| format!(" {note}")).unwrap_or_default();
-                ProblemHint::new("", step.command(scope), format!(" may repair {job}.{note} First check {checks}."))
-            }
             Hint::AfterTrial(step) => ProblemHint::new(
                 format!("The new version of {job} has only just started, and may yet crash. If it keeps working, "),
                 step.command(scope),

@@ -51,8 +51,4 @@ impl Problem {
         self.hints = hints.iter().map(ToString::to_string).collect();
         self.links.hints = hints;
     }
-
-    pub(crate) fn remove_hint(&mut self, text: &str) {
-        self.edit_hints(|hints| hints.retain(|hint| hint.to_string() != text));
-    }
 }

@@ -10,7 +10,7 @@ use super::facts::ProblemFacts;
 use super::hint::ProblemHint;
 use super::node_table::NodeTable;
 use super::output::OutputSource;
-use super::repair::{DependentRepair, RepairBasis};
+use super::repair::{RepairBasis, RepairProposal};
 use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::checks::support::finding::FindingClues;
 use crate::health::timeline::OutageMeasure;
@@ -43,8 +43,8 @@ pub(crate) struct ProblemLinks {
     pub(crate) output_source: Option<Box<OutputSource>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) repair_basis: Option<RepairBasis>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) dependent_repair: Option<Box<DependentRepair>>,
+    #[serde(rename = "dependent_repair", skip_serializing_if = "Option::is_none")]
+    pub(crate) proposal: Option<Box<RepairProposal>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lowest: Option<OutageMeasure>,
     /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the

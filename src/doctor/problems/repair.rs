@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::dependencies::DependencyId;
+use super::hint::ProblemHint;
 use crate::types::Index;
 
 /// A Nomad command that repairs a problem.
@@ -30,9 +31,9 @@ pub enum RepairBasis {
     Update(Index),
 }
 
-/// A repair that starts tasks, and what those tasks need. Only the other problems show whether the repair can work now.
+/// A repair, what its tasks need, and what speaks against it. The final pass decides whether to offer it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct DependentRepair {
+pub(crate) struct RepairProposal {
     /// The repair replaces allocations that work, which are lost if a dependency fails.
     #[serde(default)]
     pub replaces_working: bool,
@@ -42,7 +43,10 @@ pub(crate) struct DependentRepair {
     /// The providers of each needed service that has several. One of them is enough.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub choices: BTreeSet<BTreeSet<DependencyId>>,
-    /// The hint that has taken the place of the repair, while one of those things is broken.
+    /// What the job's own state or a gap in the evidence says against the repair.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub objection: Option<ProblemHint>,
+    /// The hint that the last final pass has added to the problem. A ledger's rows have been through one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
 }

@@ -2,7 +2,8 @@
 //! too, and a node that reports a broken driver after its effects.
 //!
 //! No other job may have failed yet when a symptom gets its candidates. The review needs only the problems, so a ledger
-//! gives the same causes as its log. It first takes back what an earlier review added, so it can run any number of times.
+//! gives the same causes as its log. A ledger's rows hold the result of an earlier review for the sake of SQL queries, so the
+//! review first takes that back.
 
 mod drivers;
 mod systems;

@@ -14,7 +14,7 @@ use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
 use crate::coverage::CoverageLimits;
-use crate::doctor::advice::cross_check;
+use crate::doctor::advice::final_pass;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
@@ -127,7 +127,7 @@ impl DoctorReport {
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
         assign_ids(&mut problems);
-        cross_check(&mut problems);
+        final_pass(&mut problems);
         complete_operations(&mut problems);
         for problem in &mut problems {
             problem.measure(at);

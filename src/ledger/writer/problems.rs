@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
-use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, cross_check};
+use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, final_pass};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
@@ -146,7 +146,7 @@ impl LedgerWriter<'_> {
         self.revisions = PendingRevisions::default();
         let Some(from) = self.problems_from() else { return };
         let saved = self.problems.take();
-        self.attempt(|writer| Ok(writer.cross_check_with_ended(&mut problems, from)?));
+        self.attempt(|writer| Ok(writer.final_pass_with_ended(&mut problems, from)?));
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
@@ -163,7 +163,7 @@ impl LedgerWriter<'_> {
 
     /// Weighs the problems together with those that the ledger has closed by the entry `from`, as a report would. It saves
     /// a changed cause only for the later half of those rows, because the earlier half lacks its own neighbours.
-    fn cross_check_with_ended(&mut self, problems: &mut Vec<Problem>, from: i64) -> Sqlite<()> {
+    fn final_pass_with_ended(&mut self, problems: &mut Vec<Problem>, from: i64) -> Sqlite<()> {
         const ENDED_ROWS: usize = 100;
         let conn = &self.ledger.conn;
         let mut ended = Vec::new();
@@ -183,7 +183,7 @@ impl LedgerWriter<'_> {
         }
         let count = problems.len();
         problems.extend(ended.iter().map(|row| row.problem.clone()));
-        cross_check(problems);
+        final_pass(problems);
         for (row, problem) in ended.iter().zip(problems.split_off(count)).take(ENDED_ROWS / 2) {
             if problem.cause != row.problem.cause && !row.problem.has_cause_from_earlier_release() {
                 conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;

@@ -10,7 +10,8 @@ use crate::doctor::problems::repair::RepairKind;
 type Variation<T> = fn(&mut T);
 
 fn kind(job: &JobSituation) -> Option<RepairKind> {
-    decide(job).repair.as_ref().map(RepairStep::kind)
+    let advice = decide(job);
+    if advice.objection.is_some() { None } else { advice.repair.as_ref().map(RepairStep::kind) }
 }
 
 /// Asserts that the situation gets this repair, and that each objection alone takes it away.
@@ -135,7 +136,7 @@ fn an_allocation_with_a_working_task_is_replaced_only_by_a_hint() {
     assert_only_without(&job, RepairKind::ReplaceAllocation, &objections);
     job.stalled.working_tasks.insert("app".into());
     let hint = Hint::SkipRestartDelay { short_id: "a".into(), working_tasks: vec!["app".into()] };
-    assert_eq!(decide(&job), Advice { repair: None, hints: vec![hint] });
+    assert_eq!(decide(&job), Advice { repair: None, objection: None, hints: vec![hint] });
 }
 
 #[test]
@@ -166,7 +167,10 @@ fn a_job_without_room_needs_room_before_another_attempt() {
         cause(&mut job.stalled);
         assert_only_without(&job, RepairKind::Redeploy, &[|job| job.lacks_room = true]);
         job.lacks_room = true;
-        assert!(matches!(decide(&job).hints[..], [Hint::NeedsRoom(RepairStep::Redeploy(_)), ..]));
+        assert!(matches!(
+            decide(&job),
+            Advice { repair: Some(RepairStep::Redeploy(_)), objection: Some(Objection::NeedsRoom), .. }
+        ));
     }
     let mut suspect = with_suspect(&EVIDENCE);
     suspect.stalled.is_cause_undone = true;

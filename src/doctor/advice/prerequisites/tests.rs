@@ -1,10 +1,11 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::doctor::advice::objections::settle_repairs;
 use crate::doctor::causes::evidence::CauseEvidence::NotWorkedSince;
 use crate::doctor::problems::ending::ProblemEnding;
 use crate::doctor::problems::facts::DatedError;
-use crate::doctor::problems::repair::{DependentRepair, ProblemRepair, RepairBasis, RepairKind};
+use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::doctor::problems::samples::{EXIT, deployed, failure, moment};
 use crate::fsm::table::RowKey;
 
@@ -17,15 +18,16 @@ fn with_repair(error: &str) -> Problem {
     let mut problem = Problem { outage: true, ..failure("web", 100, "birch", error, Vec::new()) };
     let repair = ProblemRepair { kind: RepairKind::Revert, command: "nomad job revert web 0".to_owned(), note: None };
     let needs = [Dependency::Registry("hub.test".to_owned()).id()].into();
-    let dependent = DependentRepair {
+    let dependent = RepairProposal {
         replaces_working: false,
         repair: repair.clone(),
         basis: RepairBasis::State,
         needs,
         choices: BTreeSet::new(),
+        objection: None,
         hint: None,
     };
-    (problem.repair, problem.links.dependent_repair) = (Some(repair), Some(Box::new(dependent)));
+    (problem.repair, problem.links.proposal) = (Some(repair), Some(Box::new(dependent)));
     problem
 }
 
@@ -46,7 +48,7 @@ fn ended(second: u64, kind: EndingKind) -> Problem {
 
 fn is_held_back(own_error: &str, others: &[Problem]) -> bool {
     let mut problems = [&[with_repair(own_error)], others].concat();
-    apply(&mut problems);
+    settle_repairs(&mut problems);
     assert_eq!(problems[0].repair.is_none(), problems[0].hints.len() == 1);
     problems[0].repair.is_none()
 }
@@ -54,12 +56,12 @@ fn is_held_back(own_error: &str, others: &[Problem]) -> bool {
 #[test]
 fn a_repair_becomes_a_hint_that_says_what_comes_first_and_then_a_repair_again() {
     let mut problems = [with_repair(EXIT), trying("db", UNREACHABLE)];
-    apply(&mut problems);
-    apply(&mut problems);
+    settle_repairs(&mut problems);
+    settle_repairs(&mut problems);
     let hint = "The registry hub.test must work again first, because it has failed for db. Then run \
                 `nomad job revert web 0`.";
     assert_eq!((&problems[0].repair, &problems[0].hints[..]), (&None, &[hint.to_owned()][..]));
-    apply(&mut problems[..1]);
+    settle_repairs(&mut problems[..1]);
     assert!(problems[0].repair.is_some() && problems[0].hints.is_empty());
 }
 
@@ -93,12 +95,12 @@ fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
     let reading = |job: &str, provider: &str| {
         let mut problem = Problem { object: job.to_owned(), ..with_repair(EXIT) };
         let needs = [Dependency::Job(RowKey::new("default", provider)).id()].into();
-        problem.links.dependent_repair.as_mut().unwrap().needs = needs;
+        problem.links.proposal.as_mut().unwrap().needs = needs;
         problem
     };
     for (needed_by_db, expected) in [("cache", [false, true]), ("web", [true, true])] {
         let mut problems = [reading("web", "db"), reading("db", needed_by_db)];
-        apply(&mut problems);
+        settle_repairs(&mut problems);
         assert_eq!(problems.map(|problem| problem.repair.is_some()), expected);
     }
 }
@@ -107,12 +109,12 @@ fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
 fn one_of_two_providers_is_enough() {
     let mut reader = with_repair(EXIT);
     let providers = ["blue", "green"].map(|job| Dependency::Job(RowKey::new("default", job)).id());
-    reader.links.dependent_repair.as_mut().unwrap().choices = [providers.into()].into();
+    reader.links.proposal.as_mut().unwrap().choices = [providers.into()].into();
     let down = |job: &str| Problem { object: job.to_owned(), ..with_repair(EXIT) };
     let mut problems = [reader, down("blue"), down("green")];
-    apply(&mut problems);
+    settle_repairs(&mut problems);
     assert!(problems[0].repair.is_none());
-    apply(&mut problems[..2]);
+    settle_repairs(&mut problems[..2]);
     assert!(problems[0].repair.is_some());
 }
 
@@ -141,7 +143,7 @@ fn a_refusal_dates_from_its_error_and_not_from_the_start_of_its_stage() {
 #[test]
 fn the_hint_does_not_claim_that_the_refusal_of_another_job_holds_for_this_one() {
     let mut problems = [with_repair(EXIT), trying("db", REFUSED)];
-    apply(&mut problems);
+    settle_repairs(&mut problems);
     let hint = "The registry hub.test has refused the login of db. If it accepts the login of web, run \
                 `nomad job revert web 0`.";
     assert_eq!(problems[0].hints, [hint]);
@@ -150,10 +152,10 @@ fn the_hint_does_not_claim_that_the_refusal_of_another_job_holds_for_this_one() 
 #[test]
 fn any_refused_login_holds_back_the_repair_of_a_job_that_has_something_to_lose() {
     let mut replacing = with_repair(MISSING);
-    replacing.links.dependent_repair.as_mut().unwrap().replaces_working = true;
+    replacing.links.proposal.as_mut().unwrap().replaces_working = true;
     for problem in [replacing, Problem { outage: false, ..with_repair(MISSING) }] {
         let mut problems = [problem, trying("db", REFUSED)];
-        apply(&mut problems);
+        settle_repairs(&mut problems);
         assert_eq!(problems[0].repair, None);
     }
 }

@@ -1,0 +1,103 @@
+//! Settles the proposed repairs. Each is offered, becomes a hint that gives the objection, or is dropped.
+
+use foldhash::{HashMap, HashSet};
+
+use super::prerequisites::DependencyStates;
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::problems::facts::StageFacts;
+use crate::doctor::problems::hint::ProblemHint;
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
+use crate::doctor::problems::review::review;
+use crate::types::Index;
+
+/// 0.4.0 chose repairs of these kinds without asking whether they do harm.
+const UNCHECKED_KINDS: [RepairKind; 4] =
+    [RepairKind::Revert, RepairKind::PromoteDeployment, RepairKind::ResumeDeployment, RepairKind::MakeEligible];
+
+const UNCONFIRMED: &str = "An earlier release stored a repair without checking that it does no harm. \
+                           To get advice, diagnose the server's log, or add newer entries to this ledger.";
+
+enum RepairVerdict {
+    Offered(ProblemRepair),
+    /// The hint says what must come first.
+    Deferred(ProblemHint),
+    Dropped,
+}
+
+/// Weighs the problems against each other, and settles their repairs. A report, the rows of a ledger and the list that
+/// the library returns each pass through here once.
+pub fn final_pass(problems: &mut [Problem]) {
+    review(problems);
+    settle_repairs(problems);
+}
+
+pub(super) fn settle_repairs(problems: &mut [Problem]) {
+    let dependencies = DependencyStates::of(problems);
+    let cleared = HashSet::from_iter(problems.iter().filter_map(cleared_update));
+    let (mut open, ended): (Vec<_>, Vec<_>) = problems.iter_mut().partition(|problem| problem.open);
+    // A ledger closes a problem that ended in a gap without describing it again.
+    ended.into_iter().for_each(Problem::clear_advice);
+    // The runs of a parent are jobs of their own, but are listed under its name. The oldest problem keeps its repair.
+    open.sort_by(|a, b| (a.since.index, &a.id).cmp(&(b.since.index, &b.id)));
+    let mut chosen = HashMap::default();
+    for problem in open {
+        let mut verdict = judge(problem, &dependencies, &cleared);
+        if let RepairVerdict::Offered(repair) = &verdict
+            && problem.object_kind == ProblemObject::Job
+            && problem.check != Problem::WRONG_COUNT
+            && chosen.entry(problem.object_key()).or_insert_with(|| repair.clone()) != repair
+        {
+            verdict = RepairVerdict::Dropped;
+        }
+        apply(verdict, problem);
+    }
+}
+
+fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairVerdict {
+    match (problem.links.repair_basis, &problem.links.proposal, &problem.repair) {
+        (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairVerdict::Dropped,
+        (_, Some(proposal), _) => {
+            match proposal.objection.clone().or_else(|| dependencies.objection(problem, proposal)) {
+                Some(objection) => RepairVerdict::Deferred(objection),
+                None => RepairVerdict::Offered(proposal.repair.clone()),
+            }
+        }
+        (None, None, Some(repair)) if UNCHECKED_KINDS.contains(&repair.kind) => {
+            RepairVerdict::Deferred(ProblemHint::plain(UNCONFIRMED))
+        }
+        (_, None, repair) => repair.clone().map_or(RepairVerdict::Dropped, RepairVerdict::Offered),
+    }
+}
+
+fn apply(verdict: RepairVerdict, problem: &mut Problem) {
+    if let Some(outdated) = problem.links.proposal.as_mut().and_then(|proposal| proposal.hint.take()) {
+        problem.edit_hints(|hints| hints.retain(|hint| hint.to_string() != outdated));
+    }
+    problem.repair = None;
+    match verdict {
+        RepairVerdict::Offered(repair) => problem.repair = Some(repair),
+        RepairVerdict::Deferred(hint) => {
+            if let Some(proposal) = &mut problem.links.proposal {
+                proposal.hint = Some(hint.to_string());
+            }
+            problem.edit_hints(|hints| hints.insert(0, hint));
+        }
+        RepairVerdict::Dropped => problem.links.proposal = None,
+    }
+}
+
+/// Returns the update on which the repair of an open problem rests, if the other problems have cleared it.
+/// The error of an outside system says nothing about how the version had failed before that error.
+fn cleared_update(problem: &Problem) -> Option<Index> {
+    let RepairBasis::Update(update) = problem.links.repair_basis? else { return None };
+    let is_update = |cause: &ProblemCause| cause.index == update;
+    let had_failed = problem.stage_facts().any(|stage| stage.cause().is_some_and(is_update));
+    let clears = |stage: &StageFacts| {
+        stage.explanation.candidates().iter().any(|one| one.act.index == update && one.is_cleared())
+            && !(had_failed && problem.failing_dependency(stage).is_some())
+    };
+    let is_blamed = problem.cause.as_ref().is_some_and(is_update);
+    (problem.open && !is_blamed && problem.stage_facts().any(clears)).then_some(update)
+}
