@@ -6,95 +6,111 @@ use super::members::IncidentMember;
 use super::{count_objects, object_of};
 use crate::doctor::checks::support::excerpt::{common_words, excerpt};
 use crate::doctor::checks::support::terms::ProblemObject;
-use crate::words::{Tense, counted};
+use crate::doctor::problems::harm::JobHarm;
+use crate::words::{Tense, counted, joined};
 
 /// A headline names this many jobs, and counts them if there are more.
 pub(super) const MAX_NAMED: usize = 3;
 
-pub(super) struct JobHarm<'m> {
-    /// The most prominent problem of each job.
-    jobs: Vec<&'m IncidentMember<'m>>,
-    /// The names of the jobs that have nothing running.
-    down: Vec<String>,
-    /// One of those jobs has allocations that run between two crashes.
-    is_some_unsteady: bool,
+/// The problem that has done the most harm to each job of an incident.
+pub(super) struct AffectedJobs<'m>(Vec<&'m IncidentMember<'m>>);
+
+/// The jobs that have the same harm, and the words for it, such as `have nothing running`.
+struct HarmedJobs {
+    names: Vec<String>,
+    state: String,
 }
 
-impl<'m> JobHarm<'m> {
+impl<'m> AffectedJobs<'m> {
     /// The `members` are in order of prominence. Those that are not about jobs are ignored.
-    pub fn of<'a>(members: impl Iterator<Item = &'a &'m IncidentMember<'m>>) -> Self
-    where
-        'm: 'a,
-    {
+    pub fn of(members: &[&'m IncidentMember<'m>]) -> Self {
         let mut jobs = BTreeMap::new();
-        let mut down = Vec::new();
-        for member in members.copied().filter(|member| member.is_job()) {
-            jobs.entry(object_of(member.problem)).or_insert(member);
-            down.extend(member.problem.outage.then_some(member));
+        for member in members.iter().copied().filter(|member| member.is_job()) {
+            let worst = jobs.entry(object_of(member.problem)).or_insert(member);
+            *worst = std::cmp::min_by_key(*worst, member, |one| one.problem.harm());
         }
-        let is_some_unsteady = down.iter().any(|job| runs_between_crashes(job));
-        JobHarm { jobs: jobs.into_values().collect(), down: names(&down), is_some_unsteady }
+        AffectedJobs(jobs.into_values().collect())
     }
 
-    fn running(&self) -> &'static str {
-        if self.is_some_unsteady { "running steadily" } else { "running" }
-    }
-
-    /// `; 7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
-    pub fn words(&self, subject: impl Fn(usize) -> String, tense: Tense) -> String {
-        self.clauses(subject, tense).iter().flat_map(|clause| ["; ", clause.as_str()]).collect()
-    }
-
-    pub fn clauses(&self, subject: impl Fn(usize) -> String, tense: Tense) -> Vec<String> {
-        let nothing = format!("{} nothing {}", tense.have(self.down.len()), self.running());
-        if self.jobs.len() <= MAX_NAMED {
-            let mut others = names(&self.jobs);
-            others.retain(|job| !self.down.contains(job));
-            let affected = format!("{} affected", are(others.len(), tense));
-            let clauses = [(&self.down, nothing), (&others, affected)].into_iter().filter(|(jobs, _)| !jobs.is_empty());
-            return clauses.map(|(jobs, state)| format!("{} {state}", crate::words::joined(jobs))).collect();
+    /// Returns the jobs that are down, and then the jobs that have a group down.
+    fn down(&self, tense: Tense) -> Vec<HarmedJobs> {
+        let mut all = Vec::new();
+        for harm in [JobHarm::Down, JobHarm::GroupDown] {
+            let jobs = Vec::from_iter(self.0.iter().copied().filter(|job| job.problem.harm() == harm));
+            let loss = match harm {
+                JobHarm::GroupDown => "a group down",
+                _ if jobs.iter().filter_map(|job| job.problem.supply()).any(|supply| supply.counts_working) => {
+                    "nothing working"
+                }
+                _ => "nothing running",
+            };
+            if !jobs.is_empty() {
+                all.push(HarmedJobs { names: names(&jobs), state: format!("{} {loss}", tense.have(jobs.len())) });
+            }
         }
-        let affected = format!("{} {}", subject(self.jobs.len()), state(&self.jobs, tense));
-        vec![match self.down.len() {
-            0 => affected,
-            down if down == self.jobs.len() => format!("{affected}, and {nothing}"),
-            down => format!("{affected}, and {down} {nothing}"),
-        }]
+        all
+    }
+
+    /// `3 of them have nothing running`. An exact number would say that the other jobs are better off, so the clause
+    /// has one only if that is known.
+    fn count(&self, HarmedJobs { names, state }: &HarmedJobs, among: &str) -> String {
+        if self.0.iter().all(|job| job.problem.harm() != JobHarm::Unknown) {
+            format!("{}{among} {state}", names.len())
+        } else if names.len() <= MAX_NAMED {
+            format!("{} {state}", joined(names))
+        } else {
+            format!("at least {}{among} {state}", names.len())
+        }
+    }
+
+    /// `7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
+    pub fn words(&self, subject: impl Fn(usize) -> String, tense: Tense) -> Option<String> {
+        let down = self.down(tense);
+        if self.0.len() > MAX_NAMED {
+            let affected = format!("{} {}", subject(self.0.len()), state(&self.0, tense));
+            return Some(match &down[..] {
+                [] => affected,
+                [all] if all.names.len() == self.0.len() => format!("{affected}, and {}", all.state),
+                _ => format!(
+                    "{affected}, and {}",
+                    Vec::from_iter(down.iter().map(|jobs| self.count(jobs, ""))).join("; ")
+                ),
+            });
+        }
+        let mut clauses = Vec::from_iter(down.iter().map(|jobs| format!("{} {}", joined(&jobs.names), jobs.state)));
+        let others = Vec::from_iter(self.0.iter().copied().filter(|job| job.problem.harm() > JobHarm::GroupDown));
+        if !others.is_empty() {
+            clauses.push(format!("{} {} affected", joined(&names(&others)), are(others.len(), tense)));
+        }
+        (!clauses.is_empty()).then(|| clauses.join("; "))
     }
 
     /// Returns a clause such as `; they lack 23 allocations`, if all problems are open and no job is down.
     pub fn missing_allocations(&self) -> Option<String> {
-        let missing = self.jobs.iter().map(|job| {
-            let supply = job.problem.links.facts.as_ref()?.supply.as_ref()?;
-            (job.problem.open && supply.group.is_none()).then(|| supply.capacity().missing())
+        let missing = self.0.iter().map(|job| {
+            let supply = job.problem.supply()?;
+            (job.problem.open && job.problem.harm() == JobHarm::Degraded && supply.group.is_none())
+                .then(|| supply.capacity().missing())
         });
         let missing = missing.collect::<Option<Vec<_>>>()?.into_iter().fold(0, i64::saturating_add);
-        let lack = if self.jobs.len() == 1 { "it lacks" } else { "they lack" };
-        (missing > 0 && self.down.is_empty()).then(|| format!("; {lack} {}", counted(missing, "allocation")))
+        let lack = if self.0.len() == 1 { "it lacks" } else { "they lack" };
+        (missing > 0).then(|| format!("; {lack} {}", counted(missing, "allocation")))
     }
 
     /// `; 14 of them have nothing running`, for a sentence that has already counted `mentioned` of the jobs.
     /// `has_others` is true if that sentence has also counted jobs whose problems have ended.
     pub fn words_after(&self, mentioned: usize, has_others: bool, tense: Tense) -> String {
-        let more = match self.jobs.len().saturating_sub(mentioned) {
-            0 => String::new(),
-            more => format!("; {more} more {} affected", are(more, tense)),
-        };
-        let running = self.running();
-        match self.down.len() {
-            0 => more,
-            down if more.is_empty() && !has_others && down == self.jobs.len() && down > 1 => {
-                format!("; none of them {} anything {running}", tense.has())
-            }
-            down if more.is_empty() => format!("; {down} of them {} nothing {running}", tense.have(down)),
-            down => format!("{more}; {down} in all {} nothing {running}", tense.have(down)),
+        let more = self.0.len().saturating_sub(mentioned);
+        let mut text = if more == 0 { String::new() } else { format!("; {more} more {} affected", are(more, tense)) };
+        for jobs in self.down(tense) {
+            text += &if more == 0 && !has_others && mentioned > 1 && jobs.names.len() == mentioned {
+                format!("; they {}", jobs.state)
+            } else {
+                format!("; {}", self.count(&jobs, if more == 0 { " of them" } else { " in all" }))
+            };
         }
+        text
     }
-}
-
-fn runs_between_crashes(job: &IncidentMember<'_>) -> bool {
-    let supply = job.problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
-    supply.map_or(job.first_failure().is_some(), |supply| supply.running > 0)
 }
 
 pub(super) fn fails(member: &IncidentMember<'_>) -> bool {

@@ -11,7 +11,7 @@ use crate::doctor::problems::problem::Problem;
 pub(super) enum LossLevel {
     /// The servers may lose their quorum, without which no job can be repaired.
     Quorum,
-    /// A job that worked has nothing running.
+    /// A job that worked has a group in which nothing runs steadily.
     Down,
     /// Any other error of something that worked.
     Degraded,
@@ -69,8 +69,7 @@ fn missing_allocations(problem: &Problem) -> i64 {
     if problem.object_kind != ProblemObject::Job || problem.check == Problem::WRONG_COUNT {
         return 0;
     }
-    let supply = problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
-    supply.map_or(0, |supply| supply.wanted.saturating_sub(supply.running)).max(1)
+    problem.supply().map_or(0, |supply| supply.wanted.saturating_sub(supply.running)).max(1)
 }
 
 #[cfg(test)]

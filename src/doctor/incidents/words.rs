@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::HashMap;
 
 use super::group::{Commonality, Group};
-use super::harm::{self, JobHarm, counted_objects, noun, shared_error};
+use super::harm::{self, AffectedJobs, counted_objects, noun, shared_error};
 use super::members::IncidentMember;
 use super::nodes::{self, SharedPlace, TraitSpread};
 use super::{count_objects, object_of};
@@ -115,9 +115,10 @@ impl<'a> Story<'a> {
         if count_objects(&jobs) > 1 && (lead.is_job() || has_operation) {
             return Some(self.of_many_objects(&jobs));
         }
-        let others = JobHarm::of(self.current.iter().filter(|job| object_of(job.problem) != object_of(lead.problem)));
+        let others = self.current.iter().copied().filter(|job| object_of(job.problem) != object_of(lead.problem));
+        let others = AffectedJobs::of(&Vec::from_iter(others));
         let noun = if lead.is_job() { "other job" } else { "job" };
-        let harm_to_others = others.words(|count| counted(count, noun), self.tense());
+        let harm_to_others = after_semicolon(others.words(|count| counted(count, noun), self.tense()).as_deref());
         let text = lead.problem.text.clone() + &harm_to_others;
         let headline = headline_of(lead) + &harm_to_others;
         let brief = BriefWords { headline, harm_to_others, ..BriefWords::default() };
@@ -171,8 +172,8 @@ impl<'a> Story<'a> {
             Some(_) => format!("{count} of them"),
             None => counted(count, "job"),
         };
-        let (harm, earlier) = (JobHarm::of(jobs.iter()), after_semicolon(self.earlier(ProblemObject::Job).as_deref()));
-        text += &harm.words(subject, self.tense());
+        let (harm, earlier) = (AffectedJobs::of(&jobs), after_semicolon(self.earlier(ProblemObject::Job).as_deref()));
+        text += &after_semicolon(harm.words(subject, self.tense()).as_deref());
         // After the size of an operation, "other jobs" would read as jobs outside it.
         let past = self.count_past(ProblemObject::Job);
         if past > 0 && self.group.leads.iter().all(|lead| was_changed(lead)) {
@@ -180,7 +181,7 @@ impl<'a> Story<'a> {
         } else {
             text += &earlier;
         }
-        let only_harm = || harm.clauses(|count| counted(count, "job"), self.tense()).join("; ") + &earlier;
+        let only_harm = || harm.words(|count| counted(count, "job"), self.tense()).unwrap_or_default() + &earlier;
         let mut brief = brief_of_cause(&text, only_harm);
         let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
@@ -194,7 +195,7 @@ impl<'a> Story<'a> {
     /// `5 jobs that depend on store are crash-looping`, for a provider that has no problem, such as one that was stopped.
     fn of_dependants(&self, root: &str) -> Headline {
         let count = count_objects(self.current);
-        let harm = JobHarm::of(self.current.iter()).words_after(count, false, self.tense());
+        let harm = AffectedJobs::of(self.current).words_after(count, false, self.tense());
         let text = format!("{count} jobs that depend on {root} {}{harm}", harm::state(self.current, self.tense()));
         let example = self.current.iter().copied().find(|job| job.error().is_some());
         let reason =
@@ -220,11 +221,11 @@ impl<'a> Story<'a> {
             .or_else(|| (!is_whole).then(|| still_affected(&remaining, objects.len())))
             .unwrap_or_default();
         let traits = self.commonality(subjects, tense, &now);
-        let (jobs, are_jobs) = (JobHarm::of(self.current.iter()), leads.iter().all(|lead| lead.is_job()));
+        let (jobs, are_jobs) = (AffectedJobs::of(self.current), leads.iter().all(|lead| lead.is_job()));
         let harm = if are_jobs {
             jobs.words_after(remaining.len(), !is_whole, self.tense())
         } else {
-            jobs.words(|count| counted(count, "job"), self.tense())
+            after_semicolon(jobs.words(|count| counted(count, "job"), self.tense()).as_deref())
         };
         let SharedTraits { count, place, .. } = &traits;
         let text = format!("{count}{}{harm}", traits.whole_details());

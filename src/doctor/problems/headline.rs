@@ -5,6 +5,7 @@
 use std::fmt;
 
 use super::facts::ProblemFacts;
+use super::harm::JobHarm;
 use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
@@ -129,21 +130,21 @@ impl Problem {
         Some(format!("; {bound} {} of {} {state}{group}", lowest.working, lowest.wanted))
     }
 
-    /// A job is down only if none of its groups has anything running.
     fn state_of_job(&self, facts: &ProblemFacts, supply: &Supply) -> String {
         let tense = self.tense();
         let absence = facts.described_stages().next().and_then(|lead| match &lead.symptom {
             Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => Some(symptom.state(tense)),
             _ => None,
         });
-        let may_be = tense.pick("may be", "may have been");
-        match (supply.capacity().state(), &supply.group) {
-            (ServiceState::Down, None) if self.outage => format!("{} down", tense.is()),
-            (ServiceState::Down, Some(_)) if self.outage => format!("{} a group down", tense.has()),
-            (ServiceState::Unknown, None) => format!("{may_be} down"),
-            (ServiceState::Unknown, Some(_)) => format!("{} a group down", tense.pick("may have", "may have had")),
-            _ if supply.capacity().missing() == 0 => format!("{may_be} degraded"),
-            _ => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
+        match (self.harm(), absence) {
+            (JobHarm::Unknown, _) if supply.group.is_some() => {
+                format!("{} a group down", tense.pick("may have", "may have had"))
+            }
+            (JobHarm::Degraded, _) if supply.capacity().missing() == 0 => {
+                format!("{} degraded", tense.pick("may be", "may have been"))
+            }
+            (JobHarm::Degraded, Some(absence)) => absence,
+            (harm, _) => harm.words(tense),
         }
     }
 

@@ -3,6 +3,7 @@
 pub mod dependencies;
 pub mod ending;
 pub mod facts;
+pub mod harm;
 pub mod headline;
 pub mod hint;
 pub mod identity;

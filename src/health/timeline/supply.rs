@@ -31,17 +31,20 @@ impl Supply {
         let worst = wanted.min_by_key(|group| (std::cmp::Reverse(group.state()), group.working))?;
         let is_like_sum = worst.state() == ServiceState::Whole
             || (worst.state() == Capacity::of(groups).state()
-                && groups.iter().all(|group| group.capacity().is_short()));
+                && groups.iter().all(|group| group.wanted == 0 || group.capacity().is_short()));
         let is_apart = groups.len() > 1 && (is_by_node || !is_like_sum);
         let counted = if is_apart { std::slice::from_ref(worst) } else { groups };
         let Capacity { wanted, unknown, .. } = Capacity::of(counted);
+        let is_job_down = Capacity::of(groups).state() == ServiceState::Down;
         Some(Supply {
             running: counted.iter().map(|group| group.working).fold(0, i64::saturating_add),
             wanted,
             unknown,
-            group: is_apart.then(|| worst.name.to_string()),
+            group: (is_apart && !is_job_down).then(|| worst.name.to_string()),
             is_by_node,
-            counts_working: counted.iter().any(|group| group.working < group.running),
+            counts_working: (if is_job_down { groups } else { counted })
+                .iter()
+                .any(|group| group.working < group.running),
         })
     }
 
