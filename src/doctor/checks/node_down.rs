@@ -11,8 +11,8 @@ pub struct NodeDown {
     status: String,
     /// A newer node has the same name.
     has_successor: bool,
-    /// No job lacks an allocation that it lost with this node.
-    is_harmless: bool,
+    /// No job lacks an allocation that it lost with this node. The review withdraws this if a job may wait for the node.
+    pub(in crate::doctor) is_harmless: bool,
 }
 
 impl Check for NodeDown {
@@ -40,7 +40,8 @@ impl Check for NodeDown {
             };
             let has_successor = node.cluster.nodes().any(is_successor);
             let is_harmful = node.cluster.state.known(|| !is_harmless(node));
-            let is_harmless = !has_successor && is_harmful == Some(false);
+            let is_harmless =
+                !has_successor && is_harmful == Some(false) && node.cluster.state.has_all(TableName::Evals);
             let is_missed = !has_successor && is_harmful == Some(true);
             Diagnosis::new(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
                 .effect_if(
@@ -55,8 +56,8 @@ impl Check for NodeDown {
     fn words(&self, tense: Tense) -> String {
         let rest = match self {
             NodeDown { has_successor: true, .. } => format!(", and a newer node {} its name", tense.has()),
-            NodeDown { is_harmless: true, .. } => {
-                format!(", but no job {} allocations because of it", tense.pick("lacks", "lacked"))
+            NodeDown { is_harmless: true, .. } if tense == Tense::Present => {
+                ", but no job lacks allocations because of it".to_owned()
             }
             _ => String::new(),
         };

@@ -6,6 +6,7 @@
 //! review first takes that back.
 
 mod drivers;
+mod nodes;
 mod systems;
 
 use std::sync::Arc;
@@ -48,6 +49,7 @@ pub fn review(problems: &mut [Problem]) {
     add_late_reports(problems);
     weigh_shared_failures(problems);
     weigh_failing_systems(problems);
+    nodes::withdraw_all_clears(problems);
 }
 
 fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {

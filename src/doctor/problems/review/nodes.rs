@@ -1,0 +1,26 @@
+//! Withdraws the claim that no job misses a dead node, unless the problems of the jobs bear it out.
+
+use std::sync::Arc;
+
+use foldhash::HashSet;
+
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::problems::problem::Problem;
+
+/// A job that cannot be placed may wait for any node. Another job misses the node whose loss is its cause or suspect.
+pub fn withdraw_all_clears(problems: &mut [Problem]) {
+    let jobs = problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
+    let stages = Vec::from_iter(jobs.flat_map(Problem::stage_facts));
+    let is_any_unplaced = stages.iter().any(|stage| stage.symptom.check() == CheckId::Unplaceable);
+    let blamed = HashSet::from_iter(stages.iter().filter_map(|stage| Some(stage.cause()?.index)));
+    for node in problems.iter_mut().filter(|problem| problem.open && problem.object_kind == ProblemObject::Node) {
+        if (is_any_unplaced || node.cause.as_ref().is_some_and(|loss| blamed.contains(&loss.index)))
+            && let Some(facts) = node.links.facts.as_mut().map(Arc::make_mut)
+            && let Some(Symptom::NodeDown(symptom)) = facts.stages.first_mut().map(|stage| &mut stage.symptom)
+        {
+            symptom.is_harmless = false;
+            node.word();
+        }
+    }
+}
