@@ -8,7 +8,7 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::hint::ProblemHint;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
+use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind, RepairProposal};
 use crate::doctor::problems::review::review;
 use crate::types::Index;
 
@@ -19,11 +19,17 @@ const UNCHECKED_KINDS: [RepairKind; 4] =
 const UNCONFIRMED: &str = "An earlier release stored a repair without checking that it does no harm. \
                            To get advice, diagnose the server's log, or add newer entries to this ledger.";
 
-enum RepairVerdict {
-    Offered(ProblemRepair),
-    /// The hint says what must come first.
-    Deferred(ProblemHint),
-    Dropped,
+/// The default drops the repair without a word.
+#[derive(Default)]
+struct RepairVerdict {
+    offered: Option<ProblemRepair>,
+    hint: Option<ProblemHint>,
+}
+
+impl RepairVerdict {
+    fn deferred(objection: ProblemHint) -> Self {
+        RepairVerdict { offered: None, hint: Some(objection) }
+    }
 }
 
 /// Weighs the problems against each other, and settles their repairs. A report, the rows of a ledger and the list that
@@ -44,12 +50,12 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
     let mut chosen = HashMap::default();
     for problem in open {
         let mut verdict = judge(problem, &dependencies, &cleared);
-        if let RepairVerdict::Offered(repair) = &verdict
+        if let Some(repair) = &verdict.offered
             && problem.object_kind == ProblemObject::Job
             && problem.check != Problem::WRONG_COUNT
             && chosen.entry(problem.object_key()).or_insert_with(|| repair.clone()) != repair
         {
-            verdict = RepairVerdict::Dropped;
+            verdict = RepairVerdict::default();
         }
         apply(verdict, problem);
     }
@@ -57,35 +63,40 @@ pub(super) fn settle_repairs(problems: &mut [Problem]) {
 
 fn judge(problem: &Problem, dependencies: &DependencyStates, cleared: &HashSet<Index>) -> RepairVerdict {
     match (problem.links.repair_basis, &problem.links.proposal, &problem.repair) {
-        (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairVerdict::Dropped,
-        (_, Some(proposal), _) => {
-            match proposal.objection.clone().or_else(|| dependencies.objection(problem, proposal)) {
-                Some(objection) => RepairVerdict::Deferred(objection),
-                None => RepairVerdict::Offered(proposal.repair.clone()),
-            }
-        }
+        (Some(RepairBasis::Update(entry)), ..) if cleared.contains(&entry) => RepairVerdict::default(),
+        (_, Some(proposal), _) => judge_proposal(proposal, problem, dependencies),
         (None, None, Some(repair)) if UNCHECKED_KINDS.contains(&repair.kind) => {
-            RepairVerdict::Deferred(ProblemHint::plain(UNCONFIRMED))
+            RepairVerdict::deferred(ProblemHint::plain(UNCONFIRMED))
         }
-        (_, None, repair) => repair.clone().map_or(RepairVerdict::Dropped, RepairVerdict::Offered),
+        (_, None, repair) => RepairVerdict { offered: repair.clone(), hint: None },
     }
+}
+
+fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &DependencyStates) -> RepairVerdict {
+    if let Some(objection) = proposal.objection.clone().or_else(|| dependencies.objection(problem, proposal)) {
+        return RepairVerdict::deferred(objection);
+    }
+    let offered = Some(proposal.repair.clone());
+    let Some(provider) = dependencies.failing_provider(proposal) else { return RepairVerdict { offered, hint: None } };
+    let fact = format!("{} reads a service of {provider}.", problem.object_name());
+    // A bad deploy has to be undone in any case, and that risks nothing unless it replaces what works.
+    if proposal.repair.kind == RepairKind::Revert && !proposal.replaces_working {
+        return RepairVerdict { offered, hint: Some(ProblemHint::plain(fact)) };
+    }
+    let condition = format!("{fact} If it needs that service, restore it first. Then run ");
+    RepairVerdict::deferred(ProblemHint::new(condition, &proposal.repair.command, "."))
 }
 
 fn apply(verdict: RepairVerdict, problem: &mut Problem) {
     if let Some(outdated) = problem.links.proposal.as_mut().and_then(|proposal| proposal.hint.take()) {
         problem.edit_hints(|hints| hints.retain(|hint| hint.to_string() != outdated));
     }
-    problem.repair = None;
-    match verdict {
-        RepairVerdict::Offered(repair) => problem.repair = Some(repair),
-        RepairVerdict::Deferred(hint) => {
-            if let Some(proposal) = &mut problem.links.proposal {
-                proposal.hint = Some(hint.to_string());
-            }
-            problem.edit_hints(|hints| hints.insert(0, hint));
-        }
-        RepairVerdict::Dropped => problem.links.proposal = None,
+    problem.repair = verdict.offered;
+    let Some(hint) = verdict.hint else { return };
+    if let Some(proposal) = &mut problem.links.proposal {
+        proposal.hint = Some(hint.to_string());
     }
+    problem.edit_hints(|hints| hints.insert(0, hint));
 }
 
 /// Returns the update on which the repair of an open problem rests, if the other problems have cleared it.

@@ -25,6 +25,7 @@ use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::model::dependencies::{FacilityNeed, services_needed};
 use crate::model::templates::{InputKind, TemplateModel};
 use crate::model::{JobModel, TaskModel};
+use crate::words::Tense;
 
 #[derive(Default, PartialEq)]
 pub struct RepairNeeds {
@@ -130,21 +131,17 @@ struct DependencyFailure {
     last_attempt: Option<Mark>,
     /// `None` unless the dependency refuses the job's login.
     refused_since: Option<Mark>,
-    /// What the repair of the failing job needs.
-    needs: BTreeSet<DependencyId>,
 }
 
 impl DependencyState {
     /// Returns the failures that count against the repair of a problem.
     fn failures_against(&self, problem: &Problem) -> Vec<&DependencyFailure> {
-        let (job, own) = (problem.object_name(), Dependency::Job(problem.object_key()).id());
+        let job = problem.object_name();
         let is_current = |failure: &&DependencyFailure| {
-            // If jobs need each other in a cycle, one of them must be repaired first.
-            let is_mutual = matches!(self.dependency, Dependency::Job(_)) && failure.needs.contains(&own);
             let is_recent = |last: Mark| {
                 !has_come_since(self.recovery.as_ref(), last) && problem.since.is_within(RECENT_CHANGE, last)
             };
-            !is_mutual && failure.last_attempt.is_none_or(is_recent)
+            failure.last_attempt.is_none_or(is_recent)
         };
         let mut current = Vec::from_iter(self.failures.iter().filter(is_current));
         if let Some(other) = current.first().map(|first| &first.job).filter(|other| **other != job)
@@ -169,7 +166,7 @@ impl DependencyState {
             return None;
         }
         let (first, jobs) = (self.dependency.words(), NameList::of(failures.iter().map(|one| one.job.clone())));
-        let condition = if matches!(self.dependency, Dependency::Job(_) | Dependency::Plugin(_)) {
+        let condition = if matches!(self.dependency, Dependency::Plugin(_)) {
             format!("{first} is down, and must work again first. Then run ")
         } else if failures.iter().all(|failure| failure.refused_since.is_some() && failure.job != job) {
             format!("{first} has refused the login of {jobs}. If it accepts the login of {job}, run ")
@@ -181,7 +178,11 @@ impl DependencyState {
 }
 
 #[derive(Default)]
-pub struct DependencyStates(BTreeMap<DependencyId, DependencyState>);
+pub struct DependencyStates {
+    systems: BTreeMap<DependencyId, DependencyState>,
+    /// The words for each job that has an outage, such as `store, which is down`.
+    providers: BTreeMap<DependencyId, String>,
+}
 
 impl DependencyStates {
     pub fn of(problems: &[Problem]) -> Self {
@@ -196,55 +197,40 @@ impl DependencyStates {
             states.note_missing_images(problem);
         }
         for plugin in problems.iter().filter(|one| one.object_kind == ProblemObject::Plugin && one.is_open_error()) {
-            let failure = DependencyFailure {
-                job: plugin.object_name(),
-                last_attempt: None,
-                refused_since: None,
-                needs: BTreeSet::new(),
-            };
+            let failure = DependencyFailure { job: plugin.object_name(), last_attempt: None, refused_since: None };
             states.entry(Dependency::Plugin(plugin.object.clone())).failures.push(failure);
         }
-        states.add_indirect_needs();
         states
-    }
-
-    /// Adds to the needs of each failing job what its failing providers need, so that a cycle of any length shows.
-    fn add_indirect_needs(&mut self) {
-        let jobs = self.0.iter().filter(|(_, state)| matches!(state.dependency, Dependency::Job(_)));
-        let direct = BTreeMap::from_iter(jobs.map(|(id, state)| {
-            (id.clone(), Vec::from_iter(state.failures.iter().flat_map(|failure| failure.needs.iter().cloned())))
-        }));
-        for failure in self.0.values_mut().flat_map(|state| &mut state.failures) {
-            let mut unvisited = Vec::from_iter(failure.needs.iter().filter_map(|id| direct.get(id)).flatten());
-            while let Some(id) = unvisited.pop() {
-                if failure.needs.insert(id.clone()) {
-                    unvisited.extend(direct.get(id).into_iter().flatten());
-                }
-            }
-        }
     }
 
     /// Returns the hint that takes the place of a repair while something that it needs is broken.
     pub fn objection(&self, problem: &Problem, proposal: &RepairProposal) -> Option<ProblemHint> {
-        let hint_for = |id| self.0.get(id)?.hint_for(problem, &proposal.repair.command);
-        let without_choice = proposal.choices.iter().filter(|choice| choice.iter().all(|id| hint_for(id).is_some()));
-        proposal.needs.iter().chain(without_choice.flatten()).find_map(hint_for)
+        proposal.needs.iter().find_map(|id| self.systems.get(id)?.hint_for(problem, &proposal.repair.command))
+    }
+
+    /// Returns the words for a job with an outage whose service the repaired tasks read. They may not need that service.
+    pub fn failing_provider(&self, proposal: &RepairProposal) -> Option<&String> {
+        let without_choice =
+            proposal.choices.iter().filter(|choice| choice.iter().all(|id| self.providers.contains_key(id)));
+        proposal.needs.iter().chain(without_choice.flatten()).find_map(|id| self.providers.get(id))
     }
 
     fn entry(&mut self, dependency: Dependency) -> &mut DependencyState {
         let id = dependency.id();
-        self.0.entry(id).or_insert(DependencyState { dependency, failures: Vec::new(), recovery: None, answer: None })
+        self.systems.entry(id).or_insert(DependencyState {
+            dependency,
+            failures: Vec::new(),
+            recovery: None,
+            answer: None,
+        })
     }
 
     fn note_failures(&mut self, problem: &Problem) {
-        let failure = |last_attempt, refused_since| {
-            let repairs = problem.links.proposal.iter();
-            let needs =
-                repairs.flat_map(|repair| repair.choices.iter().flatten().chain(&repair.needs)).cloned().collect();
-            DependencyFailure { job: problem.object_name(), last_attempt, refused_since, needs }
-        };
         if problem.outage {
-            self.entry(Dependency::Job(problem.object_key())).failures.push(failure(None, None));
+            self.providers.insert(
+                Dependency::Job(problem.object_key()).id(),
+                format!("{}, which {}", problem.object_name(), problem.harm().words(Tense::Present)),
+            );
         }
         // A stage keeps its start when its error changes.
         let last_error = problem.links.facts.as_ref().and_then(|facts| facts.errors.last());
@@ -252,7 +238,11 @@ impl DependencyStates {
             if let Some(dependency) = problem.failing_dependency(stage) {
                 let is_refusal = stage.details.error_kind.is_some_and(|kind| kind.reason == FailureReason::Denied);
                 let since = last_error.map_or(stage.since, |error| stage.since.max_by_entry(error.since));
-                self.entry(dependency).failures.push(failure(stage.details.given_up, is_refusal.then_some(since)));
+                self.entry(dependency).failures.push(DependencyFailure {
+                    job: problem.object_name(),
+                    last_attempt: stage.details.given_up,
+                    refused_since: is_refusal.then_some(since),
+                });
             }
         }
     }
@@ -304,7 +294,7 @@ impl DependencyStates {
 
 /// Returns the IDs of the problems that show a dependency to work or to answer, although others still have its error.
 pub fn recoveries(problems: &[Problem]) -> BTreeSet<String> {
-    let states = DependencyStates::of(problems).0.into_values().filter(|state| !state.failures.is_empty());
+    let states = DependencyStates::of(problems).systems.into_values().filter(|state| !state.failures.is_empty());
     states.flat_map(|state| [state.recovery, state.answer]).flatten().map(|sign| sign.problem).collect()
 }
 

@@ -91,17 +91,16 @@ fn a_new_image_that_has_started_shows_that_its_registry_works() {
 }
 
 #[test]
-fn a_job_waits_for_the_service_that_it_reads_unless_that_waits_for_it() {
-    let reading = |job: &str, provider: &str| {
-        let mut problem = Problem { object: job.to_owned(), ..with_repair(EXIT) };
-        let needs = [Dependency::Job(RowKey::new("default", provider)).id()].into();
-        problem.links.proposal.as_mut().unwrap().needs = needs;
-        problem
-    };
-    for (needed_by_db, expected) in [("cache", [false, true]), ("web", [true, true])] {
-        let mut problems = [reading("web", "db"), reading("db", needed_by_db)];
+fn a_provider_that_is_down_withholds_only_a_revert_that_replaces_what_works() {
+    for replaces_working in [false, true] {
+        let mut reader = with_repair(EXIT);
+        let proposal = reader.links.proposal.as_mut().unwrap();
+        proposal.needs = [Dependency::Job(RowKey::new("default", "db")).id()].into();
+        proposal.replaces_working = replaces_working;
+        let mut problems = [reader, Problem { object: "db".to_owned(), ..with_repair(EXIT) }];
         settle_repairs(&mut problems);
-        assert_eq!(problems.map(|problem| problem.repair.is_some()), expected);
+        assert_eq!(problems[0].repair.is_none(), replaces_working);
+        assert!(problems[0].hints[0].starts_with("web reads a service of db"), "{:?}", problems[0].hints);
     }
 }
 
@@ -110,6 +109,7 @@ fn one_of_two_providers_is_enough() {
     let mut reader = with_repair(EXIT);
     let providers = ["blue", "green"].map(|job| Dependency::Job(RowKey::new("default", job)).id());
     reader.links.proposal.as_mut().unwrap().choices = [providers.into()].into();
+    reader.links.proposal.as_mut().unwrap().replaces_working = true;
     let down = |job: &str| Problem { object: job.to_owned(), ..with_repair(EXIT) };
     let mut problems = [reader, down("blue"), down("green")];
     settle_repairs(&mut problems);
