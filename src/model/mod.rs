@@ -24,7 +24,8 @@ pub mod fields;
 mod group;
 pub mod inputs;
 mod job;
-pub mod needs;
+pub mod memory;
+pub(crate) mod needs;
 pub mod networks;
 #[cfg(feature = "live")]
 pub mod outline;

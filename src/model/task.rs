@@ -1,6 +1,7 @@
 //! A typed view of a task.
 
 use super::GroupModel;
+use super::memory::TaskMemory;
 use crate::rows::Row;
 
 #[derive(Clone, Copy)]
@@ -28,9 +29,9 @@ impl<'j> TaskModel<'j> {
     }
 
     /// Returns the memory in MB above which the task is killed.
-    pub fn memory_limit(self) -> i64 {
+    pub fn memory(self) -> TaskMemory {
         let resources = &self.row["Resources"];
-        resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
+        TaskMemory { reserved: resources.int("MemoryMB"), max: resources.int("MemoryMaxMB") }
     }
 
     pub fn is_sidecar(self) -> bool {

@@ -7,7 +7,7 @@ use foldhash::HashMap;
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
 use super::versions::{VersionRecord, changes_without_counts};
-use crate::acts::job_changes::JobChange;
+use crate::acts::job_changes::{JobChange, JobField};
 use crate::acts::trouble::Trouble;
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -125,6 +125,9 @@ impl RevertCandidate {
         }
         let first_crash = blamed.links.iter().find_map(CauseLink::time_to_failure);
         let runs_between_crashes = job.failing_tasks().iter().any(|failing| runs_as_long_as_before(failing.run));
+        let is_only_more_memory = !comparison.failures.is_empty()
+            && !has_failed_placement(job, versions)
+            && comparison.has_only_more_memory(&revert.undone);
         let mut candidate = RevertCandidate {
             revert,
             is_change_named: blamed.links.contains(&CauseLink::NamedInError),
@@ -136,7 +139,9 @@ impl RevertCandidate {
             runs_between_crashes,
             has_other_suspect: blamed.alternative.as_ref().is_some_and(|other| other.version.is_none()),
             has_old_failed: comparison.has_old_failed(symptoms),
-            would_old_fail_too: comparison.has_outside_fault(symptoms) || !comparison.would_old_be_placed(inputs),
+            would_old_fail_too: is_only_more_memory
+                || comparison.has_outside_fault(symptoms)
+                || !comparison.would_old_be_placed(inputs),
             forbids_current_count: comparison.forbids_current_count(),
             removed_groups: comparison.removed_groups(),
             ..RevertCandidate::default()
@@ -222,6 +227,17 @@ impl Comparison<'_, '_> {
             Resource::ALL.into_iter().any(|resource| new.of(resource) < old.of(resource))
         });
         has_less || self.has_changed_config(DriverSetting::Program) || !self.changed(FieldClass::Download).is_empty()
+    }
+
+    /// Returns true if these changes only give tasks more memory, so that the update has only made them start again.
+    fn has_only_more_memory(&self, changes: &[JobChange]) -> bool {
+        let current = JobModel::of(&self.versions.current);
+        changes
+            .iter()
+            .all(|change| matches!(change, JobChange::Value { field: JobField::Memory | JobField::MemoryLimit, .. }))
+            && JobModel::of(self.old).tasks().all(|old| {
+                current.task(old.group().name(), old.name()).is_some_and(|new| new.memory().covers(old.memory()))
+            })
     }
 
     /// Returns true if the only trouble is that the scheduler finds no node.

@@ -59,7 +59,7 @@ impl TaskSymptom<'_> {
     }
 
     fn memory_limit(&self, job: &Row) -> i64 {
-        JobModel::of(job).task(self.group, self.task).map_or(0, |task| task.memory_limit())
+        JobModel::of(job).task(self.group, self.task).map_or(0, |task| task.memory().limit())
     }
 
     /// Returns what the error says about a version. A task that runs out of memory names its memory limit.
