@@ -98,7 +98,10 @@ impl<'e> CheckedJob<'e> {
             let fits = |policy: &TaskSettings| policy.restarts_after(failures) == is_restarted;
             (fits(first) && !fits(current)).then_some(NomadReaction::KeepsRestartPolicy)?
         } else if is_given_up {
-            NomadReaction::FailsAllocation { failures }
+            self.cluster
+                .state
+                .known(|| self.will_retry(alloc))?
+                .then_some(NomadReaction::FailsAllocation { failures })?
         } else {
             NomadReaction::Restarts { failures, longest_run: run.longest, is_delayed }
         };
