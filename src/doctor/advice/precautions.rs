@@ -22,7 +22,10 @@ pub fn limit(
         return Advice::default();
     }
     let mut gaps = situation.gaps;
-    if job.cluster.may_be_paused() {
+    // Without the scheduler's settings, only evaluations that do not wait show that it is at work.
+    let state = &job.cluster.state;
+    let is_unobserved = !state.has_all(TableName::SchedulerConfig) && !state.has_all_of(TableName::Evals, &job.row.key);
+    if is_unobserved || job.cluster.may_be_paused() {
         gaps = gaps | TableSet::of(&[TableName::SchedulerConfig]);
     }
     if let (Some(RepairStep::Revert(_)), Some(candidate)) = (&advice.repair, &situation.value.revert) {
