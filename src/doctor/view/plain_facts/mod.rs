@@ -10,34 +10,29 @@ use crate::acts::short;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
+use crate::fsm::row::Alloc;
 use crate::health::Mark;
 use crate::health::recount::belongs_to;
 use crate::health::thresholds::RECENT_CHANGE;
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus};
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 use crate::words::times;
-use stops::StopReason;
-use tasks::TaskOverview;
 
 /// A fact about one allocation of a job or of its runs.
 pub(super) struct PlainFact {
-    /// `allocation 0a1b2c3d on birch`.
-    alloc: String,
-    kind: PlainFactKind,
+    pub text: String,
+    pub kind: PlainFactKind,
 }
 
-enum PlainFactKind {
-    Tasks(TaskOverview),
-    Stopped {
-        at: Mark,
-        reason: StopReason,
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum PlainFactKind {
+    /// The fact says what Nomad waits for.
+    Wait,
+    /// Nomad has stopped an allocation that had not failed. `update` is the entry of the version that it made way for.
+    Stop {
+        update: Option<Index>,
     },
-    /// The evaluation that will replace the allocation is not due yet.
-    Delayed {
-        until: Mark,
-        status: String,
-        is_of_purged_job: bool,
-    },
+    Other,
 }
 
 impl PlainFact {
@@ -52,45 +47,20 @@ impl PlainFact {
         facts.into_iter().flatten().collect()
     }
 
-    fn new(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, kind: PlainFactKind) -> Self {
-        PlainFact { alloc: format!("allocation {} on {}", short(&alloc.row.id), job.cluster.host_of(alloc.row)), kind }
-    }
-
     /// Returns true if the fact is an update that the problem already gives as its cause.
     pub fn repeats(&self, problem: &Problem) -> bool {
-        let PlainFactKind::Stopped { reason: StopReason::Update(act), .. } = &self.kind else { return false };
-        problem.all_causes().any(|cause| cause.index == act.index)
-    }
-
-    /// Returns true if the fact says what Nomad waits for.
-    pub fn shows_wait(&self) -> bool {
-        matches!(
-            self.kind,
-            PlainFactKind::Delayed { .. } | PlainFactKind::Tasks(TaskOverview { is_held_open: true, .. })
-        )
-    }
-
-    /// Returns one or two sentences.
-    pub fn words(&self, clock: ViewClock) -> String {
-        let alloc = &self.alloc;
-        match &self.kind {
-            PlainFactKind::Tasks(tasks) => format!("In {alloc}, {}", tasks.words(clock)),
-            PlainFactKind::Stopped { at, reason } => {
-                let when = ViewClock { cites_entries: false, ..clock }.moment(*at).map(|time| format!(" at {time}"));
-                reason.words(&format!("{alloc}{}", when.unwrap_or_default()))
-            }
-            PlainFactKind::Delayed { until, status, is_of_purged_job } => {
-                let purge = if *is_of_purged_job { ", and is left over from before the job was purged" } else { "" };
-                let until = timed("until", *until, clock);
-                format!("Nomad waits{until} before it replaces {alloc}, which has the status {status}{purge}.")
-            }
-        }
+        problem.all_causes().any(|cause| self.kind == PlainFactKind::Stop { update: Some(cause.index) })
     }
 }
 
+/// `allocation 0a1b2c3d on birch`.
+fn alloc_words(job: &CheckedJob<'_>, alloc: &Alloc) -> String {
+    format!("allocation {} on {}", short(&alloc.id), job.cluster.host_of(alloc))
+}
+
 /// ` at 11:09:21`, or nothing if the time is unknown.
-fn timed(preposition: &str, at: Mark, clock: ViewClock) -> String {
-    at.time.map(|time| format!(" {preposition} {}", times::beside(time, clock.today))).unwrap_or_default()
+fn timed(preposition: &str, at: Mark, now: Mark) -> String {
+    at.time.map(|time| format!(" {preposition} {}", times::beside(time, now.time))).unwrap_or_default()
 }
 
 /// Describes the newest allocation whose tasks are worth describing. One that has yet to end comes first.
@@ -104,8 +74,7 @@ fn of_tasks<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
     };
     let mut allocs = Vec::from_iter(job.allocs().filter(is_current));
     allocs.sort_by_key(|alloc| (!alloc.row.is_client_terminal(), alloc.row.indexes.create, &alloc.row.id));
-    let mut newest_first = allocs.into_iter().rev();
-    newest_first.find_map(|alloc| Some(PlainFact::new(job, alloc, PlainFactKind::Tasks(TaskOverview::of(job, alloc)?))))
+    allocs.into_iter().rev().find_map(|alloc| tasks::overview(job, alloc))
 }
 
 /// Describes the last allocation that Nomad has stopped or replaced, if that is recent or still matters.
@@ -118,7 +87,9 @@ fn last_stop<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
         (is_running || (!job.row.stop && (is_recent || job.is_short()))).then_some((alloc, at))
     });
     let (alloc, at) = stops.max_by_key(|(alloc, at)| (at.time, &alloc.row.id))?;
-    Some(PlainFact::new(job, alloc, PlainFactKind::Stopped { at, reason: StopReason::of(job, alloc)? }))
+    let clock = ViewClock { now: job.cluster.now, today: job.cluster.now.time, cites_entries: false };
+    let when = clock.moment(at).map(|time| format!(" at {time}")).unwrap_or_default();
+    stops::explain(job, alloc, &(alloc_words(job, alloc.row) + &when))
 }
 
 /// Some versions of Nomad make a job wait for the failed allocation of a purged job that had the same ID.
@@ -130,7 +101,12 @@ fn delay(job: &CheckedJob<'_>) -> Option<PlainFact> {
     let waiting =
         cluster.state.allocs_of(&job.row.key).filter(|row| row.followup_eval == eval.id && row.next.is_empty());
     let row = waiting.min_by_key(|row| &row.id)?;
-    let status = row.client_status.to_string();
-    let kind = PlainFactKind::Delayed { until, status, is_of_purged_job: !belongs_to(row, job.row) };
-    Some(PlainFact::new(job, cluster.alloc(&row.id)?, kind))
+    let purge = if belongs_to(row, job.row) { "" } else { ", and is left over from before the job was purged" };
+    let text = format!(
+        "Nomad waits{} before it replaces {}, which has the status {}{purge}.",
+        timed("until", until, cluster.now),
+        alloc_words(job, row),
+        row.client_status
+    );
+    Some(PlainFact { text, kind: PlainFactKind::Wait })
 }

@@ -1,11 +1,10 @@
 //! Which tasks of an allocation run, and which have ended or wait.
 
-use super::timed;
+use super::{PlainFact, PlainFactKind, alloc_words, timed};
 use crate::acts::tasks::{ClientMessage, TaskFailure};
 use crate::acts::trouble::Trouble;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::view::incident::ViewClock;
 use crate::entry::body::task_events::{AllocTasks, TaskState};
 use crate::health::Mark;
 use crate::model::statuses::{HasJobType, HasStatus, TaskStatus};
@@ -15,15 +14,6 @@ use crate::types::Index;
 use crate::words::counted;
 
 const MOST_TASKS: usize = 4;
-
-pub struct TaskOverview {
-    /// The unusual ones are first.
-    tasks: Vec<TaskFact>,
-    /// A main task of a batch job has succeeded, and the run waits for another.
-    pub is_held_open: bool,
-    /// A task of a live allocation has ended, and has a template that would restart it while it ran.
-    has_unwatched_template: bool,
-}
 
 struct TaskFact {
     /// `prestart task migrate`.
@@ -52,46 +42,43 @@ enum TaskCourse {
     },
 }
 
-impl TaskOverview {
-    /// Returns `None` if the allocation's status says all that there is to say of its tasks.
-    pub fn of(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<Self> {
-        let spec = job.spec_of(alloc)?;
-        let group = JobModel::of(&spec).group(&alloc.row.task_group)?;
-        let value = job.cluster.stored.value(alloc.row.task_states?);
-        let states = value.read::<AllocTasks<'_>>().tasks.0;
-        let is_batch = job.row.job_type().is_batch();
-        let should_run_on = !is_batch && !alloc.row.is_terminal();
-        let mut tasks = Vec::from_iter(group.tasks().filter_map(|task| {
-            let (_, state) = states.iter().find(|(name, _)| **name == *task.name())?;
-            Some(TaskFact::of(task, state, &spec, should_run_on))
-        }));
-        let has_main = |course| tasks.iter().any(|task| task.is_main && task.course == course);
-        let is_held_open = is_batch
-            && !group.tasks().any(TaskModel::is_leader)
-            && has_main(TaskCourse::Succeeded)
-            && has_main(TaskCourse::Running);
-        let ended = states.iter().filter(|(_, state)| state.status() == TaskStatus::Dead);
-        let mut ended = ended.filter_map(|(name, _)| group.task(name));
-        let has_unwatched_template =
-            should_run_on && ended.any(|task| !task.variables_that_restart(&job.row.key).is_empty());
-        tasks.sort_by_key(|task| task.is_usual);
-        (!tasks.first()?.is_usual).then_some(TaskOverview { tasks, is_held_open, has_unwatched_template })
+/// Returns `None` if the allocation's status says all that there is to say of its tasks.
+pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFact> {
+    let spec = job.spec_of(alloc)?;
+    let group = JobModel::of(&spec).group(&alloc.row.task_group)?;
+    let value = job.cluster.stored.value(alloc.row.task_states?);
+    let states = value.read::<AllocTasks<'_>>().tasks.0;
+    let is_batch = job.row.job_type().is_batch();
+    let should_run_on = !is_batch && !alloc.row.is_terminal();
+    let mut tasks = Vec::from_iter(group.tasks().filter_map(|task| {
+        let (_, state) = states.iter().find(|(name, _)| **name == *task.name())?;
+        Some(TaskFact::of(task, state, &spec, should_run_on))
+    }));
+    let has_main = |course| tasks.iter().any(|task| task.is_main && task.course == course);
+    let is_held_open = is_batch
+        && !group.tasks().any(TaskModel::is_leader)
+        && has_main(TaskCourse::Succeeded)
+        && has_main(TaskCourse::Running);
+    let ended = states.iter().filter(|(_, state)| state.status() == TaskStatus::Dead);
+    let mut ended = ended.filter_map(|(name, _)| group.task(name));
+    let has_unwatched_template =
+        should_run_on && ended.any(|task| !task.variables_that_restart(&job.row.key).is_empty());
+    tasks.sort_by_key(|task| task.is_usual);
+    if tasks.first()?.is_usual {
+        return None;
     }
-
-    pub fn words(&self, clock: ViewClock) -> String {
-        let mut clauses = Vec::from_iter(self.tasks.iter().take(MOST_TASKS).map(|task| task.words(clock)));
-        if let more @ 1.. = self.tasks.len().saturating_sub(MOST_TASKS) {
-            clauses.push(format!("it has {}", counted(more, "more task")));
-        }
-        let mut text = clauses.join("; ") + ".";
-        if self.is_held_open {
-            text += " The run waits for every task, because none has leader = true, which would stop the others.";
-        }
-        if self.has_unwatched_template {
-            text += " A change of a variable does not restart a task that has ended.";
-        }
-        text
+    let mut clauses = Vec::from_iter(tasks.iter().take(MOST_TASKS).map(|task| task.words(job.cluster.now)));
+    if let more @ 1.. = tasks.len().saturating_sub(MOST_TASKS) {
+        clauses.push(format!("it has {}", counted(more, "more task")));
     }
+    let mut text = format!("In {}, {}.", alloc_words(job, alloc.row), clauses.join("; "));
+    if is_held_open {
+        text += " The run waits for every task, because none has leader = true, which would stop the others.";
+    }
+    if has_unwatched_template {
+        text += " A change of a variable does not restart a task that has ended.";
+    }
+    Some(PlainFact { text, kind: if is_held_open { PlainFactKind::Wait } else { PlainFactKind::Other } })
 }
 
 impl TaskFact {
@@ -117,12 +104,12 @@ impl TaskFact {
         TaskFact { name: format!("{noun} {}", task.name()), course, at, is_main: task.hook().is_none(), is_usual }
     }
 
-    fn words(&self, clock: ViewClock) -> String {
-        let (name, at) = (&self.name, timed("at", self.at, clock));
+    fn words(&self, now: Mark) -> String {
+        let (name, at) = (&self.name, timed("at", self.at, now));
         let quoted = |event: &Option<String>| event.as_ref().map(|text| format!(" (\"{text}\")")).unwrap_or_default();
         match &self.course {
             TaskCourse::Running if self.is_usual || self.at.time.is_none() => format!("{name} runs"),
-            TaskCourse::Running => format!("{name} has been running{}", timed("since", self.at, clock)),
+            TaskCourse::Running => format!("{name} has been running{}", timed("since", self.at, now)),
             TaskCourse::Pending { last_event } => format!("{name} waits to start{}", quoted(last_event)),
             TaskCourse::Succeeded => format!("{name} ended with exit code 0{at}"),
             TaskCourse::Failed(trouble) => format!("{name} {}{at}", trouble.words()),

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::incident::ViewClock;
-use super::plain_facts::PlainFact;
+use super::plain_facts::{PlainFact, PlainFactKind};
 use super::report::DoctorReport;
 use crate::acts::Subject;
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
@@ -504,8 +504,8 @@ impl Verdict {
             .find(|problem| problem.open && problem.is_of_job() && problem.check != Problem::WRONG_COUNT);
         if !first.is_some_and(Problem::is_explained) {
             let news = self.facts.iter().filter(|fact| !first.is_some_and(|problem| fact.repeats(problem)));
-            report.facts = news.map(|fact| fact.words(report.clock())).collect();
-            report.do_facts_answer = self.facts.iter().any(PlainFact::shows_wait);
+            report.facts = news.map(|fact| fact.text.clone()).collect();
+            report.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
         if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing()) {
             report.facts.extend(parent.outlook(self.scheduled, report.clock()));
