@@ -166,8 +166,16 @@ impl TrackedAlloc {
         let origin = self.job;
         let (job, name) = (&|| stored.job(origin?), self.name.clone());
         let restart_window = &|| stored.needs(origin?).restart_window(&name);
-        let context =
-            EventContext { at, placed: self.placed, was_never_healthy, version: self.version, job, restart_window };
+        let memory = &|task: &str| stored.task_memory(origin?, &name, task);
+        let context = EventContext {
+            at,
+            placed: self.placed,
+            was_never_healthy,
+            version: self.version,
+            job,
+            restart_window,
+            memory,
+        };
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         if !tasks.tasks.0.is_empty() {
             // A new version can lack a task that was handed down.
@@ -223,6 +231,9 @@ impl TrackedAlloc {
         for task in &mut self.tasks {
             if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
                 run.word(|| stored.job(self.job?));
+                if run.memory.is_none() {
+                    run.note_memory(|| stored.task_memory(self.job?, &self.name, &task.name));
+                }
                 run.judge_check(None, || stored.needs(self.job?).restart_window(&self.name));
             }
         }

@@ -12,6 +12,7 @@ use crate::acts::{Act, Action, JobAction, JobTarget, job_name, short};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
+use crate::model::memory::TaskMemory;
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::{Index, JobKey};
 
@@ -52,6 +53,9 @@ pub enum RunOutcome {
 pub struct FailedTaskFacts {
     pub task: String,
     pub trouble: Trouble,
+    /// The memory that the task had, if it ran out of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory: Option<TaskMemory>,
 }
 
 /// What ended an allocation before its tasks had finished. Nodes and jobs are given by name.
@@ -146,7 +150,8 @@ impl RunOutcome {
 /// `task main ended with exit code 3`.
 impl std::fmt::Display for FailedTaskFacts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "task {} {}", self.task, self.trouble.words())
+        let memory = self.memory.map(|memory| format!(" with {memory}")).unwrap_or_default();
+        write!(f, "task {} {}{memory}", self.task, self.trouble.words())
     }
 }
 

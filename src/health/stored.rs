@@ -15,6 +15,7 @@ use crate::fsm::row::{Job, Origin};
 use crate::fsm::state::State;
 use crate::model::JobModel;
 use crate::model::dependencies::{FacilityNeed, JobOffer, services_needed};
+use crate::model::memory::TaskMemory;
 use crate::model::needs::JobNeeds;
 use crate::model::resources::ResourceAmounts;
 use crate::model::scheduler::SchedulerRules;
@@ -147,6 +148,11 @@ impl<'b> StoredValues<'b> {
             return None;
         }
         self.settings(job, group)?.reschedule_limit()
+    }
+
+    /// Returns the memory that a task has in the allocation with this name.
+    pub fn task_memory(&self, job: Origin, alloc: &str, task: &str) -> Option<TaskMemory> {
+        Some(JobModel::of(&*self.job(job)?).task(&self.needs(job).group_of_alloc(alloc)?.name, task)?.memory())
     }
 
     pub fn needs(&self, job: impl Into<Option<Origin>>) -> Rc<JobNeeds> {

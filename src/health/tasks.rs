@@ -18,6 +18,7 @@ use crate::acts::tasks::{
 };
 use crate::acts::trouble::Trouble;
 use crate::entry::body::task_events::TaskState;
+use crate::model::memory::TaskMemory;
 use crate::model::statuses::{HasStatus, TaskStatus};
 use crate::rows::Row;
 use crate::types::Index;
@@ -111,6 +112,8 @@ pub struct FailureRun {
     pub longest: SignedDuration,
     /// Set if a health check ended the last run.
     pub check: Option<CheckFailure>,
+    /// The memory that the task had, if its last run ran out of it.
+    pub memory: Option<TaskMemory>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -125,6 +128,10 @@ impl FailureRun {
     /// `job` shows what is secret in the client's message.
     pub(super) fn word(&mut self, job: impl FnOnce() -> Option<Rc<Row>>) {
         self.trouble = Trouble::of_failure(&self.failure, job);
+    }
+
+    pub(super) fn note_memory(&mut self, memory: impl FnOnce() -> Option<TaskMemory>) {
+        self.memory = if self.failure == TaskFailure::OutOfMemory { memory() } else { None };
     }
 
     /// Notes what the job's checks say of the last failure. `attempt` is the run that it has ended.
@@ -148,7 +155,7 @@ impl FailureRun {
     }
 
     pub fn facts(&self, task: &str) -> FailedTaskFacts {
-        FailedTaskFacts { task: task.to_owned(), trouble: self.trouble.clone() }
+        FailedTaskFacts { task: task.to_owned(), trouble: self.trouble.clone(), memory: self.memory }
     }
 
     /// Returns true if a failure after a run of this length, in this version of the job, is one more of these failures.
@@ -180,6 +187,8 @@ pub struct EventContext<'c> {
     pub was_never_healthy: bool,
     pub version: u64,
     pub job: &'c dyn Fn() -> Option<Rc<Row>>,
+    /// Returns the memory of the task with this name.
+    pub memory: &'c dyn Fn(&str) -> Option<TaskMemory>,
     pub restart_window: &'c dyn Fn() -> Option<SignedDuration>,
 }
 
@@ -423,11 +432,13 @@ impl TrackedTask {
                 reloaded: self.reloaded.take().map(|at| *at).filter(|_| lasted < STEADY_RUN),
                 longest: SignedDuration::ZERO,
                 check: None,
+                memory: None,
             },
         };
         if is_reworded {
             run.word(context.job);
         }
+        run.note_memory(|| (context.memory)(&self.name));
         run.judge_check(attempt, context.restart_window);
         self.run = Some(Box::new(run));
         self.last_failure = Some(Box::new(latest));

@@ -25,7 +25,7 @@ mod group;
 pub mod inputs;
 mod job;
 pub mod memory;
-pub(crate) mod needs;
+pub mod needs;
 pub mod networks;
 #[cfg(feature = "live")]
 pub mod outline;

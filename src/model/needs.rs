@@ -75,10 +75,15 @@ impl JobNeeds {
 
     /// The time within which a check stops a task that fails it from its start. `alloc` is a name such as `web.api[0]`.
     pub fn restart_window(&self, alloc: &str) -> Option<SignedDuration> {
+        self.group_of_alloc(alloc)?.checks.restart_window
+    }
+
+    /// Returns the group of the allocation with this name.
+    pub fn group_of_alloc(&self, alloc: &str) -> Option<&GroupNeeds> {
         let (job_and_group, _) = alloc.rsplit_once('[')?;
         let is_own =
             |group: &&GroupNeeds| job_and_group.strip_suffix(&*group.name).is_some_and(|job| job.ends_with('.'));
-        self.groups()?.iter().filter(is_own).max_by_key(|group| group.name.len())?.checks.restart_window
+        self.groups()?.iter().filter(is_own).max_by_key(|group| group.name.len())
     }
 
     pub fn decode(mut job: Reader<'_>) -> Self {

@@ -28,7 +28,6 @@ impl<'j> TaskModel<'j> {
         self.row.text("Name")
     }
 
-    /// Returns the memory in MB above which the task is killed.
     pub fn memory(self) -> TaskMemory {
         let resources = &self.row["Resources"];
         TaskMemory { reserved: resources.int("MemoryMB"), max: resources.int("MemoryMaxMB") }
