@@ -11,7 +11,7 @@ use crate::acts::senders::sender_words;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
-use crate::doctor::problems::hint::ProblemHint;
+use crate::doctor::problems::hint::{ProblemHint, RetryHint};
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::types::JobKey;
 use crate::words::{counted, first_few, job_changes};
@@ -319,7 +319,8 @@ impl Hint {
                 "Once the fault is fixed, ",
                 RepairStep::Reschedule.command(scope),
                 " retries without waiting.",
-            ),
+            )
+            .for_retry(RetryHint::default()),
             Hint::SkipRestartDelay { short_id, working_tasks } => {
                 let command = RepairStep::ReplaceAllocation { short_id: short_id.clone() }.command(scope);
                 let cost = match working_tasks.len() {
@@ -328,7 +329,10 @@ impl Hint {
                     _ => format!(" That also stops its working tasks {}.", first_few(working_tasks)),
                 };
                 let effect = format!(" replaces that allocation without a delay.{cost}");
-                ProblemHint::new(format!("Once the fault of {job} is fixed, "), command, effect)
+                ProblemHint::new(format!("Once the fault of {job} is fixed, "), command, effect).for_retry(RetryHint {
+                    state: None,
+                    note: Some(format!("It replaces an allocation of {job}.{cost}")),
+                })
             }
         }
     }
@@ -372,5 +376,8 @@ fn given_up_words(
         _ if is_partial => "makes it replace the allocations that have failed".to_owned(),
         _ => "makes it try again".to_owned(),
     };
+    let has_cost = replaced > 0 || matches!(step, RepairStep::Redeploy(NewVersion::ChangedMeta { .. }));
+    let note = has_cost.then(|| format!("For {job}, this {effect}."));
     ProblemHint::new(format!("Nomad {state}. Once the fault is fixed, "), step.command(scope), format!(" {effect}."))
+        .for_retry(RetryHint { state: Some(format!("Nomad {state}.")), note })
 }

@@ -13,15 +13,31 @@ pub struct ProblemHint {
     pub before: String,
     pub command: Option<String>,
     pub after: String,
+    /// Set if the command makes Nomad try again once the fault is fixed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<RetryHint>,
+}
+
+/// The sentences that remain of a hint if an output lists the commands of several jobs together.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct RetryHint {
+    /// Why Nomad does not try again by itself.
+    pub state: Option<String>,
+    /// What else the command does.
+    pub note: Option<String>,
 }
 
 impl ProblemHint {
-    pub(crate) fn plain(text: impl Into<String>) -> Self {
-        ProblemHint { before: text.into(), command: None, after: String::new() }
+    pub fn plain(text: impl Into<String>) -> Self {
+        ProblemHint { before: text.into(), command: None, after: String::new(), retry: None }
     }
 
     pub(crate) fn new(before: impl Into<String>, command: impl Into<String>, after: impl Into<String>) -> Self {
-        ProblemHint { before: before.into(), command: Some(command.into()), after: after.into() }
+        ProblemHint { before: before.into(), command: Some(command.into()), after: after.into(), retry: None }
+    }
+
+    pub(crate) fn for_retry(self, retry: RetryHint) -> Self {
+        ProblemHint { retry: Some(retry), ..self }
     }
 }
 

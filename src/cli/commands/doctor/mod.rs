@@ -5,6 +5,7 @@
 
 mod follow;
 mod node_tables;
+mod retries;
 pub(super) mod tally;
 pub(super) mod text;
 

@@ -9,6 +9,7 @@ use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::{self, counted};
 
+use super::retries::{self, RetryCommand};
 use super::tally::ProblemTally;
 use crate::cli::args::source::live::EarlierFailure;
 use crate::cli::output::terminal;
@@ -77,17 +78,34 @@ impl<'t> ProblemText<'t> {
 
     pub fn open(&mut self, all: bool) {
         const TOTALS_AND_PROMPT: usize = 3;
-        let (views, start) = (self.views(true), self.text.len());
+        let (mut views, start) = (self.views(true), self.text.len());
+        let retries = retries::take_from(&mut views);
         let earlier_rows = self.rows();
         for view in &views {
             self.incident(view, if all { IncidentDetail::All } else { IncidentDetail::Usual });
         }
+        self.retries(&retries, if all { usize::MAX } else { HEADLINES });
         let height = terminal::height().filter(|_| !all && self.style.width.is_some());
         let room = height.map(|height| height.saturating_sub(TOTALS_AND_PROMPT));
         if let Some(room) = room.filter(|room| self.rows() > *room) {
             self.text.truncate(start);
             self.shortened(&views, room.saturating_sub(earlier_rows));
         }
+    }
+
+    fn retries(&mut self, retries: &[RetryCommand], most: usize) {
+        if retries.is_empty() {
+            return;
+        }
+        self.line(0, "Hint: Once the fault is fixed, the job's command makes Nomad try again without waiting:");
+        for retry in retries.iter().take(most) {
+            self.unwrapped(&format!("  {}", visible(&retry.command)), Tone::Plain);
+            self.reason(4, retry.note.as_deref());
+        }
+        if let more @ 1.. = retries.len().saturating_sub(most) {
+            self.line(2, &format!("and {}; see --all", counted(more, "more command")));
+        }
+        self.text.push('\n');
     }
 
     /// Counts the rows that the text takes on the screen, where a long command continues in the next row.
