@@ -33,7 +33,9 @@ impl Problem {
 
 pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceInputs) -> Option<LiveDetail> {
     let Some((alloc, task)) = crashed_task(problem, job) else {
-        return check_results(problem, job).or_else(|| version_changes(problem, job));
+        return check_results(problem, job)
+            .or_else(|| version_changes(problem, job))
+            .or_else(|| are_checks_in_consul(problem, job).then_some(LiveDetail::ChecksInConsul));
     };
     if alloc.row.job_key != job.row.key {
         // The allocation of a run can be collected without any change to the parent.
@@ -88,6 +90,17 @@ fn check_results(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> 
         .find(|alloc| needs.group(&alloc.row.task_group).is_some_and(|group| group.checks.are_in_nomad))?;
     let scope = CommandScope { region: &job.cluster.region(), job: &job.row.key };
     Some(LiveDetail::CheckResults(scope.in_namespace("alloc checks").with(short(&alloc.row.id))))
+}
+
+/// Returns true if a running cluster shows a problem of health checks, in groups that have no check in Nomad.
+fn are_checks_in_consul(problem: &Problem, job: &CheckedJob<'_>) -> bool {
+    let mut allocs = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
+    job.cluster.health.live_checks.is_some()
+        && matches!(
+            CheckId::named(&problem.check),
+            Some(CheckId::CheckFailing | CheckId::CheckWarning | CheckId::ChecksFailed)
+        )
+        && allocs.all(|alloc| job.needs().group(&alloc.row.task_group).is_some_and(|group| !group.checks.are_in_nomad))
 }
 
 fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {

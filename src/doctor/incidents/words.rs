@@ -53,6 +53,8 @@ pub(in crate::doctor) struct BriefWords {
     pub reason: Option<String>,
     /// The headline begins with the cause.
     pub names_cause: bool,
+    /// The headline counts jobs, and gives neither their cause nor their place.
+    pub only_counts_jobs: bool,
     /// What the headline adds to that of the problem which it quotes.
     pub harm_to_others: String,
 }
@@ -183,6 +185,7 @@ impl<'a> Story<'a> {
         }
         let only_harm = || harm.words(|count| counted(count, "job"), self.tense()).unwrap_or_default() + &earlier;
         let mut brief = brief_of_cause(&text, only_harm);
+        brief.only_counts_jobs = !brief.names_cause && count_objects(&jobs) > harm::MAX_NAMED;
         let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
         // The problems of a few jobs are listed, and each says more than their error does.
@@ -239,6 +242,7 @@ impl<'a> Story<'a> {
             None => (None, None),
         };
         let brief = BriefWords {
+            only_counts_jobs: are_jobs && headline.is_none(),
             headline: headline.unwrap_or_else(|| format!("{count}{harm}")),
             reason: harm::reason(subjects, place, traits.with_error, traits.example),
             ..BriefWords::default()

@@ -84,6 +84,10 @@ impl<'p> CauseAttribution<'p> {
         matches!(self.finding, CauseFinding::Setting(worded) if worded.setting.is_routine())
     }
 
+    pub(super) fn is_setting(&self) -> bool {
+        matches!(self.finding, CauseFinding::Setting(_))
+    }
+
     pub fn is_unknown(&self) -> bool {
         self.finding == CauseFinding::Unknown
     }

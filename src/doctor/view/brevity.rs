@@ -35,7 +35,10 @@ impl<'p> IncidentView<'p> {
     pub fn shorten(&mut self, report: &DoctorReport) {
         let is_answered = self.lead.is_some_and(Problem::has_answer_in_reason)
             || (report.do_facts_answer && !self.facts_in(report).is_empty());
-        self.attributions.retain(|one| !(one.is_routine() || (is_answered && one.is_unknown())));
+        self.omits_settings = !self.is_open && !report.is_about_job;
+        self.attributions.retain(|one| {
+            !(one.is_routine() || (self.omits_settings && one.is_setting()) || (is_answered && one.is_unknown()))
+        });
         if self.problems().any(|problem| Some(&*problem.next) == self.next && problem.links.is_next_redundant) {
             self.next = None;
         }

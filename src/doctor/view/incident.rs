@@ -119,6 +119,7 @@ pub struct IncidentView<'p> {
     others: Vec<&'p Problem>,
     clock: ViewClock,
     pub(super) is_short: bool,
+    pub(super) omits_settings: bool,
 }
 
 /// The totals of a report's listed problems.
@@ -281,6 +282,7 @@ impl<'p> Incident<'p> {
             others: self.problems.clone(),
             clock,
             is_short: false,
+            omits_settings: false,
         };
         let Some(first) = self.problems.first() else { return whole };
         let is_of_first = |other: &&Problem| (&other.namespace, &other.object) == (&first.namespace, &first.object);
@@ -317,7 +319,8 @@ impl<'p> Incident<'p> {
 
     fn view_of_problem(&self, first: &'p Problem, whole: IncidentView<'p>) -> IncidentView<'p> {
         let is_all_of_it = self.is_whole && self.objects == 1;
-        let is_part = !self.is_whole && self.objects > 1 && first.open;
+        let is_part =
+            !self.is_whole && self.objects > 1 && first.open && self.brief.is_none_or(|brief| !brief.only_counts_jobs);
         let mut view = IncidentView {
             period: ViewPeriod::of(first, whole.clock),
             earlier_start: Some(self.since).filter(|since| is_all_of_it && is_clearly_before(*since, first.since)),
@@ -383,7 +386,8 @@ impl<'p> IncidentView<'p> {
             headline.lasted = None;
             let mut attributions = problem.attributions();
             attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
-            attributions.retain(|own| !(self.is_short && own.is_routine()));
+            attributions
+                .retain(|own| !((self.is_short && own.is_routine()) || (self.omits_settings && own.is_setting())));
             let period = ViewPeriod::of(problem, self.clock);
             let is_told = self.ending.is_some_and(|ending| ending.speaks_for(problem));
             let ending = if is_told { None } else { EndingView::of(problem) };

@@ -125,7 +125,7 @@ impl Problem {
                 Some(NextCommand::Nomad(command.clone()))
             }
             LiveDetail::DeletedLogs { alloc } => Some(NextCommand::Why(alloc.clone())),
-            LiveDetail::VersionChanges { .. } => None,
+            LiveDetail::VersionChanges { .. } | LiveDetail::ChecksInConsul => None,
         }
     }
 
@@ -134,11 +134,18 @@ impl Problem {
         let replayable = if matches!(source, CommandSource::Files) { files.replayable.as_ref() } else { None };
         let command = NextCommand::choose(self, replayable);
         let namespace = self.namespace.as_deref().unwrap_or_default();
-        // The history of a blocked job only has the reason again.
-        self.links.is_next_redundant = matches!(&command, NextCommand::History(arguments) if arguments.len() == 1)
-            && matches!(CheckId::named(&self.check), Some(CheckId::Unplaceable | CheckId::MissingVolume));
-        self.next = if matches!(source, CommandSource::Cluster { has_output: false }) && self.output_source().is_some()
-        {
+        let lacks_output =
+            matches!(source, CommandSource::Cluster { has_output: false }) && self.output_source().is_some();
+        self.links.is_next_redundant = match &command {
+            // The history of a blocked job only has the reason again.
+            NextCommand::History(arguments) => {
+                arguments.len() == 1
+                    && matches!(CheckId::named(&self.check), Some(CheckId::Unplaceable | CheckId::MissingVolume))
+            }
+            NextCommand::Why(_) => !lacks_output && self.live_detail() == Some(&LiveDetail::ChecksInConsul),
+            _ => false,
+        };
+        self.next = if lacks_output {
             format!("raftscope doctor --live --task-logs {}", quote(&format!("{namespace}/{}", self.object)))
         } else {
             source

@@ -49,6 +49,11 @@ pub struct DoctorReport {
     /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
     #[doc(hidden)]
     pub facts: Vec<String>,
+    /// The one of `facts` that only says why Nomad stopped an allocation of a job that is healthy.
+    #[doc(hidden)]
+    pub routine_fact: Option<String>,
+    /// The question has named a job.
+    pub(super) is_about_job: bool,
     /// The facts show what the job waits for.
     pub(super) do_facts_answer: bool,
     /// The state of the job that was asked about.
@@ -145,6 +150,8 @@ impl DoctorReport {
             standing,
             healthy_since,
             facts: Vec::new(),
+            routine_fact: None,
+            is_about_job: false,
             do_facts_answer: false,
             is_examined: true,
             gate: None,

@@ -59,7 +59,11 @@ impl<'t> ProblemText<'t> {
             self.line(0, &format!("{summary}."));
         }
         if report.totals().open() == 0 {
-            report.facts.iter().for_each(|fact| self.line(0, fact));
+            for fact in &report.facts {
+                if self.is_verbose || report.routine_fact.as_ref() != Some(fact) {
+                    self.line(0, fact);
+                }
+            }
         }
         if self.text.len() > start {
             self.text.push('\n');

@@ -40,6 +40,8 @@ pub(crate) enum LiveDetail {
     DeletedLogs { alloc: String },
     /// The command prints the results of the health checks of an allocation that has not passed them.
     CheckResults(NomadCommand),
+    /// Only Consul has the results of the health checks that do not pass. No ledger stores this.
+    ChecksInConsul,
     /// The command prints how the version that this entry made differs from the one before it.
     VersionChanges { entry: Index, command: NomadCommand },
 }

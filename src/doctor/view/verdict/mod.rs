@@ -474,6 +474,7 @@ impl Verdict {
     pub(crate) fn add_to(&self, report: &mut DoctorReport, has_all_problems: bool) {
         let is_idle = self.standing().is_some_and(HealthStanding::is_idle);
         report.is_examined = !matches!(self.finding, VerdictFinding::NotExamined);
+        report.is_about_job = matches!(self.subject, Subject::Job(_));
         if !is_idle && !has_all_problems && report.is_examined {
             return;
         }
@@ -486,6 +487,10 @@ impl Verdict {
         // Few tokens may read every table, and the job's own rows are enough to say how it stands.
         let is_standing_known = report.complete || (report.is_live() && report.is_answered());
         report.standing = of_job.filter(|_| is_standing_known).and_then(HealthStanding::condition_without_problems);
+        if report.standing == Some(JobCondition::Healthy) {
+            let stop = self.facts.iter().find(|fact| matches!(fact.kind, PlainFactKind::Stop { .. }));
+            report.routine_fact = stop.map(|fact| fact.text.clone());
+        }
         if !is_clear && report.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
             report.summary = Some(self.sentence_without_all_clear(clock));
         }
