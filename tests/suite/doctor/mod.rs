@@ -5,6 +5,7 @@ mod batch_runs;
 mod bulk_stops;
 mod causes;
 mod checks;
+mod claims;
 mod collected_jobs;
 mod command;
 mod counts;

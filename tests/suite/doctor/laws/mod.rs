@@ -1,7 +1,7 @@
 //! Laws that every answer of `doctor` obeys. They need no labels, so any recording can test them.
 //!
 //! `RAFTSCOPE_RECORDINGS=DIR` tries every recording in a folder, and `RAFTSCOPE_PROGRAM=PATH` judges another build.
-//! Only `predictions` uses the library instead of the program, because it asks thousands of times.
+//! Only `predictions` and `running_allocations` use the library instead of the program, because they ask thousands of times.
 
 mod current_numbers;
 mod hindsight;
@@ -12,4 +12,5 @@ mod outage_starts;
 mod outputs;
 mod partial_evidence;
 mod predictions;
+mod running_allocations;
 mod support;
