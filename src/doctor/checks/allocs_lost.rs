@@ -8,14 +8,7 @@ pub struct AllocsLost {
     count: usize,
     nodes: NameList,
     /// The nodes are disconnected, so the allocations may still run.
-    is_disconnected: bool,
-}
-
-impl AllocsLost {
-    /// Notes that the allocations have turned out to run on without contact.
-    pub fn set_ran_on(&mut self) {
-        self.is_disconnected = true;
-    }
+    pub is_disconnected: bool,
 }
 
 impl Check for AllocsLost {

@@ -38,10 +38,6 @@ impl Check for CannotStart {
         Some(&self.failure)
     }
 
-    fn reason(&self, wording: Wording) -> Option<String> {
-        Some(wording.failure(&self.failure))
-    }
-
     fn scope(&self) -> Option<&FailureScope> {
         Some(&self.scope)
     }

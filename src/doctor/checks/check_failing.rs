@@ -4,13 +4,7 @@ use super::support::unsound_check::UnsoundCheck;
 use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct CheckFailing(UnsoundCheck);
-
-impl CheckFailing {
-    pub fn is_about_job(&self) -> bool {
-        self.0.is_about_job()
-    }
-}
+pub struct CheckFailing(pub(crate) UnsoundCheck);
 
 impl Check for CheckFailing {
     const INFO: CheckInfo = CheckInfo {

@@ -11,16 +11,10 @@ pub struct CheckWarning {
     check: UnsoundCheck,
     /// Set if the check fails in new allocations that still have time, and none of their version and group passes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    new_version: Option<u64>,
+    pub new_version: Option<u64>,
     /// The group of those new allocations, if the job has several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     group: Option<String>,
-}
-
-impl CheckWarning {
-    pub fn is_about_new_version(&self) -> bool {
-        self.new_version.is_some()
-    }
 }
 
 impl Check for CheckWarning {

@@ -103,8 +103,8 @@ trait Check {
     }
 
     /// Returns what explains the symptom, such as `task main ended with exit code 3`.
-    fn reason(&self, _wording: Wording) -> Option<String> {
-        None
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(wording.failure(self.failure()?))
     }
 
     /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.

@@ -46,10 +46,6 @@ impl Check for ReschedulesExhausted {
     fn failure(&self) -> Option<&FailedTaskFacts> {
         self.failure.as_ref()
     }
-
-    fn reason(&self, wording: Wording) -> Option<String> {
-        self.failure.as_ref().map(|failure| wording.failure(failure))
-    }
 }
 
 /// How often the allocation was rescheduled, if this check applies to it.

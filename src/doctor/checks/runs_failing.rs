@@ -73,10 +73,6 @@ impl Check for RunsFailing {
         let RunOutcome::Failed(failure) = &self.outcome else { return None };
         failure.as_ref()
     }
-
-    fn reason(&self, wording: Wording) -> Option<String> {
-        Some(wording.failure(self.failure()?))
-    }
 }
 
 fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {

@@ -100,11 +100,9 @@ impl Episodes {
             of_target: self.of_target.clone(),
             recent: self.recent.clone(),
             correctable: self.correctable.clone(),
-            collected_nodes: BTreeSet::new(),
-            unjudged: Vec::new(),
-            gaps: BTreeMap::new(),
             resolved: self.resolved.clone(),
             revisions: Some(Revisions::default()),
+            ..Episodes::default()
         };
         targets.iter().for_each(|target| copy.examine(target, cluster));
         copy

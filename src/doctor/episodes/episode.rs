@@ -25,7 +25,7 @@ use crate::types::Index;
 use outage::OutageReading;
 use recorded::ProblemAlias;
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Episode {
     pub id: String,
     pub since: Mark,

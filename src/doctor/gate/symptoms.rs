@@ -3,9 +3,7 @@
 
 use jiff::Timestamp;
 
-use super::moment::{AllocFacts, AllocStage, CheckFacts, CheckSymptom, LastTaskFailure, TaskSlot};
-use crate::fsm::id::Id;
-use crate::types::Index;
+use super::moment::{AllocFacts, AllocStage, CheckFacts, LastTaskFailure};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
@@ -15,19 +13,15 @@ pub(super) struct SeenSymptoms {
 
 #[derive(Clone, Debug)]
 struct LastUnsoundCheck {
-    alloc: Id,
-    placed: Index,
-    /// A replacement has the same slot.
-    slot: Option<TaskSlot>,
-    symptom: CheckSymptom,
+    /// The allocation as it was when its check did not pass.
+    alloc: AllocFacts,
     is_present: bool,
-    /// A failure says more than a later check that is only pending.
-    has_failed: bool,
 }
 
 impl LastUnsoundCheck {
     fn is_replaced_by(&self, alloc: &AllocFacts) -> bool {
-        alloc.placed > self.placed && alloc.tasks.iter().any(|task| self.slot.as_ref() == Some(&task.slot))
+        let slot = self.alloc.tasks.first().map(|task| &task.slot);
+        alloc.placed > self.alloc.placed && alloc.tasks.iter().any(|task| slot == Some(&task.slot))
     }
 }
 
@@ -40,27 +34,19 @@ impl SeenSymptoms {
         });
         self.failure = self.failure.take().into_iter().chain(failures).max_by_key(|failure| failure.time);
 
-        // The oldest allocation has had the most time to pass its checks.
-        let has_failed = self.check.as_ref().is_some_and(|last| last.has_failed);
+        // A failure says more than a pending check, and the oldest allocation has had the most time to pass.
+        let has_failed = self.check.as_ref().is_some_and(|last| last.alloc.checks == CheckFacts::Failing);
         let telling = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
-        let unsound = telling.filter_map(|alloc| Some((alloc, alloc.unsound_check.as_ref()?)));
-        if let Some((alloc, symptom)) =
-            unsound.min_by_key(|(alloc, _)| (alloc.checks == CheckFacts::Pending, alloc.placed, &alloc.id))
+        let unsound = telling.copied().filter(|alloc| alloc.unsound_check.is_some());
+        if let Some(alloc) = unsound.min_by_key(|alloc| (alloc.checks == CheckFacts::Pending, alloc.placed, &alloc.id))
         {
-            self.check = Some(LastUnsoundCheck {
-                alloc: alloc.id.clone(),
-                slot: alloc.tasks.first().map(|task| task.slot.clone()),
-                placed: alloc.placed,
-                symptom: symptom.clone(),
-                is_present: true,
-                has_failed: alloc.checks == CheckFacts::Failing,
-            });
+            self.check = Some(LastUnsoundCheck { alloc: alloc.clone(), is_present: true });
         } else if let Some(last) = &mut self.check {
             last.is_present = false;
             let mut running = allocs.iter().filter(|alloc| alloc.stage == AllocStage::Running);
-            if running
-                .any(|alloc| (alloc.id == last.alloc || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine)
-            {
+            if running.any(|alloc| {
+                (alloc.id == last.alloc.id || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine
+            }) {
                 self.check = None;
             }
         }
@@ -69,8 +55,10 @@ impl SeenSymptoms {
     /// Returns the clauses, each after a semicolon.
     pub fn words(&self) -> String {
         let failure = self.failure.as_ref().map(|failure| &failure.clause);
-        let check =
-            self.check.as_ref().map(|last| if last.is_present { &last.symptom.present } else { &last.symptom.past });
+        let check = self.check.as_ref().and_then(|last| {
+            let symptom = last.alloc.unsound_check.as_ref()?;
+            Some(if last.is_present { &symptom.present } else { &symptom.past })
+        });
         failure.into_iter().chain(check).flat_map(|clause| ["; ", clause]).collect()
     }
 }

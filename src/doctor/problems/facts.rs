@@ -22,7 +22,7 @@ use crate::health::timeline::Supply;
 use crate::types::Index;
 use crate::words::{Tense, counted};
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProblemFacts {
     /// `web`, `node birch`.
     pub(crate) subject: String,
@@ -220,7 +220,7 @@ impl Problem {
     /// Returns true if the problem is only that a new version, which still has time, does not pass a health check.
     pub(crate) fn is_early_check_failure(&self) -> bool {
         self.stage_facts()
-            .any(|stage| matches!(&stage.symptom, Symptom::CheckWarning(warning) if warning.is_about_new_version()))
+            .any(|stage| matches!(&stage.symptom, Symptom::CheckWarning(warning) if warning.new_version.is_some()))
     }
 
     /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.

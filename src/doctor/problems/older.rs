@@ -56,12 +56,8 @@ impl ProblemFacts {
             is_outage: problem.is_outage(),
             stages: vec![stage],
             described: vec![0],
-            errors: Vec::new(),
-            supply: None,
-            others: None,
-            is_collected: false,
             older_check: Some(check),
-            job_collected: None,
+            ..ProblemFacts::default()
         })
     }
 }

@@ -12,7 +12,7 @@ impl Problem {
     fn has_answer_in_reason(&self) -> bool {
         let mut stages = self.links.facts.iter().flat_map(|facts| facts.described_stages());
         stages.any(|stage| match &stage.symptom {
-            Symptom::CheckFailing(failing) => !failing.is_about_job(),
+            Symptom::CheckFailing(failing) => !failing.0.is_about_job(),
             Symptom::TooFewRunning(shortfall) => shortfall.is_kept_from_node(),
             other => other.check().info().has_answer_in_reason,
         })

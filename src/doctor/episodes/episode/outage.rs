@@ -101,7 +101,7 @@ impl Episode {
         if cluster.health.job(job).timeline.has_allocs_that_ran_on(self.since.index) {
             for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
                 if let Symptom::AllocsLost(lost) = &mut description.finding.symptom {
-                    lost.set_ran_on();
+                    lost.is_disconnected = true;
                 }
             }
         }

@@ -88,22 +88,11 @@ impl Episode {
     /// Returns an episode without stages, an ID or a start.
     pub fn unseen(target: CheckTarget, subject: &str, is_outage: bool) -> Self {
         Episode {
-            id: String::new(),
-            since: Mark::default(),
-            aliases: Vec::new(),
-            older_check: None,
-            stages: Vec::new(),
-            errors: Vec::new(),
-            supply: None,
-            fewest_running: None,
             outage: is_outage.then(OutageReading::default),
-            was_down: false,
-            has_paged: false,
             targets: Rc::new(BTreeSet::from([target.clone()])),
             example: Some(target),
             first_subject: subject.to_owned(),
-            collected: None,
-            job_collected: None,
+            ..Episode::default()
         }
     }
 

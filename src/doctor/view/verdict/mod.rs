@@ -251,24 +251,14 @@ pub(crate) struct StandingLog {
 /// What is true of the object that somebody asked about.
 pub(crate) struct Verdict {
     subject: Subject,
-    finding: VerdictFinding,
+    standing: Option<HealthStanding>,
+    /// A log also shows how many allocations a node has.
+    allocs: Option<usize>,
+    /// Set for a volume.
+    holders: Option<Vec<VolumeHolder>>,
     facts: Vec<PlainFact>,
     /// The next time in the job's schedule. The standing has the first launch that was not made, which can be long past.
     scheduled: Option<Timestamp>,
-}
-
-enum VerdictFinding {
-    /// A log also shows how many allocations a node has.
-    HealthStanding {
-        standing: HealthStanding,
-        allocs: Option<usize>,
-    },
-    Volume(Vec<VolumeHolder>),
-    Token,
-    /// The job or node does not exist at this moment.
-    Absent,
-    /// No check looks at objects of this kind.
-    NotExamined,
 }
 
 impl HealthStanding {
@@ -430,14 +420,10 @@ fn exists(target: &CheckTarget, state: &State) -> bool {
 impl Verdict {
     /// `standing` is `None` if the object has never been in the state. `None` if the subject has no verdict of its own.
     pub(crate) fn new(subject: Subject, standing: Option<HealthStanding>) -> Option<Self> {
-        let finding = match (&subject, standing) {
-            (_, Some(standing)) => VerdictFinding::HealthStanding { standing, allocs: None },
-            (Subject::Job(_) | Subject::Node(..), None) => VerdictFinding::Absent,
-            (Subject::Token(..), None) => VerdictFinding::Token,
-            (Subject::Object(object), None) if !super::report::is_examined(object.kind) => VerdictFinding::NotExamined,
-            _ => return None,
-        };
-        Some(Verdict { subject, finding, facts: Vec::new(), scheduled: None })
+        let is_known =
+            standing.is_some() || matches!(subject, Subject::Job(_) | Subject::Node(..) | Subject::Token(..));
+        let verdict = Verdict { subject, standing, allocs: None, holders: None, facts: Vec::new(), scheduled: None };
+        (is_known || !verdict.is_examined()).then_some(verdict)
     }
 
     /// Adds what only a replay knows: the holders of a volume, and the allocations of a node or a job.
@@ -446,34 +432,30 @@ impl Verdict {
         standing: Option<HealthStanding>,
         cluster: &ClusterView<'_>,
     ) -> Option<Self> {
-        let finding = match (&subject, standing) {
-            (Subject::Node(id, _), Some(standing)) => VerdictFinding::HealthStanding {
-                standing,
-                allocs: cluster.state.known(|| cluster.allocs_on(id).count()),
-            },
-            (Subject::Object(object), standing) => match standing::holders(object, cluster) {
-                Some(holders) => VerdictFinding::Volume(holders),
-                None => return Verdict::new(subject, standing),
-            },
-            (Subject::Job(key), standing) => {
-                let facts = cluster.state.as_far_as_known(|| PlainFact::of_job(key, cluster));
-                let scheduled = cluster.state.as_far_as_known(|| standing::next_in_schedule(key, cluster));
-                return Some(Verdict { facts, scheduled, ..Verdict::new(subject, standing)? });
-            }
-            (_, standing) => return Verdict::new(subject, standing),
-        };
-        Some(Verdict { subject, finding, facts: Vec::new(), scheduled: None })
+        if let Subject::Object(object) = &subject
+            && let holders @ Some(_) = standing::holders(object, cluster)
+        {
+            return Some(Verdict { subject, standing, allocs: None, holders, facts: Vec::new(), scheduled: None });
+        }
+        let mut verdict = Verdict::new(subject, standing)?;
+        if let Subject::Node(id, _) = &verdict.subject {
+            verdict.allocs = cluster.state.known(|| cluster.allocs_on(id).count());
+        } else if let Subject::Job(key) = &verdict.subject {
+            verdict.facts = cluster.state.as_far_as_known(|| PlainFact::of_job(key, cluster));
+            verdict.scheduled = cluster.state.as_far_as_known(|| standing::next_in_schedule(key, cluster));
+        }
+        Some(verdict)
     }
 
-    fn standing(&self) -> Option<&HealthStanding> {
-        if let VerdictFinding::HealthStanding { standing, .. } = &self.finding { Some(standing) } else { None }
+    fn is_examined(&self) -> bool {
+        !matches!(&self.subject, Subject::Object(object) if !super::report::is_examined(object.kind))
     }
 
     /// Adds the verdict to a report that has the problems of this object alone. `has_all_problems` is false if a filter
     /// may have hidden some of them.
     pub(crate) fn add_to(&self, report: &mut DoctorReport, has_all_problems: bool) {
-        let is_idle = self.standing().is_some_and(HealthStanding::is_idle);
-        report.is_examined = !matches!(self.finding, VerdictFinding::NotExamined);
+        let is_idle = self.standing.as_ref().is_some_and(HealthStanding::is_idle);
+        report.is_examined = self.is_examined();
         report.is_about_job = matches!(self.subject, Subject::Job(_));
         if !is_idle && !has_all_problems && report.is_examined {
             return;
@@ -482,7 +464,7 @@ impl Verdict {
         self.add_facts(report);
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
-        let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));
+        let of_job = self.standing.as_ref().filter(|_| matches!(self.subject, Subject::Job(_)));
         report.condition = of_job.and_then(|standing| standing.condition(report));
         // Few tokens may read every table, and the job's own rows are enough to say how it stands.
         let is_standing_known = report.complete || (report.is_live() && report.is_answered());
@@ -498,7 +480,7 @@ impl Verdict {
             let since = self.healthy_since(report);
             report.summary = Some(self.sentence(since, clock));
             report.healthy_since =
-                since.filter(|_| !matches!(self.standing(), Some(HealthStanding::Unrecorded { .. })));
+                since.filter(|_| !matches!(self.standing.as_ref(), Some(HealthStanding::Unrecorded { .. })));
         }
     }
 
@@ -512,14 +494,14 @@ impl Verdict {
             report.facts = news.map(|fact| fact.text.clone()).collect();
             report.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
-        if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing()) {
+        if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing.as_ref()) {
             report.facts.extend(parent.outlook(self.scheduled, report.clock()));
         }
     }
 
     /// The end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
     fn healthy_since(&self, report: &DoctorReport) -> Option<Mark> {
-        let since = match self.standing()? {
+        let since = match self.standing.as_ref()? {
             HealthStanding::Working(working) if working.is_steady(report.at) => working.since,
             HealthStanding::Parent(parent) if parent.has_succeeded => parent.since,
             HealthStanding::ReadyNode { since } => *since,

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::{
     DisconnectedCopies, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding, Verdict,
-    VerdictFinding, Working, WorkingChecks,
+    Working, WorkingChecks,
 };
 use crate::acts::senders::sender_words;
 use crate::acts::{Subject, job_name, short};
@@ -19,7 +19,7 @@ use crate::words::{Tense, counted, first_few, time_span, times};
 impl Verdict {
     /// Says how a job stands without calling it healthy, because a warning could hide in a table that was not read.
     pub(super) fn sentence_without_all_clear(&self, clock: ViewClock) -> String {
-        match (&self.subject, self.standing()) {
+        match (&self.subject, self.standing.as_ref()) {
             (Subject::Job(key), Some(HealthStanding::Working(working))) if working.is_steady(clock.now) => {
                 format!("{} {}", job_name(key), working.words(Some(working.since), false, clock))
             }
@@ -36,24 +36,24 @@ impl Verdict {
             Subject::Job(key) => job_name(key),
             Subject::Node(id, name) => format!("node {}", if name.is_empty() { short(id) } else { name.clone() }),
             Subject::Token(_, name) => format!("ACL token {name}"),
-            Subject::Object(volume) if matches!(self.finding, VerdictFinding::Volume(_)) => {
+            Subject::Object(volume) if self.holders.is_some() => {
                 format!("volume {}", volume.name)
             }
             other => other.to_string(),
         };
-        let rest = match &self.finding {
-            VerdictFinding::HealthStanding { standing, allocs } => standing.words(healthy_since, *allocs, clock),
-            VerdictFinding::Volume(holders) if holders.is_empty() => "is not in use".to_owned(),
-            VerdictFinding::Volume(holders) => {
+        let rest = match (&self.standing, &self.holders, &self.subject) {
+            (Some(standing), ..) => standing.words(healthy_since, self.allocs, clock),
+            (_, Some(holders), _) if holders.is_empty() => "is not in use".to_owned(),
+            (_, Some(holders), _) => {
                 format!("is held by {}", first_few(&Vec::from_iter(holders.iter().map(ToString::to_string))))
             }
-            VerdictFinding::Token => "has no problem; --by shows the problems that it caused".to_owned(),
-            VerdictFinding::Absent if clock.cites_entries => format!("does not exist at entry {}", clock.now.index),
-            VerdictFinding::Absent => "does not exist".to_owned(),
-            VerdictFinding::NotExamined => {
+            (.., Subject::Token(..)) => "has no problem; --by shows the problems that it caused".to_owned(),
+            (.., Subject::Object(_)) => {
                 "was not examined, because no check looks at such objects; `raftscope history` shows what happened to it"
                     .to_owned()
             }
+            _ if clock.cites_entries => format!("does not exist at entry {}", clock.now.index),
+            _ => "does not exist".to_owned(),
         };
         format!("{name} {rest}")
     }
