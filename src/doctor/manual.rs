@@ -1,4 +1,4 @@
-//! The table of checks in `docs/doctor-reference.md`, made from the checks.
+//! The table of checks in `docs/doctor.md`, made from the checks.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ fn the_table_of_checks_is_made_from_the_checks() {
     let mut rows = Vec::from_iter(CheckId::ALL.iter().map(|check| check.info()).chain([&audit]));
     rows.sort_by_key(|info| info.name);
     let made = String::from_iter(rows.iter().map(|CheckInfo { name, finds, .. }| format!("| `{name}` | {finds} |\n")));
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/doctor-reference.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/doctor.md");
     let text = std::fs::read_to_string(&page).unwrap();
     let (head, rest) = text.split_once(START).unwrap();
     let (table, tail) = rest.split_at(rest.find("\n\n").unwrap() + 1);

@@ -8,7 +8,7 @@ use crate::words::Tense;
 pub struct CheckInfo {
     /// The `check` of its problems, on which scripts rely.
     pub name: &'static str,
-    /// What the check finds, for the table in `docs/doctor-reference.md`.
+    /// What the check finds, for the table in `docs/doctor.md`.
     #[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
     pub finds: &'static str,
 

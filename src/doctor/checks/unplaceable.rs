@@ -27,7 +27,7 @@ impl Check for Unplaceable {
         has_answer_in_reason: true,
         ..CheckInfo::new(
             "unplaceable",
-            "a group that fits no node, with [what it needs and what the nearest nodes have](#placement)",
+            "a group that fits no node, with [what it needs and what the nearest nodes have](#a-job-that-cannot-be-placed)",
         )
     };
 

@@ -1,5 +1,5 @@
 //! Decides whether a deploy works, for `doctor --live --wait`.
-//! `docs/ci.md` and `docs/internals/gate.md` state the rules.
+//! `docs/ci.md` has the common cases.
 //!
 //! - `moment.rs` has the facts about a job that the rules need, and `reading.rs` takes them from the record of health.
 //! - `submission.rs` finds the deploy among the versions of the job.

@@ -1,4 +1,4 @@
-//! Names for errors and incidents that depend on what is broken, and not on when it broke (`docs/internals/alerts.md`).
+//! Names for errors and incidents that depend on what is broken, and not on when it broke (`docs/internals/doctor.md`).
 //!
 //! The ID of a problem follows from its start, which a recorder with a gap may not know. All recorders agree on the
 //! object, so alerts use these names.

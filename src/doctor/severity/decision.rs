@@ -1,4 +1,4 @@
-//! The one function that decides when a symptom is an error. "Severity" in `docs/doctor-reference.md` states its rules.
+//! The one function that decides when a symptom is an error. "Severity" in `docs/doctor.md` has the common cases.
 
 #[cfg(test)]
 mod tests;

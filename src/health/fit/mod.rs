@@ -1,4 +1,4 @@
-//! Compares what a group needs with what a node has. The module is pure, and `docs/internals/placement.md` has its rules.
+//! Compares what a group needs with what a node has. The module is pure, and `docs/nomad/scheduler.md` has its rules.
 //!
 //! - This file judges the needs that a node's own description decides. That is cheap enough for every entry of a log.
 //! - [`request::PlacementRequest`] adds the needs that depend on volumes and on other allocations, and says what a node

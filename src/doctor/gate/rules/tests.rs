@@ -1,4 +1,4 @@
-//! There is a test for each row of "What passes" in `docs/ci.md`, and of `docs/internals/gate.md`.
+//! There is a test for each row of "What passes" in `docs/ci.md`, and for the rarer cases.
 //! The deploy is version 1, in entry 100, at second 0.
 
 use super::AllocStage::*;
