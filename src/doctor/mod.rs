@@ -56,6 +56,7 @@ use crate::health::TrackedRequest;
 pub use crate::health::live_checks::LiveChecks;
 use crate::health::outages::ShortfallQueue;
 use crate::health::stored::StoredValues;
+use crate::health::thresholds::RECENT_ELECTIONS;
 use crate::health::timeline::JobAvailability;
 use crate::model::resources::TaskAccounting;
 use crate::replay::clock::{self, EntryTime};
@@ -216,7 +217,7 @@ impl<'b> Doctor<'b> {
 
     /// How many leaders were elected in the hour before `now`, as far as the entries show.
     pub(crate) fn elections_in_last_hour(&self, now: Mark) -> usize {
-        self.tracker.recent_elections.count(now)
+        self.tracker.recent_elections.iter().filter(|at| now.is_within(RECENT_ELECTIONS, **at)).count()
     }
 
     /// From now on, notes each change in the facts of a problem, and in the standing of a job or a node.
@@ -299,7 +300,7 @@ impl<'b> Doctor<'b> {
         let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
         let mut examine = |episodes: &mut Episodes, target: &CheckTarget| {
             episodes.examine(target, &cluster);
-            if let Some(time) = cluster.take_recheck() {
+            if let Some(time) = cluster.recheck.take() {
                 self.schedule.recheck(time, target);
             }
         };

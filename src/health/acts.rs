@@ -96,10 +96,6 @@ impl RecentAct {
         RecentAct { at, by: None, is_deletion: false, is_certain: true, reason: None }
     }
 
-    pub fn is_creation(&self) -> bool {
-        matches!(self.reason, Some(ActReason::Created))
-    }
-
     pub fn node_name(&self) -> Option<&str> {
         if let Some(ActReason::NodePurged(name)) = &self.reason { Some(name) } else { None }
     }

@@ -16,6 +16,7 @@ use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, TrackedRequest};
 use crate::acts::job_key;
 use crate::acts::tasks::{ClientMessage, TaskWait};
+use crate::acts::trouble::Trouble;
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
 use crate::entry::body::details::{AllocDetails, RescheduleTracker};
 use crate::entry::body::task_events::AllocTasks;
@@ -23,7 +24,7 @@ use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Origin, Source};
 use crate::fsm::state::State;
 use crate::model::TaskStage;
-use crate::model::needs::GroupNeeds;
+use crate::model::needs::{GroupNeeds, JobNeeds};
 use crate::model::settings::DEFAULT_HEALTHY_DEADLINE;
 use crate::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
 use crate::types::{Index, JobKey};
@@ -72,13 +73,6 @@ pub struct HeldPort {
     pub address: Box<str>,
 }
 
-#[derive(Clone, Copy)]
-struct GraceMoment<'m> {
-    now: Mark,
-    state: &'m State,
-    stored: &'m StoredValues<'m>,
-}
-
 impl TrackedAlloc {
     /// Since when it has not worked, if it does not.
     pub fn idle_since(&self) -> Mark {
@@ -97,9 +91,7 @@ impl TrackedAlloc {
 
     /// Returns true if it has never been healthy, and still has time to pass its checks. An update in place erases
     /// Nomad's verdict, but gives time only to the checks that Consul has registered again and has yet to run.
-    fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, moment: GraceMoment<'_>) -> bool {
-        let GraceMoment { now, state, stored } = moment;
-        let needs = stored.needs(self.job);
+    fn is_in_grace(&self, row: &Alloc, checks: &AllocChecks, now: Mark, state: &State, needs: &JobNeeds) -> bool {
         let deadline = needs.group(&row.task_group).map_or(DEFAULT_HEALTHY_DEADLINE, |group| group.healthy_deadline);
         let is_recent = |start: Mark| now.elapsed(start).is_some_and(|age| age < deadline);
         let updated =
@@ -230,7 +222,7 @@ impl TrackedAlloc {
     fn word_failures(&mut self, stored: &StoredValues<'_>) {
         for task in &mut self.tasks {
             if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
-                run.word(|| stored.job(self.job?));
+                run.trouble = Trouble::of_failure(&run.failure, || stored.job(self.job?));
                 if run.memory.is_none() {
                     run.note_memory(|| stored.task_memory(self.job?, &self.name, &task.name));
                 }
@@ -391,10 +383,11 @@ impl HealthRecord {
     pub(super) fn judge_live_checks(&mut self, state: &State, stored: &StoredValues<'_>) {
         let Some(results) = &self.live_checks else { return };
         let checked = Vec::from_iter(results.all().filter_map(|(id, checks)| Some((state.alloc(id)?, checks))));
-        let (mut failing_groups, moment) = (HashSet::default(), GraceMoment { now: self.now, state, stored });
+        let mut failing_groups = HashSet::default();
         for (row, checks) in &checked {
             let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
-            let is_in_grace = checks.unsound().next().is_some() && tracked.is_in_grace(row, checks, moment);
+            let is_in_grace = checks.unsound().next().is_some()
+                && tracked.is_in_grace(row, checks, self.now, state, &stored.needs(tracked.job));
             tracked.check_verdict = checks.verdict(is_in_grace);
             match tracked.check_verdict {
                 CheckVerdict::Passing => tracked.failed_checks = None,

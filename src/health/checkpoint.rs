@@ -6,7 +6,6 @@
 use std::mem::take;
 
 use super::HealthRecord;
-use super::jobs::TrackedJob;
 use super::stored::StoredValues;
 use crate::fsm::state::State;
 
@@ -32,33 +31,26 @@ impl HealthRecord {
                 node.properties = take(&mut replayed.properties);
             }
         }
-        self.coverage = replayed.coverage;
+        self.only_job = replayed.only_job;
         self.listener = replayed.listener;
     }
 
     /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
     /// what happened in the past. The next snapshot supplies the rest, as it does after the first entries of any log.
     pub fn without_counts(self) -> HealthRecord {
-        let HealthRecord { mut allocs, jobs, mut graph, removed_nodes, acts, coverage, listener, now, .. } = self;
+        let HealthRecord { mut allocs, mut jobs, mut graph, removed_nodes, acts, only_job, listener, now, .. } = self;
         for alloc in allocs.values_mut() {
             alloc.phase = None;
             alloc.interrupted = None;
         }
         graph.retain(|withdrawn| withdrawn.is_some());
-        let jobs = jobs.into_iter().map(|(key, job)| {
-            let TrackedJob { unplaced, failed_evals, worked_before_collection, steady_version, .. } = *job;
-            (
-                key,
-                Box::new(TrackedJob {
-                    unplaced,
-                    failed_evals,
-                    worked_before_collection,
-                    steady_version,
-                    ..TrackedJob::default()
-                }),
-            )
-        });
-        let jobs = jobs.collect();
-        HealthRecord { allocs, jobs, graph, removed_nodes, acts, now, ..HealthRecord::new(coverage, listener) }
+        for job in jobs.values_mut() {
+            let old = take(&mut **job);
+            job.unplaced = old.unplaced;
+            job.failed_evals = old.failed_evals;
+            job.worked_before_collection = old.worked_before_collection;
+            job.steady_version = old.steady_version;
+        }
+        HealthRecord { allocs, jobs, graph, removed_nodes, acts, now, ..HealthRecord::new(only_job, listener) }
     }
 }

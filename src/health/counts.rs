@@ -152,7 +152,6 @@ pub struct PhaseCounts {
     pub running: i64,
     pub working: i64,
     pub unknown: i64,
-    pub stopping: i64,
 }
 
 impl PhaseCounts {
@@ -162,7 +161,6 @@ impl PhaseCounts {
         self.running += step * i64::from(phase.is_running());
         self.working += step * i64::from(phase == AllocPhase::Working);
         self.unknown += step * i64::from(phase.standing() == AllocStanding::Unknown);
-        self.stopping += step * i64::from(phase == AllocPhase::Stopping);
     }
 
     pub fn placed(self) -> i64 {
@@ -351,7 +349,7 @@ impl JobAllocs {
                 self.ended_restarts = Some(Box::new(own.with_earlier(self.ended_restarts.as_deref().copied())));
             }
         }
-        let restarted = restarts().map(|history| history.last.started.index).max();
+        let restarted = restarts().map(|history| history.started.index).max();
         if let Some(restarted) = restarted.filter(|restarted| *restarted > self.restarted) {
             (self.restarted, self.last_restarted) = (restarted, Some(row.id.clone()));
             self.has_restarted = !row.health.is_some_and(|health| health.canary);

@@ -30,7 +30,7 @@ pub struct FailedEvals {
 }
 
 /// Evaluations that could not place everything, without a successful one between them.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Unplaced {
     pub since: Mark,
     pub last: Mark,
@@ -63,17 +63,21 @@ impl TrackedJob {
     fn note_placement(&mut self, id: Id, status: EvalStatus, at: Mark) {
         let earlier_failure =
             self.unplaced.take_if(|unplaced| unplaced.is_superseded).map(|earlier| earlier.last.index);
-        let (latest, blocked) = Default::default();
-        let new = Unplaced { since: at, last: at, latest, blocked, is_superseded: false, earlier_failure };
-        let unplaced = self.unplaced.get_or_insert(new);
+        let unplaced = self.unplaced.get_or_insert(Unplaced { since: at, earlier_failure, ..Unplaced::default() });
         if status == EvalStatus::Blocked {
             unplaced.blocked = id.clone();
         }
         (unplaced.last, unplaced.latest) = (at, id);
     }
 
-    fn note_success(&mut self) {
-        self.unplaced.iter_mut().for_each(|unplaced| unplaced.is_superseded = true);
+    fn note_outcome(&mut self, id: Id, status: EvalStatus, has_failed_groups: bool, at: Mark) {
+        self.failed_evals.take_if(|_| status == EvalStatus::Complete);
+        match status {
+            EvalStatus::Failed => self.note_failure(id, at),
+            EvalStatus::Blocked | EvalStatus::Complete if has_failed_groups => self.note_placement(id, status, at),
+            EvalStatus::Complete => self.unplaced.iter_mut().for_each(|unplaced| unplaced.is_superseded = true),
+            _ => {}
+        }
     }
 
     fn note_failure(&mut self, id: Id, at: Mark) {
@@ -111,21 +115,10 @@ impl TrackedJob {
 
 impl HealthRecord {
     pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
-        let (key, now) = (|| job_key(&eval.namespace, &eval.job_id), self.now);
-        match (eval.status(), eval.failed_groups.0) {
-            (EvalStatus::Blocked | EvalStatus::Complete, true) if self.covers(&key()) => {
-                self.job_mut(&key()).note_placement(Id::new(&eval.id), eval.status(), now)
-            }
-            (EvalStatus::Complete, false) => {
-                self.jobs.get_mut(&key()).into_iter().for_each(|tracked| tracked.note_success())
-            }
-            (EvalStatus::Failed, _) => {
-                self.jobs.get_mut(&key()).into_iter().for_each(|job| job.note_failure(Id::new(&eval.id), now))
-            }
-            _ => {}
-        }
-        if let Some(job) = (eval.status() == EvalStatus::Complete).then(|| self.jobs.get_mut(&key())).flatten() {
-            job.failed_evals = None;
+        let (key, now) = (job_key(&eval.namespace, &eval.job_id), self.now);
+        let is_refusal = eval.failed_groups.0 && matches!(eval.status(), EvalStatus::Blocked | EvalStatus::Complete);
+        if self.jobs.contains_key(&key) || (is_refusal && self.covers(&key)) {
+            self.job_mut(&key).note_outcome(Id::new(&eval.id), eval.status(), eval.failed_groups.0, now);
         }
     }
 
@@ -143,13 +136,7 @@ impl HealthRecord {
                 true => Mark::at(eval.indexes.create, value.read::<EvalDetails<'_>>().create_time),
                 false => Mark::at(eval.indexes.modify, body.modify_time),
             };
-            tracked.failed_evals.take_if(|_| eval.status() == EvalStatus::Complete);
-            match body.failed_groups.0 {
-                _ if eval.status() == EvalStatus::Failed => tracked.note_failure(eval.id.clone(), at),
-                true => tracked.note_placement(eval.id.clone(), eval.status(), at),
-                false if eval.status() == EvalStatus::Complete => tracked.note_success(),
-                false => {}
-            }
+            tracked.note_outcome(eval.id.clone(), eval.status(), body.failed_groups.0, at);
         }
         let known = &mut self.job_mut(&job.key).failed_evals;
         *known = tracked.failed_evals.map(|found| known.take().unwrap_or(found));

@@ -1,6 +1,7 @@
 //! What is known of each job, and how an entry or a snapshot updates it.
 
 use std::rc::Rc;
+use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +9,6 @@ use super::counts::JobAllocs;
 use super::evals::{EvalRate, FailedEvals, Unplaced};
 use super::recount::is_finished_run;
 use super::rollouts::Rollout;
-use super::run_tally::RunTally;
 use super::runs::{ParentRuns, RunEnd};
 use super::stored::StoredValues;
 use super::thresholds::REPORT_DELAY;
@@ -19,7 +19,7 @@ use crate::fsm::state::State;
 use crate::model::needs::JobNeeds;
 use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::Replayed;
-use crate::types::{Index, JobKey};
+use crate::types::JobKey;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TrackedJob {
@@ -48,22 +48,8 @@ pub struct TrackedJob {
 
 impl TrackedJob {
     pub fn runs(&self) -> &ParentRuns {
-        static NONE: ParentRuns = ParentRuns {
-            failing: None,
-            last_failed: None,
-            last_launch: Index(0),
-            last_success: Index(0),
-            longest_success: None,
-            succeeded_at: None,
-            tally: RunTally::EMPTY,
-            live: 0,
-            schedules: Vec::new(),
-            live_launch: None,
-            ended_launch: None,
-            overlap_changed: None,
-            late_by: None,
-        };
-        self.runs.as_deref().unwrap_or(&NONE)
+        static NONE: LazyLock<ParentRuns> = LazyLock::new(ParentRuns::default);
+        self.runs.as_deref().unwrap_or(&*NONE)
     }
 }
 
@@ -170,7 +156,7 @@ impl HealthRecord {
     }
 
     fn forget_job(&mut self, key: &JobKey) {
-        self.abandon_shortfall(key, self.now);
+        self.abandon_shortfall(key);
         self.graph.declare(key, &[], self.now);
         self.system_jobs.remove(key);
         if let Some(mut tracked) = self.jobs.remove(key) {

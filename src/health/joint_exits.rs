@@ -16,7 +16,7 @@ use crate::types::JobKey;
 /// The tasks of fewer jobs than this can end together by chance.
 const FEWEST_JOBS: usize = 3;
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct JointExit {
     pub first: Mark,
     pub last: Mark,
@@ -61,14 +61,7 @@ impl HealthRecord {
         let survivors =
             working.filter_map(|id| state.alloc(id)).filter(|other| self.job(&other.job_key).needs.is_some()).count();
         let earlier = self.joint_exits.remove(&row.node_id).filter(|exit| now.is_within(JOINT_EXIT, exit.first));
-        let mut exit = earlier.unwrap_or(JointExit {
-            first: now,
-            last: now,
-            allocs: BTreeSet::new(),
-            jobs: BTreeSet::new(),
-            has_failure: false,
-            survivors,
-        });
+        let mut exit = earlier.unwrap_or(JointExit { first: now, ..JointExit::default() });
         exit.last = now;
         exit.has_failure |= self.alloc(&row.id).tasks.iter().any(|task| task.run.is_some());
         exit.survivors = survivors;

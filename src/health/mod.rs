@@ -109,21 +109,14 @@ pub struct HealthRecord {
     /// Only the state of a running cluster has these.
     #[serde(skip)]
     pub live_checks: Option<Arc<LiveChecks>>,
+    /// The only job to follow, if any. Reading the reports about the others would take time for nothing.
     #[serde(skip)]
-    coverage: RecordCoverage,
+    only_job: Option<JobKey>,
     now: Mark,
     #[serde(skip)]
     blank_alloc: TrackedAlloc,
     #[serde(skip)]
     blank_job: TrackedJob,
-}
-
-/// The jobs that a record follows. Reading the reports about the others would take time for nothing.
-#[derive(Clone, Debug, Default)]
-pub enum RecordCoverage {
-    #[default]
-    AllJobs,
-    OneJob(JobKey),
 }
 
 /// What the current entry has changed, apart from the owners of its rows.
@@ -151,8 +144,8 @@ pub struct TrackedRequest<'r> {
 }
 
 impl HealthRecord {
-    pub fn new(coverage: RecordCoverage, listener: Option<ShortfallQueue>) -> Self {
-        HealthRecord { coverage, listener, ..HealthRecord::default() }
+    pub fn new(only_job: Option<JobKey>, listener: Option<ShortfallQueue>) -> Self {
+        HealthRecord { only_job, listener, ..HealthRecord::default() }
     }
 
     pub fn alloc(&self, id: &Id) -> &TrackedAlloc {
@@ -178,10 +171,7 @@ impl HealthRecord {
     }
 
     fn covers(&self, job: &JobKey) -> bool {
-        match &self.coverage {
-            RecordCoverage::AllJobs => true,
-            RecordCoverage::OneJob(only) => only == job,
-        }
+        self.only_job.as_ref().is_none_or(|only| only == job)
     }
 
     /// Whether the record has seen every entry up to this one.
@@ -191,10 +181,11 @@ impl HealthRecord {
 
     /// What came before a gap or a restore says nothing of the time after it.
     fn start_over(&mut self) {
-        self.interrupt_shortfalls(self.now);
+        for job in Vec::from_iter(self.jobs.keys().cloned()) {
+            self.abandon_shortfall(&job);
+        }
         let live_checks = self.live_checks.take();
-        *self =
-            HealthRecord { live_checks, ..HealthRecord::new(std::mem::take(&mut self.coverage), self.listener.take()) };
+        *self = HealthRecord { live_checks, ..HealthRecord::new(self.only_job.take(), self.listener.take()) };
     }
 
     /// Moves on to an entry without a state.
@@ -293,13 +284,10 @@ impl HealthRecord {
         self.nodes.extend(node.map(|node| (id.clone(), node)));
     }
 
-    pub fn forget_withdrawn_services(&mut self) {
-        self.graph.retain(|withdrawn| withdrawn.is_none_or(|at| self.now.is_within(WITHDRAWN_SERVICE_MEMORY, at)));
-    }
-
-    /// Forgets the removals of nodes, and the exits on nodes, that are too old to explain a new problem.
-    pub fn forget_removed_nodes(&mut self) {
+    /// Forgets the withdrawn services, removed nodes and exits that are too old to explain a new problem.
+    pub fn forget_old(&mut self) {
         let now = self.now;
+        self.graph.retain(|withdrawn| withdrawn.is_none_or(|at| now.is_within(WITHDRAWN_SERVICE_MEMORY, at)));
         self.removed_nodes.retain(|_, node| now.is_within(RECENT_CHANGE, node.at));
         self.joint_exits.retain(|_, exit| now.is_within(RECENT_CHANGE, exit.last));
     }

@@ -1,5 +1,6 @@
 //! Recognises a node pool with a setting of a newer Nomad, such as the batch queue of Nomad 2.1.
 
+use crate::model::fields::is_zero;
 use crate::rows::Row;
 
 const SCHEDULER_BLOCK: &str = "SchedulerConfiguration";
@@ -17,10 +18,5 @@ fn sets_other_field(block: &Row, known: &[&str]) -> bool {
 
 /// Nomad writes a field that nobody has set with its zero value. A block can take effect even if it is empty.
 fn is_set(value: &Row) -> bool {
-    match value {
-        Row::Object(_) => true,
-        Row::Bool(is_on) => *is_on,
-        Row::Number(_) => value.as_int() != Some(0),
-        Row::Null | Row::Text(_) | Row::List(_) => !value.is_empty(),
-    }
+    value.is_object() || !is_zero(value)
 }

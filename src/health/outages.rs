@@ -117,17 +117,11 @@ impl HealthRecord {
     }
 
     /// Ends the shortfall of a job that no longer exists, or that the record is about to forget.
-    pub(super) fn abandon_shortfall(&mut self, job: &JobKey, at: Mark) {
+    pub(super) fn abandon_shortfall(&mut self, job: &JobKey) {
         let Some(tracked) = self.jobs.get_mut(job) else { return };
-        let news = tracked.timeline.advance(Step { at, ..Step::default() }, &[]);
+        let news = tracked.timeline.advance(Step { at: self.now, ..Step::default() }, &[]);
         if !self.system_jobs.contains(job) {
             self.announce(job, news);
-        }
-    }
-
-    pub(super) fn interrupt_shortfalls(&mut self, at: Mark) {
-        for job in Vec::from_iter(self.jobs.keys().cloned()) {
-            self.abandon_shortfall(&job, at);
         }
     }
 

@@ -32,10 +32,6 @@ pub fn belongs_to(alloc: &Alloc, job: &Job) -> bool {
     alloc.indexes.create.max(alloc.alloc_modify_index) >= job.indexes.create
 }
 
-fn is_long_running(job: &Job) -> bool {
-    job.job_type().is_long_running() && !job.is_parent()
-}
-
 fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeeds>) -> AllocPhase {
     let mut pending =
         tracked.tasks.iter().filter(|task| task.pending.is_some() || task.is_stopped_by_check()).peekable();
@@ -82,7 +78,7 @@ fn reconsider(allocs: &mut JobAllocs, update: &AllocUpdate<'_>) {
 impl HealthRecord {
     /// Counts all allocations of a job that is new, has a new version, or runs again.
     pub(super) fn recount(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
-        let needs = is_long_running(job).then(|| stored.needs(job.origin));
+        let needs = (job.job_type().is_long_running() && !job.is_parent()).then(|| stored.needs(job.origin));
         self.declare_offers(job, needs.as_deref(), stored);
         let tracked = self.job_mut(&job.key);
         tracked.needs = needs;

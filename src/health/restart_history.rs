@@ -26,14 +26,9 @@ pub struct RestartTrigger {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct CompletedRestart {
-    pub trigger: RestartTrigger,
-    pub started: Mark,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RestartHistory {
-    pub last: CompletedRestart,
+    pub last: RestartTrigger,
+    pub started: Mark,
     pub unrequested: Option<UnrequestedRestarts>,
 }
 
@@ -120,7 +115,7 @@ impl RestartHistory {
                 last: trigger.clone(),
             });
         }
-        *history = Some(Box::new(RestartHistory { last: CompletedRestart { trigger, started }, unrequested }));
+        *history = Some(Box::new(RestartHistory { last: trigger, started, unrequested }));
     }
 
     /// A snapshot has room for only two restarts of a task, so there Nomad's own count of `restarts` shows the third.

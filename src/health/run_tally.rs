@@ -28,9 +28,6 @@ pub struct RunTally {
 }
 
 impl RunTally {
-    pub const EMPTY: Self =
-        RunTally { streak: 0, is_mostly_failing: false, ended: 0, failed: 0, recent: 0, last_counted: Index(0) };
-
     /// Counts the run that the entry `launch` began, unless it was the last to be counted.
     pub(super) fn count(&mut self, launch: Index, has_failed: bool) {
         if std::mem::replace(&mut self.last_counted, launch) == launch && has_failed == (self.streak > 0) {
@@ -95,7 +92,7 @@ mod tests {
 
     /// Counts a failure for each `x`, and a success for each other letter.
     fn tally(runs: &str) -> RunTally {
-        let mut tally = RunTally::EMPTY;
+        let mut tally = RunTally::default();
         for (launch, run) in (1..).zip(runs.chars()) {
             tally.count(Index(launch), run == 'x');
         }

@@ -31,8 +31,8 @@ pub struct StoredValues<'b> {
     pub secret_values: SecretValues,
     /// This must be set before the first demand is read.
     pub accounting: SchedulerRules,
-    jobs: Cache<Origin, Option<Rc<Row>>>,
-    versions: Cache<(Origin, Index), Option<Rc<Row>>>,
+    jobs: Cache<Origin, Option<Rc<Row>>, 256>,
+    versions: Cache<(Origin, Index), Option<Rc<Row>>, 256>,
     demands: Cache<(Origin, Arc<str>), Option<ResourceAmounts>>,
     settings: Cache<(Origin, Arc<str>), Option<Rc<GroupSettings>>>,
     /// For each job, the groups whose reschedule policy is unlimited.
@@ -44,19 +44,18 @@ pub struct StoredValues<'b> {
 }
 
 /// A cache that forgets everything when it is full.
-pub struct Cache<K, V> {
-    values: RefCell<HashMap<K, V>>,
-    capacity: usize,
+pub struct Cache<K, V, const CAPACITY: usize = 4096>(RefCell<HashMap<K, V>>);
+
+impl<K, V, const CAPACITY: usize> Default for Cache<K, V, CAPACITY> {
+    fn default() -> Self {
+        Cache(RefCell::default())
+    }
 }
 
-impl<K: Eq + Hash, V: Clone> Cache<K, V> {
-    pub fn new(capacity: usize) -> Self {
-        Cache { values: RefCell::default(), capacity }
-    }
-
+impl<K: Eq + Hash, V: Clone, const CAPACITY: usize> Cache<K, V, CAPACITY> {
     pub fn get(&self, key: K, read: impl FnOnce() -> V) -> V {
-        let mut values = self.values.borrow_mut();
-        if values.len() >= self.capacity && !values.contains_key(&key) {
+        let mut values = self.0.borrow_mut();
+        if values.len() >= CAPACITY && !values.contains_key(&key) {
             values.clear();
         }
         values.entry(key).or_insert_with(read).clone()
@@ -87,14 +86,14 @@ impl<'b> StoredValues<'b> {
             variables: CredentialVariables::default(),
             secret_values: SecretValues::Hidden,
             accounting: SchedulerRules::default(),
-            jobs: Cache::new(256),
-            versions: Cache::new(256),
-            demands: Cache::new(4096),
-            settings: Cache::new(4096),
-            unlimited_groups: Cache::new(4096),
-            offers: Cache::new(4096),
-            named_services: Cache::new(4096),
-            unknown_pool_settings: Cache::new(4096),
+            jobs: Cache::default(),
+            versions: Cache::default(),
+            demands: Cache::default(),
+            settings: Cache::default(),
+            unlimited_groups: Cache::default(),
+            offers: Cache::default(),
+            named_services: Cache::default(),
+            unknown_pool_settings: Cache::default(),
             has_failed: Cell::new(false),
         }
     }

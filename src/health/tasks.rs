@@ -125,11 +125,6 @@ pub struct CheckFailure {
 }
 
 impl FailureRun {
-    /// `job` shows what is secret in the client's message.
-    pub(super) fn word(&mut self, job: impl FnOnce() -> Option<Rc<Row>>) {
-        self.trouble = Trouble::of_failure(&self.failure, job);
-    }
-
     pub(super) fn note_memory(&mut self, memory: impl FnOnce() -> Option<TaskMemory>) {
         self.memory = if self.failure == TaskFailure::OutOfMemory { memory() } else { None };
     }
@@ -436,7 +431,7 @@ impl TrackedTask {
             },
         };
         if is_reworded {
-            run.word(context.job);
+            run.trouble = Trouble::of_failure(&run.failure, context.job);
         }
         run.note_memory(|| (context.memory)(&self.name));
         run.judge_check(attempt, context.restart_window);

@@ -17,7 +17,6 @@ use crate::entry::message_type::known_type;
 use crate::entry::split;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
-use crate::health::RecordCoverage;
 use crate::health::outages::ShortfallQueue;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -52,7 +51,7 @@ impl<'b> ActHistory<'b> {
     pub(super) fn around(reader: ActReader<'b>, bodies: &'b dyn Bodies) -> Self {
         let mut shortfalls = Shortfalls::default();
         if reader.scope >= Scope::Job {
-            shortfalls.record(RecordCoverage::AllJobs, bodies);
+            shortfalls.record(None, bodies);
         }
         let (acts, restarts, causes, announced) = Default::default();
         let horizon = Horizon::Log;
@@ -92,7 +91,7 @@ impl<'b> ActHistory<'b> {
         history.subject.clone_from(&wanted.subject);
         history.folding = Folding::of(wanted, replay.since().unwrap_or_default());
         if let Some(Subject::Job(job)) = &wanted.subject {
-            history.shortfalls.record(RecordCoverage::OneJob(job.clone()), bodies);
+            history.shortfalls.record(Some(job.clone()), bodies);
         }
         if replay.holdings.bounds.is_some_and(|(_, last)| replay.range.1 < last) {
             history.horizon = Horizon::Range;

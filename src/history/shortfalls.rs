@@ -9,7 +9,7 @@ use crate::health::outages::{JobShortfalls, ShortfallQueue};
 use crate::health::stored::StoredValues;
 use crate::health::thresholds::{SAME_SHORTFALL, TIME_TO_START, UNRELATED_FAILURES};
 use crate::health::timeline::{Shortfall, Supply};
-use crate::health::{HealthRecord, Mark, RecordCoverage};
+use crate::health::{HealthRecord, Mark};
 use crate::replay::Replayed;
 use crate::replay::clock::EntryTime;
 use crate::rows::Bodies;
@@ -123,8 +123,8 @@ impl JobLines {
 
 impl<'b> Shortfalls<'b> {
     /// Gives the history a record of its own.
-    pub fn record(&mut self, coverage: RecordCoverage, bodies: &'b dyn Bodies) {
-        let record = HealthRecord::new(coverage, Some(self.queue.clone()));
+    pub fn record(&mut self, only_job: Option<JobKey>, bodies: &'b dyn Bodies) {
+        let record = HealthRecord::new(only_job, Some(self.queue.clone()));
         self.own = Some(Box::new(OwnRecord { record, stored: StoredValues::new(bodies) }));
     }
 

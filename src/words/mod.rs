@@ -33,8 +33,12 @@ pub fn counted(number: impl ToString, noun: &str) -> String {
 
 /// `a, b and c`.
 pub(crate) fn joined<S: std::borrow::Borrow<str>>(items: &[S]) -> String {
+    joined_by(items, "and")
+}
+
+pub(crate) fn joined_by<S: std::borrow::Borrow<str>>(items: &[S], conjunction: &str) -> String {
     match items.split_last() {
-        Some((last, others @ [_, ..])) => format!("{} and {}", others.join(", "), last.borrow()),
+        Some((last, others @ [_, ..])) => format!("{} {conjunction} {}", others.join(", "), last.borrow()),
         _ => items.concat(),
     }
 }

@@ -77,10 +77,10 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
     match target {
         CheckTarget::Scheduler => problems.iter_mut().for_each(|problem| advise_on_scheduler(problem, cluster)),
         CheckTarget::Job(key) => {
-            cluster.take_recheck();
+            cluster.recheck.take();
             advise_on_job(key, problems, cluster, &mut inputs);
             problems.iter_mut().for_each(|problem| services::add_hints(key, problem, cluster));
-            inputs.expires = cluster.take_recheck();
+            inputs.expires = cluster.recheck.take();
         }
         CheckTarget::Row(TableName::ServiceRegistrations, key) => {
             problems.iter_mut().for_each(|problem| services::add_deletion(key, problem, cluster));

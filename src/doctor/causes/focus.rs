@@ -12,7 +12,6 @@ use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::model::fields::suspects::SuspectFields;
 use crate::model::fields::values_at;
-use crate::model::resources::Resource;
 use crate::model::texts::texts_in;
 use crate::model::{JobModel, TaskModel};
 use crate::rows::Row;
@@ -39,17 +38,6 @@ struct ChangeRank {
 impl<'f> ChangeFocus<'f> {
     pub fn on(group: &'f str, fields: SuspectFields) -> Self {
         ChangeFocus { group, task: None, fields, subjects: &[] }
-    }
-
-    /// Points at the fields by which a group asks for more of a resource.
-    pub fn on_demand(group: &'f str, resource: Resource) -> Self {
-        let fields = match resource {
-            Resource::Memory => SuspectFields::MemoryDemand,
-            Resource::Cpu => SuspectFields::CpuDemand,
-            Resource::Cores => SuspectFields::CoreDemand,
-            Resource::Disk => SuspectFields::DiskDemand,
-        };
-        ChangeFocus::on(group, fields)
     }
 
     /// Proposes a version as [`Candidate::update`] does, with its changes in order.

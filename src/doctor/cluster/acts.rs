@@ -7,7 +7,6 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::tracker::scheduler::SwitchedOn;
 use super::view::ClusterView;
 use crate::acts::job_changes::JobChange;
 use crate::acts::node_changes::NodeChange;
@@ -15,7 +14,7 @@ use crate::acts::operations::Operation;
 use crate::acts::senders::Sender;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::acts::{ActTarget, Intervention};
+use crate::health::acts::{ActTarget, Intervention, RecentAct};
 use crate::types::{Index, JobKey};
 
 /// A request or an event that the evidence shows.
@@ -234,7 +233,7 @@ impl ClusterView<'_> {
     }
 
     /// `setting` is the name of the switch in the scheduler's configuration.
-    pub fn switch(&self, switch: &SwitchedOn, setting: &str) -> KnownAct {
+    pub fn switch(&self, switch: &RecentAct, setting: &str) -> KnownAct {
         let change = ActChange::SwitchedOn { setting: setting.to_owned(), is_exact: !switch.at.or_earlier };
         self.act(switch.at, switch.by.as_ref(), ChangedObject::SchedulerConfig, change)
     }

@@ -234,17 +234,11 @@ fn repository(image: &str) -> &str {
 }
 
 /// The errors that have been parsed lately. The checks meet the same message after every entry of a failing job.
-pub struct ParsedErrors(Cache<String, Rc<ClientError>>);
-
-impl Default for ParsedErrors {
-    fn default() -> Self {
-        ParsedErrors(Cache::new(1024))
-    }
-}
+pub type ParsedErrors = Cache<String, Rc<ClientError>, 1024>;
 
 impl ClusterView<'_> {
     pub fn error(&self, message: &str) -> Rc<ClientError> {
-        self.tracker.errors.0.get(message.to_owned(), || Rc::new(ClientError::parse(message)))
+        self.tracker.errors.get(message.to_owned(), || Rc::new(ClientError::parse(message)))
     }
 }
 

@@ -319,11 +319,7 @@ impl<'e> CheckedJob<'e> {
     }
 
     pub fn pending_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
-        self.cluster
-            .state
-            .evals_of(&self.row.key)
-            .map(|eval| &**eval)
-            .filter(|eval| eval.status() == EvalStatus::Pending)
+        self.unfinished_evals().filter(|eval| eval.status() == EvalStatus::Pending)
     }
 
     /// Oldest first.

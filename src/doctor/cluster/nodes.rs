@@ -106,18 +106,14 @@ pub fn drain<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     let stored = node.cluster.state.node(node.id).and_then(|row| row.last_drain.as_ref()).filter(|_| is_unchanged);
     let accessor = stored.map(|drain| drain.accessor_id.strip_prefix("token:").unwrap_or(&drain.accessor_id));
     let act = node.act_at(at);
-    let remembered = || Some(node.cluster.senders.of_accessor(accessor.filter(|accessor| is_uuid(accessor))?));
-    let by = act.and_then(|act| act.by.clone()).or_else(remembered);
+    // Without ACLs, the field has a placeholder.
+    let accessor = accessor.filter(|accessor| matches!(Id::new(accessor), Id::Uuid(_)));
+    let by = act.and_then(|act| act.by.clone()).or_else(|| Some(node.cluster.senders.of_accessor(accessor?)));
     let message = match act.and_then(|act| act.reason.as_ref()) {
         Some(ActReason::Message(message)) => Some(message.clone()),
         _ => None,
     };
     Some(node.cluster.act(at, by.as_ref(), node.object(), ActChange::DrainStarted { message }))
-}
-
-/// Without ACLs, the field has a placeholder.
-fn is_uuid(text: &str) -> bool {
-    text.len() == 36 && text.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
 }
 
 /// What made the node ineligible, which a drain does too.

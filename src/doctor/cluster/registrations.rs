@@ -22,7 +22,7 @@ pub struct MissingRegistration<'e> {
 impl<'e> CheckedJob<'e> {
     /// Returns the missing registrations of all allocations, the oldest first.
     pub fn all_missing_registrations(&self) -> Vec<MissingRegistration<'e>> {
-        let ids = self.cluster.tracker.registrations.of(&self.row.key).into_iter().flat_map(|allocs| allocs.keys());
+        let ids = self.cluster.tracker.registrations.get(&self.row.key).into_iter().flat_map(|allocs| allocs.keys());
         let allocs = ids.filter_map(|id| self.cluster.alloc(id));
         let mut missing = Vec::from_iter(allocs.flat_map(|alloc| self.missing_registrations(alloc)));
         missing.sort_by_key(|one| one.since.index);
@@ -34,7 +34,7 @@ impl<'e> CheckedJob<'e> {
         if self.row.stop || !cluster.state.has_all_of(TableName::ServiceRegistrations, &self.row.key) {
             return Vec::new();
         }
-        let absent = cluster.tracker.registrations.of(&self.row.key).and_then(|allocs| allocs.get(&alloc.row.id));
+        let absent = cluster.tracker.registrations.get(&self.row.key).and_then(|allocs| allocs.get(&alloc.row.id));
         absent.into_iter().flatten().filter_map(|absent| self.as_missing(alloc, absent)).collect()
     }
 

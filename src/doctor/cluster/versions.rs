@@ -51,7 +51,7 @@ impl<'e> VersionHistory<'e> {
 }
 
 impl<'v> JobVersion<'v> {
-    fn cluster(self) -> &'v ClusterView<'v> {
+    pub fn cluster(self) -> &'v ClusterView<'v> {
         self.rows
     }
 

@@ -6,7 +6,6 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::job::{CheckedAlloc, CheckedJob};
 use super::tracker::Tracker;
-use super::tracker::scheduler::SwitchedOn;
 use super::tracker::tokens::TrackedToken;
 use crate::acts::senders::Senders;
 use crate::acts::short;
@@ -112,10 +111,6 @@ impl<'e> ClusterView<'e> {
         entry > self.health.replayed_from.index
     }
 
-    pub fn take_recheck(&self) -> Option<Timestamp> {
-        self.recheck.take()
-    }
-
     /// When a problem that is new to the doctor began: now, or in a snapshot, by the last change of its row.
     pub fn onset(&self, changed: Index, nanos: i64) -> Mark {
         match self.occasion {
@@ -174,7 +169,7 @@ impl<'e> ClusterView<'e> {
     }
 
     /// Returns the pause of the scheduler, if it is paused.
-    pub fn pause(&self) -> Option<&'e SwitchedOn> {
+    pub fn pause(&self) -> Option<&'e RecentAct> {
         self.state.depend_on(TableName::SchedulerConfig);
         self.tracker.scheduler.paused.as_ref()
     }

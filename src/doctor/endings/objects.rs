@@ -8,7 +8,7 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::acts::ActTarget;
+use crate::health::acts::{ActReason, ActTarget};
 use crate::health::nodes::NodeTurnKind;
 
 /// Proposes the act whose own entry ended the problem of a node, a variable or the scheduler.
@@ -32,13 +32,8 @@ pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<Known
     let cluster = ended.cluster;
     let target = match object {
         ChangedObject::Job(key) => {
-            let version = || {
-                Some(super::versions::act_of(
-                    VersionHistory::of(cluster, key).until(ended.until.index).next()?,
-                    key,
-                    cluster,
-                ))
-            };
+            let version =
+                || VersionHistory::of(cluster, key).until(ended.until.index).next().map(super::versions::act_of);
             return cluster.job_removal(key).or_else(version).filter(|act| ended.covers(act.at()));
         }
         ChangedObject::Node { id, .. } => return on_node(ended, cluster.node(&Id::new(id))?.into()),
@@ -49,9 +44,9 @@ pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<Known
         ChangedObject::Deployment { .. } | ChangedObject::RootKey { .. } | ChangedObject::Cluster => return None,
     };
     let act = cluster.health.acts.on(&target).iter().rfind(|act| act.is_certain && ended.covers(act.at))?;
-    let change = match act {
+    let change = match act.reason {
         _ if act.is_deletion => ActChange::Deleted,
-        _ if act.is_creation() => ActChange::Created,
+        Some(ActReason::Created) => ActChange::Created,
         _ => ActChange::Changed,
     };
     Some(cluster.act(act.at, act.by.as_ref(), object.clone(), change))

@@ -9,13 +9,11 @@ use crate::acts::job_changes::JobChange;
 use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
-use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
-use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::cluster::versions::JobVersion;
 use crate::health::acts::ActTarget;
 use crate::health::thresholds::TIME_TO_PLACE;
 use crate::model::fields::{FieldClass, JobLevel, differences, is_same};
 use crate::rows::Row;
-use crate::types::JobKey;
 
 pub fn candidates(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
     if job.is_child() || job.row.job_modify_index <= ended.problem.since.index {
@@ -24,8 +22,8 @@ pub fn candidates(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCa
     let history = job.history();
     let mut candidates = Vec::new();
     for version in history.until(ended.until.index).filter(|version| ended.covers(version.at())) {
-        let act = act_of(version, &job.row.key, job.cluster);
-        if let Some(evidence) = evidence_for(version, &act, ended, job, &history) {
+        let act = act_of(version);
+        if let Some(evidence) = evidence_for(version, &act, ended, job) {
             candidates.push(EndingCandidate::new(in_order_of_cause(act, ended), evidence));
         }
     }
@@ -49,9 +47,10 @@ fn field_of(change: &JobChange) -> Vec<&str> {
 }
 
 /// Returns the act that made a version. A rollback is the act of whoever failed the deployment, or else of Nomad.
-pub fn act_of(version: JobVersion<'_>, job: &JobKey, cluster: &ClusterView<'_>) -> KnownAct {
+pub fn act_of(version: JobVersion<'_>) -> KnownAct {
+    let cluster = version.cluster();
     let mut act = version.act();
-    let mut deployments = cluster.state.deployments_of(job);
+    let mut deployments = cluster.state.deployments_of(&version.job().key);
     if let Some(failure) =
         deployments.find_map(|one| cluster.health.acts.at(&ActTarget::Deployment(one.id.clone()), act.index))
     {
@@ -70,7 +69,6 @@ fn evidence_for(
     act: &KnownAct,
     ended: EndedProblem<'_>,
     job: &CheckedJob<'_>,
-    history: &VersionHistory<'_>,
 ) -> Option<EndingEvidence> {
     let is_outage = ended.problem.is_outage();
     let changes =
@@ -90,7 +88,7 @@ fn evidence_for(
         return None;
     }
     let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(FieldClass::Placement);
-    let changes_cause = (changes(FieldClass::Health) || is_placement) && changes_a_cause(version, act, ended, history);
+    let changes_cause = (changes(FieldClass::Health) || is_placement) && changes_a_cause(version, act, ended, job);
     if !worked_at_once(version, job) {
         return changes_cause.then_some(EndingEvidence::BearsOnSymptom);
     }
@@ -128,12 +126,8 @@ fn worked_at_once(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
 }
 
 /// Returns true if the version reverts to one before a suspect, or changes a value that the suspect had changed.
-fn changes_a_cause(
-    version: JobVersion<'_>,
-    act: &KnownAct,
-    ended: EndedProblem<'_>,
-    history: &VersionHistory<'_>,
-) -> bool {
+fn changes_a_cause(version: JobVersion<'_>, act: &KnownAct, ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> bool {
+    let history = job.history();
     ended.problem.stage_facts().filter_map(|stage| stage.cause()?.version).any(|suspect| {
         if let ActChange::Reverted { to, .. } = act.what.change {
             return to < suspect;

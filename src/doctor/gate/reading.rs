@@ -15,9 +15,7 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::view::verdict::HealthStanding;
-use crate::entry::body::details::EvalDetails;
 use crate::fsm::row::Deployment;
-use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
 use crate::health::rollouts::rollback_target;
@@ -64,8 +62,7 @@ fn requests(job: &CheckedJob<'_>, now: Timestamp) -> Vec<RequestFacts> {
     let evals = job.cluster.state.evals_of(&job.row.key);
     let requested = evals.filter(|eval| ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str()));
     Vec::from_iter(requested.map(|eval| {
-        let created = job.cluster.stored.value(eval.origin).read::<EvalDetails<'_>>().create_time;
-        let at = Mark::at(eval.indexes.create, created);
+        let at = job.cluster.creation_of(eval);
         RequestFacts { eval: eval.id.clone(), index: at.index, time: at.time.unwrap_or(now) }
     }))
 }
@@ -255,7 +252,7 @@ fn task(task: &TrackedTask, slot: TaskSlot) -> TaskFacts {
         let longest_run = run.longest.max(first_run);
         Some(TaskCrashes { version: run.version, count: run.count, last: run.latest.time?, longest_run })
     });
-    let restarted = task.restart_history.as_ref().and_then(|history| history.last.trigger.at.time);
+    let restarted = task.restart_history.as_ref().and_then(|history| history.last.at.time);
     TaskFacts {
         slot,
         running_since: task.running_since.and_then(|since| since.time),

@@ -13,15 +13,7 @@ impl GroupNeeds {
             NodeChange::HostVolume { name, is_added } => {
                 *is_added && self.host_volumes.iter().any(|need| need.is_met_by(name))
             }
-            NodeChange::Value { from: NodeValue::Hidden, .. } | NodeChange::Capacity { .. } => false,
-            NodeChange::Value { field, from, .. } => {
-                let (changed, old) =
-                    (property_name(field), if let NodeValue::Text(text) = from { Some(&**text) } else { None });
-                let property = |name: &str| if name == changed { old } else { node.property(name) };
-                (*field == NodeField::Pool && !old.is_some_and(|pool| self.has_pool(pool)))
-                    || (*field == NodeField::Datacenter && !old.is_some_and(|old| self.has_datacenter(old)))
-                    || self.constraints.iter().any(|constraint| constraint.admits(property) == Some(false))
-            }
+            _ => self.choices().any(|need| self.was_met_before(need, change, node) == Some(false)),
         }
     }
 
@@ -34,23 +26,26 @@ impl GroupNeeds {
             (NodeNeed::HostVolume(need), NodeChange::HostVolume { name, is_added }) => {
                 !is_added && need.is_met_by(name)
             }
-            (_, NodeChange::Value { field, from, .. }) => {
-                let old = match from {
-                    NodeValue::Text(text) => Some(&**text),
-                    NodeValue::Unset => None,
-                    NodeValue::Hidden => return false,
-                };
-                match (objection, field) {
-                    (NodeNeed::Pool, NodeField::Pool) => old.is_some_and(|pool| self.has_pool(pool)),
-                    (NodeNeed::Datacenter, NodeField::Datacenter) => old.is_some_and(|old| self.has_datacenter(old)),
-                    (NodeNeed::Constraint(constraint), _) => {
-                        let changed = property_name(field);
-                        constraint.admits(|name| if name == changed { old } else { node.property(name) }) == Some(true)
-                    }
-                    _ => false,
-                }
+            _ => self.was_met_before(objection, change, node) == Some(true),
+        }
+    }
+
+    /// Returns `None` if the change does not show that.
+    fn was_met_before(&self, need: NodeNeed<'_>, change: &NodeChange, node: &TrackedNode) -> Option<bool> {
+        let NodeChange::Value { field, from, .. } = change else { return None };
+        let old = match from {
+            NodeValue::Text(text) => Some(&**text),
+            NodeValue::Unset => None,
+            NodeValue::Hidden => return None,
+        };
+        match (need, field) {
+            (NodeNeed::Pool, NodeField::Pool) => Some(old.is_some_and(|pool| self.has_pool(pool))),
+            (NodeNeed::Datacenter, NodeField::Datacenter) => Some(old.is_some_and(|old| self.has_datacenter(old))),
+            (NodeNeed::Constraint(constraint), _) => {
+                let changed = property_name(field);
+                constraint.admits(|name| if name == changed { old } else { node.property(name) })
             }
-            _ => false,
+            _ => None,
         }
     }
 }

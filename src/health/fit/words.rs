@@ -5,7 +5,7 @@ use super::need::{Lack, Need};
 use super::reason::{CountedValue, NeedReason, ReasonScope};
 use crate::model::derived::JobFeature;
 use crate::model::resources::Resource;
-use crate::words::{Tense, counted, joined};
+use crate::words::{Tense, counted, joined, joined_by};
 
 impl NearestNodes {
     pub(crate) fn words(&self, tense: Tense) -> String {
@@ -27,7 +27,7 @@ impl Need {
         let origin = |per_alloc: &bool| if *per_alloc { " (per_alloc)" } else { "" };
         match self {
             Need::Pool { name } => format!("the node pool {name}"),
-            Need::Datacenter { names } => format!("the datacenter {}", alternatives(names)),
+            Need::Datacenter { names } => format!("the datacenter {}", joined_by(names, "or")),
             Need::Constraint { text, .. } => text.clone(),
             Need::Feature { name, property, value, .. } => program(*name, property, value),
             Need::Driver { name } => format!("the driver {name}"),
@@ -72,14 +72,6 @@ impl Need {
     /// Returns an amount of the needed resource, with its unit if it has one.
     fn amount(&self, amount: i64) -> String {
         if let Need::Resource { name, .. } = self { name.amount(amount) } else { amount.to_string() }
-    }
-}
-
-/// Returns `a, b or c`.
-fn alternatives(names: &[String]) -> String {
-    match names.split_last() {
-        Some((last, others @ [_, ..])) => format!("{} or {last}", others.join(", ")),
-        _ => names.concat(),
     }
 }
 
@@ -393,8 +385,8 @@ impl NeedReason {
 
     fn values(&self, conjunction: &str) -> String {
         let mut values = Vec::from_iter(self.has.iter().map(|one| self.value(one)));
-        let last = if self.has_more { "others".to_owned() } else { values.pop().unwrap_or_default() };
-        if values.is_empty() { last } else { format!("{} {conjunction} {last}", values.join(", ")) }
+        values.extend(self.has_more.then(|| "others".to_owned()));
+        joined_by(&values, conjunction)
     }
 
     /// Quotes the most common message of the nodes in parentheses, or returns nothing.

@@ -228,7 +228,7 @@ pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
     }
 }
 
-fn is_zero(value: &Row) -> bool {
+pub(crate) fn is_zero(value: &Row) -> bool {
     value.is_empty() || value.as_int() == Some(0) || *value == Row::Bool(false)
 }
 

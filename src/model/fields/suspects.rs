@@ -3,6 +3,7 @@
 //! These lists only order the changes of an update for the reader. The classes decide which update is blamed.
 
 use super::{FieldClass, JobLevel};
+use crate::model::resources::Resource;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SuspectFields {
@@ -12,10 +13,7 @@ pub(crate) enum SuspectFields {
     OfTask(FieldClass),
     MemoryLimit,
     Checks,
-    MemoryDemand,
-    CpuDemand,
-    CoreDemand,
-    DiskDemand,
+    Demand(Resource),
     StaticPorts,
     Volumes,
     Devices,
@@ -45,10 +43,10 @@ impl SuspectFields {
             }
             Self::MemoryLimit => vec!["MemoryMaxMB", "MemoryMB"],
             Self::Checks => vec!["Checks", "PortLabel", "Networks", "ports"],
-            Self::MemoryDemand => vec!["MemoryMB", "SecretsMB", "Count", "Tasks"],
-            Self::CpuDemand => vec!["CPU", "Count", "Tasks"],
-            Self::CoreDemand => vec!["Cores", "Count", "Tasks"],
-            Self::DiskDemand => vec!["SizeMB", "Count", "Tasks"],
+            Self::Demand(Resource::Memory) => vec!["MemoryMB", "SecretsMB", "Count", "Tasks"],
+            Self::Demand(Resource::Cpu) => vec!["CPU", "Count", "Tasks"],
+            Self::Demand(Resource::Cores) => vec!["Cores", "Count", "Tasks"],
+            Self::Demand(Resource::Disk) => vec!["SizeMB", "Count", "Tasks"],
             Self::StaticPorts => vec!["ReservedPorts", "Count"],
             Self::Volumes => vec!["Volumes", "Count"],
             Self::Devices => vec!["Devices"],

@@ -2,7 +2,6 @@
 //!
 //! Requests fill the tracker, so entries that are older than every snapshot count too. A snapshot adds what is missing.
 
-pub mod elections;
 mod policies;
 pub mod registrations;
 pub mod scheduler;
@@ -29,12 +28,11 @@ use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::health::series::EventSeries;
 use crate::health::stored::{StoredValues, read_at};
-use crate::health::thresholds::ELECTIONS;
+use crate::health::thresholds::{ELECTIONS, RECENT_ELECTIONS};
 use crate::health::{AllocDeparture, HealthRecord, Mark, TrackedRequest};
 use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::replay::Replayed;
 use crate::types::Index;
-use elections::RecentElections;
 use policies::TrackedPolicies;
 use registrations::TrackedRegistrations;
 use scheduler::TrackedScheduler;
@@ -48,13 +46,15 @@ pub(crate) struct Tracker {
     pub health: HealthRecord,
     pub operations: OperationFinder,
     pub policies: TrackedPolicies,
+    #[serde(with = "crate::acts::pairs")]
     pub registrations: TrackedRegistrations,
     pub stops: TrackedStops,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub voters: TrackedVoters,
     pub elections: Option<EventSeries>,
-    pub recent_elections: RecentElections,
+    /// The elections of the last hour.
+    pub recent_elections: Vec<Mark>,
     pub scheduler: TrackedScheduler,
     /// The last entry that deleted a volume claim. Only the server knows which claim that was.
     pub claim_deleted: Index,
@@ -65,7 +65,6 @@ pub(crate) struct Tracker {
     /// The nodes that the cluster did not have before that restore.
     pub restored_nodes: HashSet<Id>,
     /// The last entry that gave up a node with a provider of a service.
-    #[serde(default)]
     pub provider_lost: Option<Mark>,
     /// What the current entry affects, apart from the owners of its rows.
     #[serde(skip)]
@@ -99,7 +98,8 @@ impl Tracker {
             match &act.action {
                 Action::Cluster(ClusterAction::Elected) if is_timed && now.index > FIRST_ELECTION => {
                     self.elections = Some(EventSeries::with(self.elections, now, ELECTIONS));
-                    self.recent_elections.add(now);
+                    self.recent_elections.retain(|earlier| now.is_within(RECENT_ELECTIONS, *earlier));
+                    self.recent_elections.push(now);
                     self.touched.push(CheckTarget::Servers);
                 }
                 Action::Object(token, ObjectAction::Deleted)
@@ -209,8 +209,7 @@ impl Tracker {
 
     /// Bounds the memory of a doctor that follows a log.
     pub fn forget_old(&mut self) {
-        self.health.forget_withdrawn_services();
-        self.health.forget_removed_nodes();
+        self.health.forget_old();
         self.forget_expired_tokens();
         self.forget_old_stops();
     }

@@ -19,11 +19,7 @@ use crate::model::dependencies::Facility;
 use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::JobKey;
 
-#[derive(Default, Serialize, Deserialize)]
-pub struct TrackedRegistrations {
-    #[serde(with = "crate::acts::pairs")]
-    absent: HashMap<JobKey, BTreeMap<Id, Vec<AbsentService>>>,
-}
+pub type TrackedRegistrations = HashMap<JobKey, BTreeMap<Id, Vec<AbsentService>>>;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct AbsentService {
@@ -31,12 +27,6 @@ pub struct AbsentService {
     pub since: Mark,
     /// The user who deleted the registration, if one did.
     pub by: Option<Sender>,
-}
-
-impl TrackedRegistrations {
-    pub fn of(&self, job: &JobKey) -> Option<&BTreeMap<Id, Vec<AbsentService>>> {
-        self.absent.get(job)
-    }
 }
 
 /// A real client fails a task whose service it cannot register, so a registration can only be missing if it was lost.
@@ -71,7 +61,7 @@ impl Tracker {
         stored: &StoredValues<'_>,
     ) {
         let services = self.absent_services(alloc, state, stored);
-        let absent = &mut self.registrations.absent;
+        let absent = &mut self.registrations;
         let known = absent.get_mut(&alloc.job_key).and_then(|allocs| allocs.remove(&alloc.id)).unwrap_or_default();
         if !services.is_empty() {
             let dated = services.into_iter().map(|service| match known.iter().find(|own| own.service == service) {
@@ -88,7 +78,7 @@ impl Tracker {
     }
 
     pub(super) fn load_registrations(&mut self, state: &State, stored: &StoredValues<'_>) {
-        self.registrations.absent.retain(|_, allocs| {
+        self.registrations.retain(|_, allocs| {
             allocs.retain(|id, _| state.alloc(id).is_some());
             !allocs.is_empty()
         });

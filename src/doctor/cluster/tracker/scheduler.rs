@@ -10,6 +10,7 @@ use crate::fsm::row::Eval;
 use crate::fsm::state::State;
 use crate::fsm::table::{TableName, global};
 use crate::health::Mark;
+use crate::health::acts::RecentAct;
 use crate::health::stored::StoredValues;
 use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::replay::net::Net;
@@ -19,25 +20,20 @@ pub const BACKLOG: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedScheduler {
-    pub paused: Option<SwitchedOn>,
-    pub rejecting: Option<SwitchedOn>,
+    /// The first known configuration that has the switch on. If it is inexact, the one before may have had it too.
+    pub paused: Option<RecentAct>,
+    pub rejecting: Option<RecentAct>,
     pub pending_evals: usize,
     pub backlog_since: Option<Mark>,
     is_known: bool,
 }
 
-/// The first known configuration that has the switch on. If `at` is inexact, the one before it may have had it too.
-#[derive(Serialize, Deserialize)]
-pub struct SwitchedOn {
-    pub at: Mark,
-    pub by: Option<Sender>,
-}
-
 impl TrackedScheduler {
     pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Sender>) {
         let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.at_the_latest() };
+        let act = RecentAct { by, ..RecentAct::anonymous(at) };
         for (switch, is_on) in [(&mut self.paused, config.is_paused), (&mut self.rejecting, config.rejects_jobs)] {
-            *switch = is_on.then(|| switch.take().unwrap_or_else(|| SwitchedOn { at, by: by.clone() }));
+            *switch = is_on.then(|| switch.take().unwrap_or_else(|| act.clone()));
         }
     }
 

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Tracker;
 use crate::acts::storage::ClaimState;
 use crate::acts::{job_key, job_name, short};
+use crate::doctor::cluster::storage::missing_part;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::volume::CsiVolumeClaim;
@@ -29,7 +30,7 @@ pub struct TrackedStorage {
 }
 
 /// The holder's job and node are unknown if it was deleted before the evidence begins.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedClaim {
     pub taken: Mark,
     pub job: Option<JobKey>,
@@ -83,8 +84,7 @@ impl TrackedStorage {
 
 /// Whether an instance is unhealthy, or no instance of a part that it needs is healthy.
 fn is_unhealthy(plugin: &Plugin) -> bool {
-    plugin.nodes.healthy == 0
-        || (plugin.controller_required && plugin.controllers.healthy == 0)
+    missing_part(plugin).is_some()
         || plugin.nodes.infos.values().chain(plugin.controllers.infos.values()).any(|info| !info.healthy)
 }
 
@@ -104,10 +104,7 @@ impl Tracker {
                 },
                 job: alloc.map(|alloc| alloc.job_key.clone()),
                 node: alloc.map(|alloc| alloc.node_id.clone()),
-                ended: None,
-                first_release: None,
-                releases: 0,
-                detached: None,
+                ..TrackedClaim::default()
             });
             // A holder that partial evidence lacks may still run.
             let has_allocs = state.coverage().is_none_or(|known| known.of(TableName::Allocs).covers(&key.namespace));

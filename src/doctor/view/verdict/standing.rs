@@ -266,10 +266,10 @@ fn working_checks(job: &CheckedJob<'_>) -> WorkingChecks {
 fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
     let alloc =
         job.cluster.alloc(job.tracked.allocs.last_restarted.as_ref()?).filter(|alloc| !alloc.row.is_terminal())?;
-    let restarted = alloc.tracked.tasks.iter().filter_map(|task| Some((task, &task.restart_history.as_ref()?.last)));
-    let (task, last) = restarted.max_by_key(|(_, last)| last.started.time)?;
+    let restarted = alloc.tracked.tasks.iter().filter_map(|task| Some((task, task.restart_history.as_ref()?)));
+    let (task, history) = restarted.max_by_key(|(_, history)| history.started.time)?;
     let (name, restarts) = (task.name.to_string(), task.restarts);
-    Some(LastRestart { task: name, alloc: short(&alloc.row.id), restarts, trigger: last.trigger.clone() })
+    Some(LastRestart { task: name, alloc: short(&alloc.row.id), restarts, trigger: history.last.clone() })
 }
 
 fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {

@@ -15,6 +15,7 @@ use crate::doctor::cluster::job::CheckedAlloc;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::fsm::row::Job;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
+use crate::model::fields::suspects::SuspectFields;
 use crate::model::statuses::{ClientStatus, HasAllocStatus};
 use crate::types::Index;
 
@@ -153,7 +154,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let grown = self.held(holder.job, &holder.allocs).saturating_mul(self.added_demand(version, group));
         let amount = self.held(holder.job, &added).min(grown.checked_div(self.total_demand(version.row(), group))?);
         let evidence = self.evidence_against(holder, version, &added)?;
-        let act = ChangeFocus::on_demand(group, self.resource).act(version);
+        let act = ChangeFocus::on(group, SuspectFields::Demand(self.resource)).act(version);
         Some(CapacityChange { candidate: Some(self.took_capacity(act)), amount, evidence })
     }
 

@@ -19,6 +19,7 @@ use crate::doctor::cluster::versions::JobVersion;
 use crate::health::Mark;
 use crate::health::thresholds::RECENT_CHANGE;
 use crate::model::JobModel;
+use crate::model::fields::suspects::SuspectFields;
 use crate::model::needs::GroupNeeds;
 use crate::model::resources::Resource;
 use crate::rows::Row;
@@ -108,7 +109,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let largest = self.nodes.iter().map(|node| self.former_capacity_of(*node)).max().unwrap_or_default();
         if (1..self.asked).contains(&largest) {
             // Not even one allocation fits, so only the version that outgrew the nodes matters.
-            let size = |job: &Row| self.job.cluster.stored.demand_in(job, &self.needs.name).of(self.resource);
+            let size = |job: &Row| self.size(job, &self.needs.name);
             let growth = self.own_growth(|version| version.previous().is_none_or(|previous| size(previous) <= largest));
             return Vec::from_iter(growth.and_then(|growth| growth.candidate));
         }
@@ -178,25 +179,19 @@ impl<'e> CapacitySearch<'_, 'e> {
     fn total_demand(&self, job: &Row, group: &str) -> i64 {
         let model = JobModel::of(job);
         let count = if model.is_stopped() { 0 } else { model.group(group).map_or(0, |group| group.count()) };
-        self.job.cluster.stored.demand_in(job, group).of(self.resource).saturating_mul(count)
+        self.size(job, group).saturating_mul(count)
     }
 
     /// How much more a version asks for than the one before it, in all or for each allocation.
     fn added_demand(&self, version: JobVersion<'_>, group: &str) -> i64 {
         let (before, after) = (version.previous().unwrap_or(&Row::Null), version.row());
         let in_all = self.total_demand(after, group).saturating_sub(self.total_demand(before, group));
-        in_all.max(self.added_size(version, group))
+        in_all.max(self.size(after, group).saturating_sub(self.size(before, group)))
     }
 
-    /// Returns how much more one allocation asks for than in the version before.
-    fn added_size(&self, version: JobVersion<'_>, group: &str) -> i64 {
-        let before = self.job.cluster.stored.demand_in(version.previous().unwrap_or(&Row::Null), group);
-        self.job
-            .cluster
-            .stored
-            .demand_in(version.row(), group)
-            .of(self.resource)
-            .saturating_sub(before.of(self.resource))
+    /// What one allocation of a group asks for.
+    fn size(&self, job: &Row, group: &str) -> i64 {
+        self.job.cluster.stored.demand_in(job, group).of(self.resource)
     }
 
     /// Returns the last version by which the group asked for more, if it was never placed in full.
@@ -206,7 +201,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         let version = history.until(self.job.last_version_entry(self.since)).find(|version| has_grown(*version))?;
         let amount = self.added_demand(version, group);
         (amount > 0 && is_unplaced(self.job, group, version, self.since)).then(|| CapacityChange {
-            candidate: ChangeFocus::on_demand(group, self.resource).update(version, CauseEvidence::NamedInError),
+            candidate: ChangeFocus::on(group, SuspectFields::Demand(self.resource))
+                .update(version, CauseEvidence::NamedInError),
             amount,
             evidence: ShortageEvidence::Substantial,
         })
