@@ -19,7 +19,6 @@
 pub mod acts;
 pub mod allocs;
 mod backdating;
-mod capacity;
 mod checkpoint;
 mod clean_exits;
 mod client_clock;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::Mark;
-use super::capacity::NodeCapacity;
 use super::fit::equipment::NodeEquipment;
 use super::fit::usage::NodeUsage;
 use super::stored::StoredValues;
@@ -102,6 +101,7 @@ impl TrackedNode {
         let (versions, drivers) = (versions(&details), drivers(node.indexes.modify, &details));
         let (version_count, traits) = (versions.len(), traits(node, &details, versions));
         let equipment = NodeEquipment::of(&details);
+        let capacity = capacity(&details);
         let NodeDetails { name, datacenter, class, attributes, meta, .. } = details;
         let own = [
             ("unique.id", node.id.to_string().into()),
@@ -127,7 +127,7 @@ impl TrackedNode {
             is_down: node.status().is_lost(),
             contact_regained: None,
             is_ineligible: NodeEligibility::of(node) == NodeEligibility::Ineligible,
-            capacity: value.read::<NodeCapacity>().0,
+            capacity,
             properties: NodeProperties { values: properties, is_node_removed: false },
             traits,
             version_count,
@@ -193,6 +193,16 @@ impl TrackedNode {
     pub fn silences(&self) -> impl Iterator<Item = Mark> {
         let absences = self.turns.split(|turn| turn.kind == NodeTurnKind::Returned);
         absences.filter_map(|turns| Some(turns.iter().find(|turn| turn.kind == NodeTurnKind::MissedHeartbeat)?.at))
+    }
+}
+
+/// The resources of a node, less those that it reserves. An amount that the node does not report is 0.
+fn capacity(NodeDetails { resources, reserved, .. }: &NodeDetails<'_>) -> ResourceAmounts {
+    ResourceAmounts {
+        memory: resources.memory.megabytes.saturating_sub(reserved.memory.megabytes),
+        cpu: resources.cpu.shares.saturating_sub(reserved.cpu.shares),
+        cores: resources.cpu.total_cores,
+        disk: resources.disk.megabytes.saturating_sub(reserved.disk.megabytes),
     }
 }
 

@@ -18,7 +18,7 @@ pub enum Printed {
 macro_rules! tables {
     ($($variant:ident $name:literal $printed:ident $columns:literal,)*) => {
         /// A table of the state. They are ordered as `state` prints them (docs/nomad/state-rows.md 1.1).
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
         pub enum TableName {
             $($variant,)*
         }

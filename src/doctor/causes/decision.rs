@@ -81,23 +81,10 @@ fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
 }
 
 fn as_cause(candidate: &Candidate, basis: CauseBasis) -> ProblemCause {
-    let text = candidate.words();
+    let bare = ProblemCause::of_text(candidate.act.at(), candidate.words());
     let Candidate { act, version, through, links, .. } = candidate.clone();
-    let KnownAct { index, time, by, accessor, what, operation, .. } = act;
-    ProblemCause {
-        index,
-        time,
-        by,
-        accessor,
-        text,
-        basis,
-        version,
-        through,
-        act: Some(what),
-        links,
-        operation,
-        alternative: None,
-    }
+    let KnownAct { by, accessor, what, operation, .. } = act;
+    ProblemCause { by, accessor, basis, version, through, act: Some(what), links, operation, ..bare }
 }
 
 impl Candidate {

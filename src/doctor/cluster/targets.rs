@@ -21,7 +21,7 @@ pub(crate) enum CheckTarget {
     Node(Id),
     Job(JobKey),
     /// A row of one of the [`TABLES`].
-    Row(#[serde(with = "table_name")] TableName, RowKey),
+    Row(TableName, RowKey),
     /// By its accessor.
     Token(Arc<str>),
     Servers,
@@ -36,23 +36,6 @@ const TABLES: [TableName; 6] = [
     TableName::CsiVolumes,
     TableName::CsiPlugins,
 ];
-
-/// Stores one of the [`TABLES`] by its name.
-mod table_name {
-    use serde::de::Error;
-    use serde::{Deserialize, Deserializer, Serializer};
-
-    use super::{TABLES, TableName};
-
-    pub fn serialize<S: Serializer>(table: &TableName, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(table.name())
-    }
-
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TableName, D::Error> {
-        let name = String::deserialize(deserializer)?;
-        TABLES.into_iter().find(|table| table.name() == name).ok_or_else(|| D::Error::custom("unknown table"))
-    }
-}
 
 fn rows(table: TableName, state: &State) -> impl Iterator<Item = CheckTarget> {
     state.rows(table).map(move |(key, _)| CheckTarget::Row(table, key.clone()))

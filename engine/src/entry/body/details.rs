@@ -1,6 +1,6 @@
 //! Fields that the state machine skips, but that explain why a job or a node is in trouble.
 
-use super::equipment::{NodeCpu, NodePlugin, OfferedDevice, TaskGrant};
+use super::equipment::{NodeCpu, NodeDisk, NodeMemory, NodePlugin, OfferedDevice, TaskGrant};
 use crate::entry::wire::{Pairs, WireText, wire_struct};
 use crate::evidence::time::GoTime;
 
@@ -78,6 +78,8 @@ wire_struct! {
         modes: Vec<NodeNetwork<'a>> = "Networks",
         devices: Vec<OfferedDevice<'a>> = "Devices",
         cpu: NodeCpu<'a> = "Cpu",
+        memory: NodeMemory<'a> = "Memory",
+        disk: NodeDisk<'a> = "Disk",
         first_dynamic_port: i64 = "MinDynamicPort",
         last_dynamic_port: i64 = "MaxDynamicPort",
     }
@@ -104,6 +106,8 @@ wire_struct! {
     ReservedDetails {
         networks: ReservedNetworks<'a> = "Networks",
         cpu: NodeCpu<'a> = "Cpu",
+        memory: NodeMemory<'a> = "Memory",
+        disk: NodeDisk<'a> = "Disk",
     }
     #[doc(hidden)]
     ReservedNetworks {

@@ -22,6 +22,14 @@ wire_struct! {
     NodeCpu {
         reservable_cores: Vec<i64> = "ReservableCpuCores",
         reserved_cores: Vec<i64> = "ReservedCpuCores",
+        shares: i64 = "CpuShares",
+        total_cores: i64 = "TotalCpuCores",
+    }
+    NodeMemory {
+        megabytes: i64 = "MemoryMB",
+    }
+    NodeDisk {
+        megabytes: i64 = "DiskMB",
     }
     /// The devices of one model on one node.
     OfferedDevice {
