@@ -2,56 +2,34 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::Serialize;
 
 use super::fault::{Fault, FaultEnd, WrongCount};
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::types::{Index, JobKey};
+use crate::words::names::named_enum;
 
-/// Declares an enum with the names that output has for its variants. A variant's comment is its description in SARIF.
-macro_rules! named_enum {
+/// Declares a named enum whose default is its first variant. A variant's comment is its description in SARIF.
+macro_rules! finding_enum {
     ($(#[$about:meta])* $Enum:ident { $($(#[doc = $description:literal])? $Variant:ident = $name:literal,)* }) => {
-        $(#[$about])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum $Enum { $($(#[doc = $description])? $Variant,)* }
+        named_enum! { $(#[$about])* pub $Enum { $($(#[doc = $description])? $Variant = $name,)* } }
 
         impl $Enum {
-            pub const ALL: &[Self] = &[$(Self::$Variant),*];
-
-            pub fn name(self) -> &'static str {
-                match self { $(Self::$Variant => $name,)* }
-            }
-
             pub fn description(self) -> &'static str {
                 match self { $(Self::$Variant => concat!($($description)?).trim_ascii(),)* }
             }
         }
 
-        /// The first, so that structs can derive theirs.
         impl Default for $Enum {
             fn default() -> Self {
                 Self::ALL[0]
             }
         }
-
-        impl Serialize for $Enum {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_str(self.name())
-            }
-        }
-
-        impl<'de> Deserialize<'de> for $Enum {
-            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let name = String::deserialize(deserializer)?;
-                let known = Self::ALL.iter().find(|known| known.name() == name);
-                known.copied().ok_or_else(|| de::Error::custom(name))
-            }
-        }
     };
 }
 
-named_enum! {
+finding_enum! {
     FindingKind {
         /// A counter of a job's summary is below zero.
         Negative = "negative",
@@ -98,9 +76,9 @@ impl FindingKind {
     }
 }
 
-named_enum! { Severity { Note = "note", Warning = "warning", Error = "error", } }
+finding_enum! { Severity { Note = "note", Warning = "warning", Error = "error", } }
 
-named_enum! {
+finding_enum! {
     /// A counter of a parent's children.
     Counter { Pending = "Pending", Running = "Running", Dead = "Dead", }
 }
@@ -116,7 +94,7 @@ impl Counter {
     }
 }
 
-named_enum! {
+finding_enum! {
     /// The mechanism behind a wrong count.
     Rule {
         /// A new child arrived with a status already set (nomad#10145).

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fsm::id::Id;
 use crate::types::JobKey;
+use crate::words::names::named_enum;
 use crate::words::{counted, first_few};
 
 /// The clients are asked for the checks of at most this many allocations, because each takes a request.
@@ -18,15 +19,15 @@ pub const MOST_CHECKED_ALLOCS: usize = 500;
 /// After this time, no further client is asked for checks, or for the output of tasks.
 pub const TIME_FOR_CLIENTS: Duration = Duration::from_secs(20);
 
-/// `Failure` is Nomad's word, and `Warning` and `Critical` are Consul's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum CheckStatus {
-    Passing,
-    Pending,
-    Warning,
-    Failure,
-    Critical,
+named_enum! {
+    /// `Failure` is Nomad's word, and `Warning` and `Critical` are Consul's.
+    pub(crate) CheckStatus {
+        Passing = "passing",
+        Pending = "pending",
+        Warning = "warning",
+        Failure = "failure",
+        Critical = "critical",
+    }
 }
 
 impl CheckStatus {
@@ -36,16 +37,6 @@ impl CheckStatus {
             "success" => CheckStatus::Passing,
             "failure" => CheckStatus::Failure,
             _ => CheckStatus::Pending,
-        }
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            CheckStatus::Passing => "passing",
-            CheckStatus::Pending => "pending",
-            CheckStatus::Warning => "warning",
-            CheckStatus::Failure => "failure",
-            CheckStatus::Critical => "critical",
         }
     }
 }

@@ -8,6 +8,7 @@
 mod acts;
 mod changes;
 mod event;
+pub(crate) mod names;
 mod operations;
 mod placement;
 mod restores;

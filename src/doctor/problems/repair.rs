@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::dependencies::DependencyId;
 use super::hint::ProblemHint;
 use crate::types::Index;
+use crate::words::names::named_enum;
 
 /// A Nomad command that repairs a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,35 +52,22 @@ pub(crate) struct RepairProposal {
     pub hint: Option<String>,
 }
 
-/// Declares [`RepairKind`] together with the list of its variants, so that the list cannot lack one.
-macro_rules! repair_kinds {
-    ($($kind:ident,)*) => {
-        /// What a repair does. `tests/live/repairs.rs` needs a case for each kind.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        #[serde(rename_all = "snake_case")]
-        pub enum RepairKind {
-            $($kind,)*
-        }
-
-        impl RepairKind {
-            pub const ALL: &[RepairKind] = &[$(RepairKind::$kind,)*];
-        }
-    };
-}
-
-repair_kinds! {
-    Revert,
-    MakeEligible,
-    Evaluate,
-    Reschedule,
-    ReplaceAllocation,
-    ReplaceAllocations,
-    ResumeDeployment,
-    PromoteDeployment,
-    ResumeScheduler,
-    AcceptRegistrations,
-    Redeploy,
-    Resubmit,
-    Reconcile,
-    DeleteService,
+named_enum! {
+    /// What a repair does. `tests/live/repairs.rs` needs a case for each kind.
+    pub RepairKind {
+        Revert = "revert",
+        MakeEligible = "make_eligible",
+        Evaluate = "evaluate",
+        Reschedule = "reschedule",
+        ReplaceAllocation = "replace_allocation",
+        ReplaceAllocations = "replace_allocations",
+        ResumeDeployment = "resume_deployment",
+        PromoteDeployment = "promote_deployment",
+        ResumeScheduler = "resume_scheduler",
+        AcceptRegistrations = "accept_registrations",
+        Redeploy = "redeploy",
+        Resubmit = "resubmit",
+        Reconcile = "reconcile",
+        DeleteService = "delete_service",
+    }
 }

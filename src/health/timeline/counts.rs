@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::is_zero;
+use crate::words::names::named_enum;
 
 /// Whether one allocation does its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,17 +26,18 @@ pub struct GroupAllocs {
     pub running: i64,
 }
 
-/// How much of its work a job or a group does. The worst state sorts last.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ServiceState {
-    #[default]
-    Whole,
-    /// Some allocations are known to work, but fewer than are wanted.
-    Degraded,
-    /// No allocation is known to work, but one may.
-    Unknown,
-    Down,
+named_enum! {
+    /// How much of its work a job or a group does. The worst state sorts last.
+    #[derive(Default)]
+    pub(crate) ServiceState {
+        #[default]
+        Whole = "whole",
+        /// Some allocations are known to work, but fewer than are wanted.
+        Degraded = "degraded",
+        /// No allocation is known to work, but one may.
+        Unknown = "unknown",
+        Down = "down",
+    }
 }
 
 /// The sum of a job's groups. Each counts up to what it wants, so that its canaries do not hide what another lacks.
@@ -73,20 +75,6 @@ impl ServiceState {
     /// A job is in the state of its worst group.
     pub fn of(groups: &[GroupAllocs]) -> Self {
         groups.iter().map(GroupAllocs::state).max().unwrap_or_default()
-    }
-
-    /// The word in a ledger.
-    pub fn name(self) -> &'static str {
-        match self {
-            ServiceState::Whole => "whole",
-            ServiceState::Degraded => "degraded",
-            ServiceState::Unknown => "unknown",
-            ServiceState::Down => "down",
-        }
-    }
-
-    pub fn named(name: &str) -> Option<Self> {
-        [Self::Whole, Self::Degraded, Self::Unknown, Self::Down].into_iter().find(|state| state.name() == name)
     }
 }
 

@@ -2,29 +2,31 @@
 
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ProblemSeverity {
-    Error,
-    /// It may be deliberate, or still under way.
-    Warning,
+use crate::words::names::named_enum;
+
+named_enum! {
+    pub(crate) ProblemSeverity {
+        Error = "error",
+        /// It may be deliberate, or still under way.
+        Warning = "warning",
+    }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum ProblemObject {
-    Node,
-    Scheduler,
-    Job,
-    Service,
-    Variable,
-    Volume,
-    /// A CSI plugin.
-    Plugin,
-    /// An ACL token.
-    Token,
-    Servers,
+named_enum! {
+    #[non_exhaustive]
+    pub(crate) ProblemObject {
+        Node = "node",
+        Scheduler = "scheduler",
+        Job = "job",
+        Service = "service",
+        Variable = "variable",
+        Volume = "volume",
+        /// A CSI plugin.
+        Plugin = "plugin",
+        /// An ACL token.
+        Token = "token",
+        Servers = "servers",
+    }
 }
 
 /// The IDs of the rows that show a problem.
@@ -60,33 +62,6 @@ impl ProblemEvidence {
         let evaluations = Vec::from_iter(other.evaluations.into_iter().filter(|id| !self.evaluations.contains(id)));
         self.evaluations.extend(evaluations);
         self.tidy();
-    }
-}
-
-impl ProblemSeverity {
-    /// As in JSON.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            ProblemSeverity::Error => "error",
-            ProblemSeverity::Warning => "warning",
-        }
-    }
-}
-
-impl ProblemObject {
-    /// As in JSON.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            ProblemObject::Node => "node",
-            ProblemObject::Scheduler => "scheduler",
-            ProblemObject::Job => "job",
-            ProblemObject::Service => "service",
-            ProblemObject::Variable => "variable",
-            ProblemObject::Volume => "volume",
-            ProblemObject::Plugin => "plugin",
-            ProblemObject::Token => "token",
-            ProblemObject::Servers => "servers",
-        }
     }
 }
 
