@@ -13,28 +13,19 @@ use std::mem::{replace, take};
 use serde::{Deserialize, Serialize};
 
 use super::Doctor;
-use super::cluster::tracker::Tracker;
 use super::cluster::view::{ClusterView, Occasion};
-use super::episodes::schedule::{Agenda, Schedule};
-use super::episodes::{Episodes, RecordedProblems};
-use super::view::verdict::StandingLog;
+use super::episodes::RecordedProblems;
+use super::episodes::schedule::Agenda;
 use crate::fsm::state::State;
 use crate::types::Index;
 
-#[derive(Serialize)]
-struct MemoryToSave<'d> {
-    tracker: &'d Tracker,
-    episodes: &'d Episodes,
-    schedule: &'d Schedule,
-    standings: &'d Option<StandingLog>,
-}
-
-#[derive(Deserialize)]
-struct SavedMemory {
-    tracker: Tracker,
-    episodes: Episodes,
-    schedule: Schedule,
-    standings: Option<StandingLog>,
+/// The parts are borrowed for saving, and owned when they are read.
+#[derive(Serialize, Deserialize)]
+struct SavedMemory<T, E, S, L> {
+    tracker: T,
+    episodes: E,
+    schedule: S,
+    standings: L,
 }
 
 impl Doctor<'_> {
@@ -42,7 +33,7 @@ impl Doctor<'_> {
     pub(crate) fn checkpoint(&mut self, state: &State) -> impl Serialize {
         self.tracker.health.redact_messages(state, &self.stored);
         let Doctor { tracker, episodes, schedule, standings, .. } = &*self;
-        MemoryToSave { tracker, episodes, schedule, standings }
+        SavedMemory { tracker, episodes, schedule, standings }
     }
 
     /// Takes the memory in a checkpoint of the entry `at`, if that was the last entry. After an error, nothing has changed.
@@ -50,7 +41,7 @@ impl Doctor<'_> {
         if !self.tracker.health.has_reached(at) {
             return Ok(());
         }
-        let saved: SavedMemory = serde_json::from_str(checkpoint)?;
+        let saved: SavedMemory<_, _, _, _> = serde_json::from_str(checkpoint)?;
         let replayed = replace(&mut self.tracker, saved.tracker);
         self.tracker.health.complete_from(replayed.health);
         if self.now.index != at {

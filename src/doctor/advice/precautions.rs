@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::decision::Advice;
 use super::revert::RevertCandidate;
 use super::situation::JobSituation;
-use super::steps::{Objection, Precaution, RepairStep};
+use super::steps::{Objection, RepairStep};
 use super::symptoms::JobSymptoms;
 use crate::coverage::{TableSet, Traced};
 use crate::doctor::cluster::job::CheckedJob;
@@ -32,7 +32,7 @@ pub fn limit(
         gaps = gaps | other_suspects(candidate, job, symptoms);
     }
     if advice.repair.is_some() && !gaps.is_empty() {
-        advice.objection.get_or_insert(Objection::Unverified(gaps.iter().map(precaution).collect()));
+        advice.objection.get_or_insert(Objection::Unverified(gaps));
     }
     advice
 }
@@ -67,13 +67,15 @@ fn has_run_on_failing_nodes(job: &CheckedJob<'_>, old_version: u64) -> bool {
     })
 }
 
-fn precaution(unknown: TableName) -> Precaution {
-    match unknown {
-        TableName::SchedulerConfig => Precaution::Scheduler,
-        TableName::Nodes => Precaution::Nodes,
-        TableName::Variables => Precaution::Variables,
-        TableName::JobVersions => Precaution::Versions,
-        TableName::CsiVolumes | TableName::CsiPlugins | TableName::HostVolumes => Precaution::Volumes,
-        _ => Precaution::OtherJobs,
-    }
+/// Says what a person must look at before a step, because these tables are unknown.
+pub fn words(gaps: TableSet) -> String {
+    let checks = BTreeSet::from_iter(gaps.iter().map(|table| match table {
+        TableName::SchedulerConfig => "that the scheduler is not paused",
+        TableName::Nodes => "that the job's nodes are healthy, have not changed and have room",
+        TableName::Variables => "that the variables which it reads have not changed",
+        TableName::JobVersions => "that its current version works",
+        TableName::CsiVolumes | TableName::CsiPlugins | TableName::HostVolumes => "that its volumes can be used",
+        _ => "that other jobs leave it room and do not fail in the same way",
+    }));
+    Vec::from_iter(checks).join(", and ")
 }

@@ -2,16 +2,16 @@
 
 use foldhash::HashSet;
 
-use super::AdviceInputs;
 use super::eligibility::IneligibleNode;
 use super::revert::RevertCandidate;
 use super::stalled::StalledTasks;
-use super::stopped::StoppedJob;
 use super::symptoms::JobSymptoms;
 use super::versions::{VersionHealth, VersionRecord};
+use super::{AdviceInputs, stopped};
 use crate::acts::short;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::problems::hint::ProblemHint;
 use crate::fsm::row::{Deployment, TaskGroup};
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
@@ -41,7 +41,7 @@ pub struct JobSituation {
     pub stalled: StalledTasks,
     pub ineligible_node: Option<IneligibleNode>,
     pub revert: Option<RevertCandidate>,
-    pub stopped_cause: Option<StoppedJob>,
+    pub stopped_cause: Option<ProblemHint>,
     /// `None` for a run, which cannot get a new version.
     pub new_version: Option<NewVersion>,
     /// An allocation of the job works.
@@ -104,7 +104,7 @@ impl JobSituation {
             stalled: StalledTasks::of(job, symptoms, inputs),
             ineligible_node: IneligibleNode::of(job, symptoms, inputs),
             revert: RevertCandidate::of(job, symptoms, inputs),
-            stopped_cause: StoppedJob::of(job, symptoms, inputs),
+            stopped_cause: stopped::hint(job, symptoms, inputs),
             new_version: NewVersion::of(job),
             has_working_allocs: !job.tracked.allocs.working_on.is_empty(),
             ..JobSituation::default()

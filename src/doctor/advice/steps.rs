@@ -1,13 +1,11 @@
 //! The steps that a person can take, as commands and sentences.
 
-use std::collections::BTreeSet;
-
 use super::eligibility::IneligibleNode;
+use super::precautions;
 use super::revert::Revert;
 use super::situation::NewVersion;
-use super::stopped::{JobStart, StoppedJob};
 use crate::acts::job_name;
-use crate::acts::senders::sender_words;
+use crate::coverage::TableSet;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
@@ -44,7 +42,7 @@ pub enum Hint {
     },
     /// Nomad has stopped trying, and the job has a repair.
     NeedsRepair,
-    StartStoppedJob(StoppedJob),
+    StartStoppedJob(ProblemHint),
     /// The step would continue a deployment whose version has only just become healthy.
     AfterTrial(RepairStep),
     CostlyRevert {
@@ -63,32 +61,8 @@ pub enum Hint {
 pub enum Objection {
     /// The nodes cannot hold all that the job wants.
     NeedsRoom,
-    /// The evidence cannot show that the repair is safe.
-    Unverified(BTreeSet<Precaution>),
-}
-
-/// What a person must look at before a step, because the evidence does not show it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Precaution {
-    Scheduler,
-    Nodes,
-    OtherJobs,
-    Variables,
-    Volumes,
-    Versions,
-}
-
-impl Precaution {
-    fn words(self) -> &'static str {
-        match self {
-            Precaution::Scheduler => "that the scheduler is not paused",
-            Precaution::Nodes => "that the job's nodes are healthy, have not changed and have room",
-            Precaution::OtherJobs => "that other jobs leave it room and do not fail in the same way",
-            Precaution::Variables => "that the variables which it reads have not changed",
-            Precaution::Volumes => "that its volumes can be used",
-            Precaution::Versions => "that its current version works",
-        }
-    }
+    /// The evidence lacks these tables, so it cannot show that the repair is safe.
+    Unverified(TableSet),
 }
 
 #[derive(Debug, PartialEq)]
@@ -231,21 +205,6 @@ impl NewVersion {
     }
 }
 
-impl StoppedJob {
-    fn words(&self, region: &str) -> ProblemHint {
-        let (scope, job) = (CommandScope { region, job: &self.job }, job_name(&self.job));
-        let (verb, rest, command) = match &self.start {
-            JobStart::Version(version) => ("stopped", "", scope.for_job("job revert").with(version)),
-            JobStart::Count { group, count } => ("scaled", " to 0", scope.for_job("job scale").with(group).with(count)),
-        };
-        let act = match &self.by {
-            Some(by) => format!("{} {verb} {job}{rest}", sender_words(by)),
-            None => format!("{job} was {verb}{rest}"),
-        };
-        ProblemHint::new(format!("{act}. If that was a mistake, "), command.line(), " starts it again.")
-    }
-}
-
 impl Revert {
     fn command(&self, scope: CommandScope<'_>) -> String {
         if !self.must_keep_counts {
@@ -277,8 +236,8 @@ impl Objection {
                 let condition = format!("{lack} Once it has room and the fault of its tasks is fixed, ");
                 ProblemHint::new(condition, step.command(scope), " starts them again.")
             }
-            Objection::Unverified(precautions) => {
-                let checks = Vec::from_iter(precautions.iter().map(|precaution| precaution.words())).join(", and ");
+            Objection::Unverified(gaps) => {
+                let checks = precautions::words(*gaps);
                 let note = step.note_beside(cause).or(step.note()).filter(|note| !note.is_empty());
                 let note = note.map(|note| format!(" {note}")).unwrap_or_default();
                 ProblemHint::new("", step.command(scope), format!(" may repair {job}.{note} First check {checks}."))
@@ -295,7 +254,7 @@ impl Hint {
                 given_up_words(*reason, *is_partial, step.as_ref(), *replaced, scope)
             }
             Hint::NeedsRepair => ProblemHint::plain("Nomad does not try again by itself."),
-            Hint::StartStoppedJob(stopped) => stopped.words(scope.region),
+            Hint::StartStoppedJob(hint) => hint.clone(),
             Hint::AfterTrial(step) => ProblemHint::new(
                 format!("The new version of {job} has only just started, and may yet crash. If it keeps working, "),
                 step.command(scope),
