@@ -58,7 +58,7 @@ use crate::health::outages::ShortfallQueue;
 use crate::health::stored::StoredValues;
 use crate::health::thresholds::RECENT_ELECTIONS;
 use crate::health::timeline::JobAvailability;
-use crate::model::resources::TaskAccounting;
+use crate::model::scheduler::SchedulerRules;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
@@ -154,7 +154,7 @@ impl<'b> Doctor<'b> {
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         // The entries before the base can use tokens that are older than the log.
         let (mut stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
-        stored.accounting = TaskAccounting::of(replay.chosen.rules.version);
+        stored.accounting = SchedulerRules::of(replay.chosen.rules.version);
         stored.learn_variables(replay.state());
         tracker.load_tokens(replay.state(), &stored);
         Doctor {

@@ -62,8 +62,6 @@ pub struct ResourceAmounts {
     pub disk: i64,
 }
 
-pub type TaskAccounting = SchedulerRules;
-
 impl SchedulerRules {
     /// Adds up these fields for the largest phase of a group: before the main tasks, beside them, or after them.
     fn total(self, group: GroupModel<'_>, fields: &[&str]) -> i64 {

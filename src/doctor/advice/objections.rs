@@ -81,7 +81,9 @@ fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &D
     let fact = format!("{} reads a service of {provider}.", problem.object_name());
     // A bad deploy has to be undone in any case, and that risks nothing unless it replaces what works.
     if proposal.repair.kind == RepairKind::Revert && !proposal.replaces_working {
-        return RepairVerdict { offered, hint: Some(ProblemHint::plain(fact)) };
+        let second_suspect = problem.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
+        let is_mentioned = problem.cause.iter().chain(second_suspect).any(ProblemCause::is_outage_of_provider);
+        return RepairVerdict { offered, hint: (!is_mentioned).then(|| ProblemHint::plain(fact)) };
     }
     let condition = format!("{fact} If it needs that service, restore it first. Then run ");
     RepairVerdict::deferred(ProblemHint::new(condition, &proposal.repair.command, "."))

@@ -24,6 +24,7 @@ use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
+use crate::health::track_record::Probation;
 use crate::model::JobModel;
 use crate::model::fields::{ChangedField, DriverSetting, FieldClass, changed_fields};
 use crate::model::resources::Resource;
@@ -347,9 +348,7 @@ impl Comparison<'_, '_> {
         if run.failure.is_at_start() || !run.latest.is_after(self.first_blamed.at()) {
             return false;
         }
-        let first = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
-        let probation = first.saturating_mul(2).min(UNRELATED_FAILURES).max(run.steady_after());
-        task.running_since.is_none_or(|since| !self.job.cluster.has_passed(probation, since))
+        task.running_since.is_none_or(|since| !self.job.cluster.has_passed(run.probation(Probation::Relapse), since))
     }
 
     /// Sorts the working allocations into those that a revert updates in place, and those that it replaces.

@@ -109,6 +109,7 @@ fn whole_name(text: &str, at: usize, length: usize, kind: ErrorKind) -> Option<&
         VariableRead | VaultRead if name == text => return Some(name),
         // A query is quoted, and can end with a qualifier such as a datacenter.
         ConsulRead | ServiceQuery | VariableRead | VaultRead => {
+            let after = if kind.step == VariableRead { after.trim_start_matches('/') } else { after };
             let is_whole =
                 before.trim_end_matches('/').ends_with(QUOTES) && after.starts_with(['"', '`', '@', '|', '?']);
             return if is_whole { rest.split(QUOTES).next() } else { None };

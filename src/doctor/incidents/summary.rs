@@ -68,7 +68,11 @@ impl IncidentSummary {
             severity: current.iter().map(|member| member.problem.severity).min()?,
             open,
             text,
-            since: first.since,
+            // A snapshot has only the last entry that changed a row, so the order of entries need not be that of times.
+            since: problems()
+                .map(|problem| problem.since)
+                .filter(|since| since.or_earlier)
+                .fold(first.since, Mark::earliest),
             until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
             cause,
             loss: IncidentLoss::of(problems()),

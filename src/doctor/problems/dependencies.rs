@@ -62,7 +62,7 @@ impl Dependency {
             Dependency::FileServer(host) => format!("The server {host}"),
             Dependency::Vault => "Vault".to_owned(),
             Dependency::Consul => "Consul".to_owned(),
-            Dependency::Job(key) => format!("The job {}, whose service this job reads,", job_name(key)),
+            Dependency::Job(key) => format!("The job {}", job_name(key)),
             Dependency::Plugin(id) => format!("The CSI plugin {id}"),
         }
     }

@@ -33,7 +33,7 @@ pub fn of_task(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, sear
     let mut candidates = Vec::new();
     let task = JobModel::of(spec).task(symptom.group, symptom.task);
     // Before a task runs, only its templates use a service.
-    for need in services_needed(tasks).iter().filter(|need| need.is_watched || symptom.kind != TroubleKind::Start) {
+    for need in services_needed(tasks).iter().filter(|need| need.is_in_template || symptom.kind != TroubleKind::Start) {
         if job.cluster.health.graph.providers(need).is_empty() {
             let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
             job.cluster.state.depend_on_unread(|other| {
