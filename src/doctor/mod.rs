@@ -32,8 +32,6 @@ mod episodes;
 mod gate;
 mod incidents;
 mod limits;
-#[cfg(test)]
-mod manual;
 mod problems;
 mod settings;
 mod severity;

@@ -16,10 +16,7 @@ impl Check for AllocsLost {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "lost allocations", past: "lost allocations" }),
         noun: Some("loss of allocations"),
-        ..CheckInfo::new(
-            "allocs_lost",
-            "allocations on a node that is down or disconnected, until their replacements run",
-        )
+        ..CheckInfo::new("allocs_lost")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -24,7 +24,7 @@ impl Check for AwaitingPromotion {
     const INFO: CheckInfo = CheckInfo {
         hiding_time: HidingTime::Never,
         family: CheckFamily::WaitingDeployment,
-        ..CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`")
+        ..CheckInfo::new("awaiting_promotion")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -14,7 +14,7 @@ impl Check for CannotStart {
         plural: Some(PluralPhrase { present: "cannot start", past: "could not start" }),
         noun: Some("failure to start"),
         has_answer_in_reason: true,
-        ..CheckInfo::new("cannot_start", "an error of a driver, an artifact or a template")
+        ..CheckInfo::new("cannot_start")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -10,10 +10,7 @@ impl Check for CheckFailing {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "fail a health check", past: "failed a health check" }),
-        ..CheckInfo::new(
-            "check_failing",
-            "with `--live`, an allocation that its group needs, and that fails a health check after its time to become healthy",
-        )
+        ..CheckInfo::new("check_failing")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -21,11 +21,7 @@ impl Check for CheckWarning {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "do not pass a health check", past: "did not pass a health check" }),
-        ..CheckInfo::new(
-            "check_warning",
-            "with `--live`, a health check that only warns, that deployments ignore, that fails in a spare \
-             allocation, or that no allocation of a new version has passed yet",
-        )
+        ..CheckInfo::new("check_warning")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -14,10 +14,7 @@ impl Check for ChecksFailed {
             present: "have not passed their health checks",
             past: "failed their health checks",
         }),
-        ..CheckInfo::new(
-            "checks_failed",
-            "an allocation that its group needs, and that runs but had not passed its health checks by the deadline",
-        )
+        ..CheckInfo::new("checks_failed")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -55,15 +55,8 @@ impl AwaitedController {
 }
 
 impl Check for ClaimStuck {
-    const INFO: CheckInfo = CheckInfo {
-        blocks_others: true,
-        has_answer_in_reason: true,
-        ..CheckInfo::new(
-            "claim_stuck",
-            "a claim on a CSI volume whose allocation has ended, after 90 seconds or ten attempts to \
-                    release it",
-        )
-    };
+    const INFO: CheckInfo =
+        CheckInfo { blocks_others: true, has_answer_in_reason: true, ..CheckInfo::new("claim_stuck") };
     const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -31,7 +31,7 @@ impl Check for CrashLoop {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "are crash-looping", past: "were crash-looping" }),
         hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
-        ..CheckInfo::new("crash_loop", "a task that failed twice or more in a row, across restarts and reschedules")
+        ..CheckInfo::new("crash_loop")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -44,7 +44,7 @@ impl Check for DeploymentFailed {
         noun: Some("failed deployment"),
         is_restated_by: |act| matches!(act, ActChange::MarkedFailed),
         hiding_time: HidingTime::UntilNewVersion,
-        ..CheckInfo::new("deployment_failed", "a failed deployment of the current version")
+        ..CheckInfo::new("deployment_failed")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

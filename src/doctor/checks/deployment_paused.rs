@@ -13,7 +13,7 @@ impl Check for DeploymentPaused {
         is_restated_by: |act| matches!(act, ActChange::Paused),
         hiding_time: HidingTime::Never,
         family: CheckFamily::WaitingDeployment,
-        ..CheckInfo::new("deployment_paused", "a paused deployment")
+        ..CheckInfo::new("deployment_paused")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

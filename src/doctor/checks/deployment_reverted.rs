@@ -35,7 +35,7 @@ impl Check for DeploymentReverted {
         rank: CheckRank::Result,
         noun: Some("rollback"),
         is_restated_by: |act| matches!(act, ActChange::MarkedFailed),
-        ..CheckInfo::new("deployment_reverted", "an automatic rollback, until it is done")
+        ..CheckInfo::new("deployment_reverted")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

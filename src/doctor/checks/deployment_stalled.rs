@@ -37,7 +37,7 @@ impl Check for DeploymentStalled {
         noun: Some("stalled deployment"),
         hiding_time: HidingTime::UpTo(STEADY_RUN),
         family: CheckFamily::WaitingDeployment,
-        ..CheckInfo::new("deployment_stalled", "a running deployment in which nothing becomes healthy")
+        ..CheckInfo::new("deployment_stalled")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -34,7 +34,7 @@ impl Check for DrainUnfinished {
         is_restated_by: |act| matches!(act, ActChange::DrainStarted { message: None }),
         hiding_time: HidingTime::Never,
         family: CheckFamily::Maintenance,
-        ..CheckInfo::new("drain_unfinished", "a drain, with the jobs that hold it up")
+        ..CheckInfo::new("drain_unfinished")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -33,7 +33,7 @@ impl Check for DriverUnhealthy {
         blocks_others: true,
         is_restated_by: |act| matches!(act, ActChange::Reregistered { .. }),
         hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
-        ..CheckInfo::new("driver_unhealthy", "a driver that is unhealthy or no longer detected")
+        ..CheckInfo::new("driver_unhealthy")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -17,10 +17,7 @@ pub struct DuplicateName {
 }
 
 impl Check for DuplicateName {
-    const INFO: CheckInfo = CheckInfo {
-        hiding_time: HidingTime::Never,
-        ..CheckInfo::new("duplicate_name", "two live allocations of one version with the same name")
-    };
+    const INFO: CheckInfo = CheckInfo { hiding_time: HidingTime::Never, ..CheckInfo::new("duplicate_name") };
     const BEFORE_REASON: &'static str = "; ";
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -13,15 +13,8 @@ pub enum EvalFlood {
 }
 
 impl Check for EvalFlood {
-    const INFO: CheckInfo = CheckInfo {
-        rank: CheckRank::SideEffect,
-        blocks_others: true,
-        ..CheckInfo::new(
-            "eval_flood",
-            "1,000 pending evaluations, or 50 of one job in a minute, apart from those of rollouts, drains \
-                    and nodes that change once",
-        )
-    };
+    const INFO: CheckInfo =
+        CheckInfo { rank: CheckRank::SideEffect, blocks_others: true, ..CheckInfo::new("eval_flood") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let rate = job.tracked.evals.as_ref()?;

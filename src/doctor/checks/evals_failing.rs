@@ -19,7 +19,7 @@ impl Check for EvalsFailing {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "have failed evaluations", past: "had failed evaluations" }),
         family: CheckFamily::FailedEvaluations,
-        ..CheckInfo::new("evals_failing", "evaluations that the scheduler gave up, mostly after rejected plans")
+        ..CheckInfo::new("evals_failing")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

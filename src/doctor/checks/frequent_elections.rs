@@ -12,8 +12,7 @@ pub struct FrequentElections {
 }
 
 impl Check for FrequentElections {
-    const INFO: CheckInfo =
-        CheckInfo::new("frequent_elections", "four leader elections, each within 5 minutes of the last");
+    const INFO: CheckInfo = CheckInfo::new("frequent_elections");
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let elections = cluster.tracker.elections.filter(|elections| elections.count >= TO_MENTION)?;

@@ -21,11 +21,7 @@ impl Check for FrequentRestarts {
         plural: Some(PluralPhrase { present: "keep restarting", past: "kept restarting" }),
         rank: CheckRank::Result,
         is_series: true,
-        ..CheckInfo::new(
-            "frequent_restarts",
-            "a task that was restarted three times without a request, each within 30 minutes of the last, with the \
-             client's reason. A crash loop counts once, and a template's restart only within 90 seconds of the last",
-        )
+        ..CheckInfo::new("frequent_restarts")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -17,10 +17,7 @@ pub struct FrequentRollbacks {
 impl Check for FrequentRollbacks {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "keep being rolled back", past: "kept being rolled back" }),
-        ..CheckInfo::new(
-            "frequent_rollbacks",
-            "three automatic rollbacks, each within an hour of the last, until a new version is deployed successfully or the restored one is submitted again",
-        )
+        ..CheckInfo::new("frequent_rollbacks")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -13,7 +13,7 @@ impl Check for GroupReplaced {
         role: CheckRole::ExplainsShortfall,
         noun: Some("replacement of the group"),
         family: CheckFamily::Replacement,
-        ..CheckInfo::new("group_replaced", "a group that had nothing working for 10 seconds because it was renamed")
+        ..CheckInfo::new("group_replaced")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

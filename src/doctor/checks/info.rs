@@ -8,10 +8,6 @@ use crate::words::Tense;
 pub struct CheckInfo {
     /// The `check` of its problems, on which scripts rely.
     pub name: &'static str,
-    /// What the check finds, for the table in `docs/doctor.md`.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
-    pub finds: &'static str,
-
     pub role: CheckRole,
     pub rank: CheckRank,
     pub family: CheckFamily,
@@ -100,10 +96,9 @@ impl CheckRole {
 }
 
 impl CheckInfo {
-    pub const fn new(name: &'static str, finds: &'static str) -> Self {
+    pub const fn new(name: &'static str) -> Self {
         CheckInfo {
             name,
-            finds,
             role: CheckRole::Other,
             rank: CheckRank::Fault,
             family: CheckFamily::Other,

@@ -27,10 +27,7 @@ impl Check for Interrupted {
         is_vague: true,
         noun: Some("interruption"),
         family: CheckFamily::Replacement,
-        ..CheckInfo::new(
-            "interrupted",
-            "a group that had been working, and then had nothing working for 10 seconds, if no other check says why",
-        )
+        ..CheckInfo::new("interrupted")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

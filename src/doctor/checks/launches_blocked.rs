@@ -20,10 +20,7 @@ pub struct LaunchesBlocked {
 }
 
 impl Check for LaunchesBlocked {
-    const INFO: CheckInfo = CheckInfo {
-        rank: CheckRank::Result,
-        ..CheckInfo::new("launches_blocked", "launches that `prohibit_overlap` skipped, computed from the schedule")
-    };
+    const INFO: CheckInfo = CheckInfo { rank: CheckRank::Result, ..CheckInfo::new("launches_blocked") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, key) = (job.cluster, &job.row.key);

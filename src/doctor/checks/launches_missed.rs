@@ -14,7 +14,7 @@ pub struct LaunchesMissed {
 impl Check for LaunchesMissed {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "miss launches", past: "missed launches" }),
-        ..CheckInfo::new("launches_missed", "a periodic launch that is 30 seconds late for another reason than overlap")
+        ..CheckInfo::new("launches_missed")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

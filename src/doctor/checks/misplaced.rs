@@ -13,11 +13,8 @@ pub struct Misplaced {
 }
 
 impl Check for Misplaced {
-    const INFO: CheckInfo = CheckInfo {
-        hiding_time: HidingTime::Never,
-        has_answer_in_reason: true,
-        ..CheckInfo::new("misplaced", "an allocation on a node that its job's pool, datacenters or constraints exclude")
-    };
+    const INFO: CheckInfo =
+        CheckInfo { hiding_time: HidingTime::Never, has_answer_in_reason: true, ..CheckInfo::new("misplaced") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);

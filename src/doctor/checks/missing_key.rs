@@ -15,7 +15,7 @@ impl Check for MissingKey {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "cannot be decrypted", past: "could not be decrypted" }),
         hiding_time: HidingTime::Never,
-        ..CheckInfo::new("missing_key", "a variable whose root key was removed")
+        ..CheckInfo::new("missing_key")
     };
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -15,10 +15,7 @@ pub struct MissingVolume {
 }
 
 impl Check for MissingVolume {
-    const INFO: CheckInfo = CheckInfo {
-        has_answer_in_reason: true,
-        ..CheckInfo::new("missing_volume", "a claim on a deleted sticky host volume")
-    };
+    const INFO: CheckInfo = CheckInfo { has_answer_in_reason: true, ..CheckInfo::new("missing_volume") };
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let claim = row.volume_claim()?;

@@ -23,7 +23,7 @@ impl Check for NodeDown {
         is_restated_by: |act| matches!(act, ActChange::MissedHeartbeat { restore: None } | ActChange::MarkedDown),
         hiding_time: HidingTime::UpTo(jiff::SignedDuration::ZERO),
         family: CheckFamily::Heartbeats,
-        ..CheckInfo::new("node_down", "a node that is down or disconnected, unless it was drained first")
+        ..CheckInfo::new("node_down")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -17,7 +17,7 @@ impl Check for NodeFlapping {
         plural: Some(PluralPhrase { present: "are flapping", past: "were flapping" }),
         hiding_time: HidingTime::UpTo(NODE_FAILURES.longest_gap),
         family: CheckFamily::Heartbeats,
-        ..CheckInfo::new("node_flapping", "a node that went down three times, each within 10 minutes of the last")
+        ..CheckInfo::new("node_flapping")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -16,14 +16,7 @@ pub struct NodeIdShared {
 }
 
 impl Check for NodeIdShared {
-    const INFO: CheckInfo = CheckInfo {
-        is_listed_by_id: true,
-        ..CheckInfo::new(
-            "node_id_shared",
-            "a node whose name, host name or address changed three times, back and forth, as with two clients that have \
-             one ID",
-        )
-    };
+    const INFO: CheckInfo = CheckInfo { is_listed_by_id: true, ..CheckInfo::new("node_id_shared") };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let acts = node.cluster.health.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));

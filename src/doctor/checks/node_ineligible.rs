@@ -15,10 +15,7 @@ impl Check for NodeIneligible {
         is_restated_by: |act| matches!(act, ActChange::MadeIneligible { were_plans_rejected: false }),
         hiding_time: HidingTime::Never,
         family: CheckFamily::Maintenance,
-        ..CheckInfo::new(
-            "node_ineligible",
-            "a node that is up but ineligible, also because the leader rejected its plans",
-        )
+        ..CheckInfo::new("node_ineligible")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -35,11 +35,8 @@ enum PluginTrouble {
 }
 
 impl Check for PluginUnhealthy {
-    const INFO: CheckInfo = CheckInfo {
-        blocks_others: true,
-        hiding_time: HidingTime::Never,
-        ..CheckInfo::new("plugin_unhealthy", "a CSI plugin that has been unhealthy for a minute")
-    };
+    const INFO: CheckInfo =
+        CheckInfo { blocks_others: true, hiding_time: HidingTime::Never, ..CheckInfo::new("plugin_unhealthy") };
     const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -15,10 +15,7 @@ impl Check for Preempted {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "were preempted", past: "were preempted" }),
         noun: Some("preemption"),
-        ..CheckInfo::new(
-            "preempted",
-            "preempted allocations, until their replacements run, with the job that took their place",
-        )
+        ..CheckInfo::new("preempted")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -9,7 +9,7 @@ impl Check for RegistrationRejected {
     const INFO: CheckInfo = CheckInfo {
         is_restated_by: |act| matches!(act, ActChange::SwitchedOn { .. }),
         hiding_time: HidingTime::Never,
-        ..CheckInfo::new("registration_rejected", "`RejectJobRegistration`")
+        ..CheckInfo::new("registration_rejected")
     };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -15,7 +15,7 @@ impl Check for ReschedulesExhausted {
         rank: CheckRank::Stage,
         noun: Some("final failure"),
         hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
-        ..CheckInfo::new("reschedules_exhausted", "a failed allocation that its policy does not replace")
+        ..CheckInfo::new("reschedules_exhausted")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -13,7 +13,7 @@ impl Check for RunUnfinished {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "did not complete", past: "did not complete" }),
         noun: Some("unfinished run"),
-        ..CheckInfo::new("run_unfinished", "a batch job that was killed or timed out, and will not run again")
+        ..CheckInfo::new("run_unfinished")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -14,14 +14,8 @@ pub struct RunsFailing {
 }
 
 impl Check for RunsFailing {
-    const INFO: CheckInfo = CheckInfo {
-        is_series: true,
-        family: CheckFamily::FailedRuns,
-        ..CheckInfo::new(
-            "runs_failing",
-            "a parent whose newest children all failed, were killed or timed out, or most of whose children do. Dispatched runs that fail at their usual rate are listed only the first time",
-        )
-    };
+    const INFO: CheckInfo =
+        CheckInfo { is_series: true, family: CheckFamily::FailedRuns, ..CheckInfo::new("runs_failing") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let runs = job.tracked.runs().failing.as_ref()?;

@@ -6,13 +6,7 @@ use super::*;
 pub struct ScheduleUnreadable;
 
 impl Check for ScheduleUnreadable {
-    const INFO: CheckInfo = CheckInfo {
-        hiding_time: HidingTime::Never,
-        ..CheckInfo::new(
-            "schedule_unreadable",
-            "a periodic job whose schedule or time zone raftscope cannot read, so that it cannot find missed launches",
-        )
-    };
+    const INFO: CheckInfo = CheckInfo { hiding_time: HidingTime::Never, ..CheckInfo::new("schedule_unreadable") };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if !job.is_scheduled() || job.model()?.periodic().is_readable() {

@@ -18,7 +18,7 @@ impl Check for SchedulerPaused {
         blocks_others: true,
         is_restated_by: |act| matches!(act, ActChange::SwitchedOn { .. }),
         hiding_time: HidingTime::Never,
-        ..CheckInfo::new("scheduler_paused", "`PauseEvalBroker`")
+        ..CheckInfo::new("scheduler_paused")
     };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

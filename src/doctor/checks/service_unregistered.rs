@@ -12,10 +12,7 @@ pub struct ServiceUnregistered {
 impl Check for ServiceUnregistered {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "lack a service registration", past: "lacked a service registration" }),
-        ..CheckInfo::new(
-            "service_unregistered",
-            "a Nomad service that is not registered, although its task has run for a minute with no stop or restart under way",
-        )
+        ..CheckInfo::new("service_unregistered")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -16,10 +16,7 @@ pub struct StaleService {
 }
 
 impl Check for StaleService {
-    const INFO: CheckInfo = CheckInfo {
-        hiding_time: HidingTime::Never,
-        ..CheckInfo::new("stale_service", "a service whose allocation is gone, or ended 10 seconds ago")
-    };
+    const INFO: CheckInfo = CheckInfo { hiding_time: HidingTime::Never, ..CheckInfo::new("stale_service") };
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let id = &row.service()?.alloc_id;

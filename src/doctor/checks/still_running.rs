@@ -29,11 +29,7 @@ pub enum StillRunning {
 impl Check for StillRunning {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "still run", past: "still ran" }),
-        ..CheckInfo::new(
-            "still_running",
-            "an allocation that runs a minute after it was told to stop, or after the rollback of its version is done; \
-             a dispatched periodic job whose parent was stopped",
-        )
+        ..CheckInfo::new("still_running")
     };
     const BEFORE_REASON: &'static str = "; ";
 

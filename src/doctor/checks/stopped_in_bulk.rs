@@ -12,11 +12,7 @@ pub struct StoppedInBulk {
 impl Check for StoppedInBulk {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "were taken down while working", past: "were taken down while working" }),
-        ..CheckInfo::new(
-            "stopped_in_bulk",
-            "three or more working services or system jobs that were stopped, purged or scaled to 0 in \
-             [one burst](history.md#operations). It ends for a job when the job is started again, or after four hours",
-        )
+        ..CheckInfo::new("stopped_in_bulk")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

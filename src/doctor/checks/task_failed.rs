@@ -18,7 +18,7 @@ impl Check for TaskFailed {
         is_vague: true,
         noun: Some("task failure"),
         hiding_time: HidingTime::UpTo(UNRELATED_FAILURES),
-        ..CheckInfo::new("task_failed", "a failed task that no other check explains")
+        ..CheckInfo::new("task_failed")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

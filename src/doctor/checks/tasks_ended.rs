@@ -15,11 +15,7 @@ pub struct TasksEnded {
 impl Check for TasksEnded {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "had their tasks end together", past: "had their tasks end together" }),
-        ..CheckInfo::new(
-            "tasks_ended",
-            "a node on which most working allocations, of at least three jobs, ended unexpectedly within 15 seconds, \
-             unless those jobs did so on other nodes too, or had lost a service that they need. It stays open for a minute, or for up to five if they have not recovered by then",
-        )
+        ..CheckInfo::new("tasks_ended")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {

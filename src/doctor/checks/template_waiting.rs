@@ -42,7 +42,7 @@ impl Check for TemplateWaiting {
         plural: Some(PluralPhrase { present: "are blocked", past: "were blocked" }),
         noun: Some("blocked template"),
         has_answer_in_reason: true,
-        ..CheckInfo::new("template_waiting", "a template that waits for a variable, secret or service")
+        ..CheckInfo::new("template_waiting")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

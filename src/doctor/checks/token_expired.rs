@@ -9,11 +9,7 @@ pub struct TokenExpired {
 }
 
 impl Check for TokenExpired {
-    const INFO: CheckInfo = CheckInfo::new(
-        "token_expired",
-        "an ACL token that sent requests over a minute or more, until shortly before it expired. It \
-                    ends after a day, or when another token takes its name or its work",
-    );
+    const INFO: CheckInfo = CheckInfo::new("token_expired");
 
     fn token<'e>(token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let uses = token.uses.filter(|_| !token.is_replaced)?;

@@ -98,11 +98,7 @@ impl Check for TooFewRunning {
         plural: Some(PluralPhrase { present: "lack working allocations", past: "lacked working allocations" }),
         is_vague: true,
         noun: Some("shortfall"),
-        ..CheckInfo::new(
-            "too_few_running",
-            "any difference that no other check explains, with the last task event or the evaluation that \
-                    it waits for",
-        )
+        ..CheckInfo::new("too_few_running")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -25,10 +25,7 @@ impl Check for Unplaceable {
         quotes_nodes: true,
         noun: Some("failed placement"),
         has_answer_in_reason: true,
-        ..CheckInfo::new(
-            "unplaceable",
-            "a group that fits no node, with [what it needs and what the nearest nodes have](#a-job-that-cannot-be-placed)",
-        )
+        ..CheckInfo::new("unplaceable")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

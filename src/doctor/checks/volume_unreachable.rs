@@ -13,7 +13,7 @@ impl Check for VolumeUnreachable {
     const INFO: CheckInfo = CheckInfo {
         hiding_time: HidingTime::Never,
         has_answer_in_reason: true,
-        ..CheckInfo::new("volume_unreachable", "a dynamic host volume on a node that is down or gone")
+        ..CheckInfo::new("volume_unreachable")
     };
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {

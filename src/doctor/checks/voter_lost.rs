@@ -10,11 +10,7 @@ pub struct VoterLost {
 }
 
 impl Check for VoterLost {
-    const INFO: CheckInfo = CheckInfo::new(
-        "voter_lost",
-        "the removal of a voter that leaves an even number or only one, until there are as many as before, or an odd \
-         number of at least three",
-    );
+    const INFO: CheckInfo = CheckInfo::new("voter_lost");
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let (voters, loss) = (cluster.tracker.voters.count(), cluster.tracker.voters.loss.as_ref()?);

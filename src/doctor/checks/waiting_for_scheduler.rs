@@ -13,7 +13,7 @@ impl Check for WaitingForScheduler {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::MayExplainShortfall,
         noun: Some("wait for the scheduler"),
-        ..CheckInfo::new("waiting_for_scheduler", "a job with an evaluation that is due while the scheduler is paused")
+        ..CheckInfo::new("waiting_for_scheduler")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
