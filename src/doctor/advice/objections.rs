@@ -33,7 +33,7 @@ impl RepairVerdict {
 }
 
 /// Weighs the problems against each other, and settles their repairs. A report, the rows of a ledger and the list that
-/// the library returns each pass through here once.
+/// the library returns all pass through here.
 pub fn final_pass(problems: &mut [Problem]) {
     review(problems);
     settle_repairs(problems);
@@ -78,11 +78,15 @@ fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &D
     }
     let offered = Some(proposal.repair.clone());
     let Some(provider) = dependencies.failing_provider(proposal) else { return RepairVerdict { offered, hint: None } };
-    let fact = format!("{} reads a service of {provider}.", problem.object_name());
+    let fact = format!("{} reads a service of {provider}, which has an outage.", problem.object_name());
     // A bad deploy has to be undone in any case, and that risks nothing unless it replaces what works.
     if proposal.repair.kind == RepairKind::Revert && !proposal.replaces_working {
         let second_suspect = problem.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
-        let is_mentioned = problem.cause.iter().chain(second_suspect).any(ProblemCause::is_outage_of_provider);
+        let is_mentioned = problem
+            .cause
+            .iter()
+            .chain(second_suspect)
+            .any(|cause| cause.is_outage_of_provider() && cause.through.as_ref() == Some(provider));
         return RepairVerdict { offered, hint: (!is_mentioned).then(|| ProblemHint::plain(fact)) };
     }
     let condition = format!("{fact} If it needs that service, restore it first. Then run ");

@@ -25,7 +25,6 @@ use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::model::dependencies::{FacilityNeed, services_needed};
 use crate::model::templates::{InputKind, TemplateModel};
 use crate::model::{JobModel, TaskModel};
-use crate::words::Tense;
 
 #[derive(Default, PartialEq)]
 pub struct RepairNeeds {
@@ -180,7 +179,7 @@ impl DependencyState {
 #[derive(Default)]
 pub struct DependencyStates {
     systems: BTreeMap<DependencyId, DependencyState>,
-    /// The words for each job that has an outage, such as `store, which is down`.
+    /// The name of each job that has an outage.
     providers: BTreeMap<DependencyId, String>,
 }
 
@@ -208,7 +207,7 @@ impl DependencyStates {
         proposal.needs.iter().find_map(|id| self.systems.get(id)?.hint_for(problem, &proposal.repair.command))
     }
 
-    /// Returns the words for a job with an outage whose service the repaired tasks read. They may not need that service.
+    /// Returns the name of a job with an outage whose service the repaired tasks read. They may not need that service.
     pub fn failing_provider(&self, proposal: &RepairProposal) -> Option<&String> {
         let without_choice =
             proposal.choices.iter().filter(|choice| choice.iter().all(|id| self.providers.contains_key(id)));
@@ -227,10 +226,7 @@ impl DependencyStates {
 
     fn note_failures(&mut self, problem: &Problem) {
         if problem.outage {
-            self.providers.insert(
-                Dependency::Job(problem.object_key()).id(),
-                format!("{}, which {}", problem.object_name(), problem.harm().words(Tense::Present)),
-            );
+            self.providers.insert(Dependency::Job(problem.object_key()).id(), problem.object_name());
         }
         // A stage keeps its start when its error changes.
         let last_error = problem.links.facts.as_ref().and_then(|facts| facts.errors.last());

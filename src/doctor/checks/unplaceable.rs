@@ -16,6 +16,9 @@ pub struct Unplaceable {
     /// True for a system or sysbatch job that fits no node, although no evaluation has failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(in crate::doctor) runs_nowhere: bool,
+    /// True if the job has no live allocation. A job that has no counts can be down as well.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::doctor) has_no_allocs: bool,
 }
 
 impl Check for Unplaceable {
@@ -120,8 +123,9 @@ fn refused<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let setting = with_canary
             .filter_map(|group| job.group(&group.name))
             .find_map(|group| job.setting_of_group(job.row, &group.name, NomadReaction::NeedsRoomForCanary));
+        let has_no_allocs = job.rows().all(|alloc| alloc.is_terminal());
         let obstacles = Obstacles::of(job, groups, unplaced.last);
-        let mut diagnosis = Unplaceable { obstacles, runs_nowhere: false }
+        let mut diagnosis = Unplaceable { obstacles, runs_nowhere: false, has_no_allocs }
             .diagnosis(since)
             .effect(effect)
             .decided_by(if matches!(effect, SymptomEffect::Stuck) { None } else { setting })

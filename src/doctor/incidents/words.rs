@@ -242,7 +242,7 @@ impl<'a> Story<'a> {
             None => (None, None),
         };
         let brief = BriefWords {
-            only_counts_jobs: are_jobs && headline.is_none(),
+            only_counts_jobs: are_jobs && headline.is_none() && !matches!(self.group.commonality, Commonality::Onset),
             headline: headline.unwrap_or_else(|| format!("{count}{harm}")),
             reason: harm::reason(subjects, place, traits.with_error, traits.example),
             ..BriefWords::default()

@@ -3,7 +3,6 @@
 use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::health::timeline::{ServiceState, Supply};
-use crate::words::Tense;
 
 /// The harm is that of now for an open problem, and that of its worst moment for one that has ended. The worst is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,17 +13,6 @@ pub(crate) enum JobHarm {
     Degraded,
     /// The job may be down, or it has no number of allocations to keep up.
     Unknown,
-}
-
-impl JobHarm {
-    pub fn words(self, tense: Tense) -> String {
-        match self {
-            JobHarm::Down => format!("{} down", tense.is()),
-            JobHarm::GroupDown => format!("{} a group down", tense.has()),
-            JobHarm::Degraded => format!("{} degraded", tense.is()),
-            JobHarm::Unknown => format!("{} down", tense.pick("may be", "may have been")),
-        }
-    }
 }
 
 impl Problem {
@@ -50,9 +38,9 @@ impl Problem {
         }
     }
 
-    /// Returns true for a system job that no node is meant to run, so that it has no counts.
+    /// Returns true for a job that has no allocation and cannot be placed.
     fn fits_no_node(&self) -> bool {
         let mut stages = self.stage_facts().filter(|stage| !self.open || stage.until.is_none());
-        stages.any(|stage| matches!(&stage.symptom, Symptom::Unplaceable(symptom) if symptom.runs_nowhere))
+        stages.any(|stage| matches!(&stage.symptom, Symptom::Unplaceable(symptom) if symptom.has_no_allocs))
     }
 }

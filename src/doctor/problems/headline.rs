@@ -136,15 +136,14 @@ impl Problem {
             Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => Some(symptom.state(tense)),
             _ => None,
         });
-        match (self.harm(), absence) {
-            (JobHarm::Unknown, _) if supply.group.is_some() => {
-                format!("{} a group down", tense.pick("may have", "may have had"))
-            }
-            (JobHarm::Degraded, _) if supply.capacity().missing() == 0 => {
-                format!("{} degraded", tense.pick("may be", "may have been"))
-            }
-            (JobHarm::Degraded, Some(absence)) => absence,
-            (harm, _) => harm.words(tense),
+        let may_be = tense.pick("may be", "may have been");
+        match self.harm() {
+            JobHarm::Down => format!("{} down", tense.is()),
+            JobHarm::GroupDown => format!("{} a group down", tense.has()),
+            JobHarm::Unknown if supply.group.is_none() => format!("{may_be} down"),
+            JobHarm::Unknown => format!("{} a group down", tense.pick("may have", "may have had")),
+            JobHarm::Degraded if supply.capacity().missing() == 0 => format!("{may_be} degraded"),
+            JobHarm::Degraded => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
         }
     }
 

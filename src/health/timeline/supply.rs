@@ -38,7 +38,7 @@ impl Supply {
         let is_job_down = Capacity::of(groups).state() == ServiceState::Down;
         Some(Supply {
             running: counted.iter().map(|group| group.working).fold(0, i64::saturating_add),
-            wanted,
+            wanted: if is_job_down { groups.iter().map(|group| group.wanted).fold(wanted, i64::max) } else { wanted },
             unknown,
             group: (is_apart && !is_job_down).then(|| worst.name.to_string()),
             is_by_node,

@@ -45,7 +45,7 @@ pub(super) fn check<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let effect = state.as_far_as_known(|| effect(job, update));
         let groups = enabled_groups(job.row).map(|group| UnplacedGroup::without_nodes(&group.name)).collect();
         let obstacles = Obstacles::of(job, groups, Mark { index: evaluated.index.max(submitted), ..evaluated });
-        Unplaceable { obstacles, runs_nowhere: true }
+        Unplaceable { obstacles, runs_nowhere: true, has_no_allocs: true }
             .diagnosis(since)
             .effect(effect)
             .about(job, JobInquiry::NoNode { group: &first.name })
