@@ -8,6 +8,7 @@ use super::tasks::FailureRun;
 use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS};
 use crate::acts::tasks::RestartReason;
 use crate::acts::trouble::Trouble;
+use crate::model::memory::TaskMemory;
 
 /// A task restarts often once it has had this many separate reasons to.
 const FREQUENT: usize = 3;
@@ -20,6 +21,8 @@ pub struct RestartTrigger {
     /// The failure, if the task crashed or a check made the client end it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     trouble: Option<Trouble>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    memory: Option<TaskMemory>,
     /// The failure continues a crash loop.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_repeated_failure: bool,
@@ -77,11 +80,12 @@ impl RestartTally {
 
 impl RestartTrigger {
     pub(super) fn new(reason: RestartReason, at: Mark) -> Self {
-        RestartTrigger { reason, at, trouble: None, is_repeated_failure: false }
+        RestartTrigger { reason, at, trouble: None, memory: None, is_repeated_failure: false }
     }
 
     pub(super) fn of_failure(reason: RestartReason, run: &FailureRun, at: Mark) -> Self {
-        RestartTrigger { reason, at, trouble: Some(run.trouble.clone()), is_repeated_failure: run.count > 1 }
+        let trouble = Some(run.trouble.clone());
+        RestartTrigger { reason, at, trouble, memory: run.memory, is_repeated_failure: run.count > 1 }
     }
 
     fn counts_after(&self, previous: &RestartTrigger) -> bool {
@@ -93,7 +97,7 @@ impl RestartTrigger {
     /// The clause that follows "because".
     pub fn words(&self) -> String {
         match &self.trouble {
-            Some(trouble) => format!("the task {}", trouble.words()),
+            Some(trouble) => format!("the task {}{}", trouble.words(), TaskMemory::suffix(self.memory)),
             None => self.reason.words().to_owned(),
         }
     }

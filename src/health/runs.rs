@@ -150,8 +150,7 @@ impl RunOutcome {
 /// `task main ended with exit code 3`.
 impl std::fmt::Display for FailedTaskFacts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let memory = self.memory.map(|memory| format!(" with {memory}")).unwrap_or_default();
-        write!(f, "task {} {}{memory}", self.task, self.trouble.words())
+        write!(f, "task {} {}{}", self.task, self.trouble.words(), TaskMemory::suffix(self.memory))
     }
 }
 

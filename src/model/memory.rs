@@ -13,14 +13,14 @@ pub(crate) struct TaskMemory {
 }
 
 impl TaskMemory {
+    /// Returns the words that follow an OOM kill, such as ` with a limit of 32 MB`.
+    pub fn suffix(memory: Option<Self>) -> String {
+        memory.map(|memory| format!(" with {memory}")).unwrap_or_default()
+    }
+
     /// Returns the limit in a cluster that allows oversubscription.
     pub fn limit(self) -> i64 {
         if self.max < 0 { i64::MAX } else { self.reserved.max(self.max) }
-    }
-
-    /// Returns true if the task has at least as much memory as `other`, with or without oversubscription.
-    pub fn covers(self, other: TaskMemory) -> bool {
-        self.reserved >= other.reserved && self.limit() >= other.limit()
     }
 }
 

@@ -33,6 +33,13 @@ impl<'j> TaskModel<'j> {
         TaskMemory { reserved: resources.int("MemoryMB"), max: resources.int("MemoryMaxMB") }
     }
 
+    /// Returns true if the task has at least the CPU and the memory of `other`, with or without oversubscription.
+    pub fn has_as_much_as(self, other: TaskModel<'_>) -> bool {
+        self.row["Resources"].int("CPU") >= other.row["Resources"].int("CPU")
+            && self.memory().reserved >= other.memory().reserved
+            && self.memory().limit() >= other.memory().limit()
+    }
+
     pub fn is_sidecar(self) -> bool {
         self.row["Lifecycle"]["Sidecar"] == Row::Bool(true)
     }

@@ -126,11 +126,7 @@ impl RevertCandidate {
         }
         let first_crash = blamed.links.iter().find_map(CauseLink::time_to_failure);
         let runs_between_crashes = job.failing_tasks().iter().any(|failing| runs_as_long_as_before(failing.run));
-        let is_only_more_memory = !comparison.failures.is_empty()
-            && !has_failed_placement(job, versions)
-            && comparison.has_only_more_memory(&revert.undone);
         let mut candidate = RevertCandidate {
-            revert,
             is_change_named: blamed.links.contains(&CauseLink::NamedInError),
             is_about_resources: comparison.is_unplaced() || comparison.is_out_of_memory(),
             // If every attempt lasts about as long as the first, then the first was not steady either.
@@ -140,11 +136,12 @@ impl RevertCandidate {
             runs_between_crashes,
             has_other_suspect: blamed.alternative.as_ref().is_some_and(|other| other.version.is_none()),
             has_old_failed: comparison.has_old_failed(symptoms),
-            would_old_fail_too: is_only_more_memory
+            would_old_fail_too: comparison.has_only_grown(&revert.undone)
                 || comparison.has_outside_fault(symptoms)
                 || !comparison.would_old_be_placed(inputs),
             forbids_current_count: comparison.forbids_current_count(),
             removed_groups: comparison.removed_groups(),
+            revert,
             ..RevertCandidate::default()
         };
         comparison.count_working_allocs(&mut candidate);
@@ -230,15 +227,16 @@ impl Comparison<'_, '_> {
         has_less || self.has_changed_config(DriverSetting::Program) || !self.changed(FieldClass::Download).is_empty()
     }
 
-    /// Returns true if these changes only give tasks more memory, so that the update has only made them start again.
-    fn has_only_more_memory(&self, changes: &[JobChange]) -> bool {
+    /// Returns true if these changes only give tasks more memory or CPU, and the tasks have found room. The update has
+    /// then done no more than start them again.
+    fn has_only_grown(&self, changes: &[JobChange]) -> bool {
+        use JobField::{Cpu, Memory, MemoryLimit};
         let current = JobModel::of(&self.versions.current);
-        changes
-            .iter()
-            .all(|change| matches!(change, JobChange::Value { field: JobField::Memory | JobField::MemoryLimit, .. }))
-            && JobModel::of(self.old).tasks().all(|old| {
-                current.task(old.group().name(), old.name()).is_some_and(|new| new.memory().covers(old.memory()))
-            })
+        !has_failed_placement(self.job, self.versions)
+            && changes.iter().all(|change| matches!(change, JobChange::Value { field: Cpu | Memory | MemoryLimit, .. }))
+            && JobModel::of(self.old)
+                .tasks()
+                .all(|old| current.task(old.group().name(), old.name()).is_some_and(|new| new.has_as_much_as(old)))
     }
 
     /// Returns true if the only trouble is that the scheduler finds no node.

@@ -7,6 +7,7 @@ use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::entry::body::task_events::{AllocTasks, TaskState};
 use crate::health::Mark;
+use crate::model::memory::TaskMemory;
 use crate::model::statuses::{HasJobType, HasStatus, TaskStatus};
 use crate::model::{JobModel, TaskModel, TaskStage};
 use crate::rows::Row;
@@ -21,6 +22,7 @@ struct TaskFact {
     course: TaskCourse,
     /// The time of the task's last start or end, by its client's clock.
     at: Mark,
+    memory: TaskMemory,
     is_main: bool,
     is_usual: bool,
 }
@@ -101,7 +103,8 @@ impl TaskFact {
         let kind = if course == TaskCourse::Running { "Started" } else { "Terminated" };
         let at =
             Mark::at(Index(0), state.events.iter().rfind(|event| event.kind == kind).map_or(0, |event| event.time));
-        TaskFact { name: format!("{noun} {}", task.name()), course, at, is_main: task.hook().is_none(), is_usual }
+        let name = format!("{noun} {}", task.name());
+        TaskFact { name, course, at, memory: task.memory(), is_main: task.hook().is_none(), is_usual }
     }
 
     fn words(&self, now: Mark) -> String {
@@ -112,6 +115,9 @@ impl TaskFact {
             TaskCourse::Running => format!("{name} has been running{}", timed("since", self.at, now)),
             TaskCourse::Pending { last_event } => format!("{name} waits to start{}", quoted(last_event)),
             TaskCourse::Succeeded => format!("{name} ended with exit code 0{at}"),
+            TaskCourse::Failed(kill @ Trouble::OutOfMemory) => {
+                format!("{name} {} with {}{at}", kill.words(), self.memory)
+            }
             TaskCourse::Failed(trouble) => format!("{name} {}{at}", trouble.words()),
             TaskCourse::Stopped { reason } => format!("{name} was stopped{at}{reason}"),
             TaskCourse::Ended { last_event } => format!("{name} has ended{}", quoted(last_event)),
