@@ -11,7 +11,7 @@ impl DoctorReport {
         let counts_others = self.incidents(true).iter().any(|incident| !incident.is_whole);
         let Some(limits) = &mut self.coverage else { return };
         limits.is_for_one_object = true;
-        if counts_others {
+        if counts_others && (self.complete || !limits.text.is_empty()) {
             limits.add_detail("An incident counts only the jobs that were read.");
         }
     }

@@ -152,7 +152,7 @@ impl<'b> Doctor<'b> {
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         // The entries before the base can use tokens that are older than the log.
         let (mut stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
-        stored.accounting = SchedulerRules::of(replay.chosen.rules.version);
+        stored.scheduler = SchedulerRules::of(replay.chosen.rules.version);
         stored.learn_variables(replay.state());
         tracker.load_tokens(replay.state(), &stored);
         Doctor {

@@ -30,7 +30,7 @@ pub struct StoredValues<'b> {
     pub variables: CredentialVariables,
     pub secret_values: SecretValues,
     /// This must be set before the first demand is read.
-    pub accounting: SchedulerRules,
+    pub scheduler: SchedulerRules,
     jobs: Cache<Origin, Option<Rc<Row>>, 256>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>, 256>,
     demands: Cache<(Origin, Arc<str>), Option<ResourceAmounts>>,
@@ -85,7 +85,7 @@ impl<'b> StoredValues<'b> {
             bodies,
             variables: CredentialVariables::default(),
             secret_values: SecretValues::Hidden,
-            accounting: SchedulerRules::default(),
+            scheduler: SchedulerRules::default(),
             jobs: Cache::default(),
             versions: Cache::default(),
             demands: Cache::default(),
@@ -128,10 +128,7 @@ impl<'b> StoredValues<'b> {
 
     /// Returns what one allocation of a group asks for. A version that lacks the group asks for nothing.
     pub fn demand_in(&self, job: &Row, group: &str) -> ResourceAmounts {
-        JobModel::of(job)
-            .group(group)
-            .map(|group| ResourceAmounts::of_group(group, self.accounting))
-            .unwrap_or_default()
+        JobModel::of(job).group(group).map(|group| ResourceAmounts::of_group(group, self.scheduler)).unwrap_or_default()
     }
 
     /// Returns `None` if the job cannot be read, or lacks the group.

@@ -425,6 +425,9 @@ impl ReadPlan<'_> {
 
     fn extent_in_words(&self) -> String {
         let namespaces = match (&self.extent.root, &self.access.jobs.rows) {
+            (Some(root), _) if self.extent.widened_root().is_some() => {
+                return format!("the job {root} and related jobs");
+            }
             (Some(root), _) => return format!("the job {root}"),
             (None, CoveredRows::All) => &self.rights.namespaces,
             (None, CoveredRows::Namespaces(readable)) => readable,

@@ -62,7 +62,7 @@ fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBas
     if is_linked && !is_disputed { CauseBasis::Proven } else { CauseBasis::Suspected }
 }
 
-/// An update is never named alone if something else may be at fault, because people would revert it. Nor does a
+/// An update is not named alone if a failure or an act may be at fault, because people would revert it. Nor does a
 /// provider or an act on the job itself hide the other. Any further suspect must be likely, and point to another person.
 fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
     // A provider that is not known to have been down yields to the job's own deploy, and to any nearer act.

@@ -67,7 +67,7 @@ impl CheckedJob<'_> {
             job: &self.row.key,
             number: volumes::deciding_number(self, needs, (0..count).filter(|number| !numbers.contains(number))),
             demand: cluster.stored.demand(version, &group.into())?,
-            rules: cluster.stored.accounting,
+            rules: cluster.stored.scheduler,
             peers: peers.collect(),
             volumes: volumes::known_to(self, needs, &own),
             is_on_every_node,
@@ -91,7 +91,7 @@ impl CheckedJob<'_> {
     /// Returns true if one of the changes makes a difference to the comparison of a group with its node.
     pub fn is_affected_by(&self, changes: &[UsageChange<'_>]) -> bool {
         let (needs, version) = (self.needs(), self.row.origin);
-        let rules = self.cluster.stored.accounting;
+        let rules = self.cluster.stored.scheduler;
         self.row.groups.iter().any(|group| {
             let (Some(needs), Some(demand)) =
                 (needs.group(&group.name), self.cluster.stored.demand(version, &group.name))

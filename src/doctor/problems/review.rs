@@ -192,7 +192,7 @@ fn are_within(limit: SignedDuration, a: Mark, b: Mark) -> bool {
 }
 
 impl Problem {
-    /// Returns false if the review can neither change the problem nor learn anything from it.
+    /// Returns false if the review does not compare the problem with those that have ended.
     pub(crate) fn bears_on_others(&self) -> bool {
         self.links.clues.error.is_some()
     }

@@ -188,9 +188,9 @@ fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAns
         return NeedAnswer::Unknown;
     }
     let held = usage.occupants.iter().flat_map(|one| &one.ports).filter(|port| range.contains(&port.number));
-    // Each further address has the range once more.
-    let further = size.saturating_mul(node.equipment.addresses.len().saturating_sub(1) as i64);
-    NeedAnswer::if_enough(count as i64, size, (held.count() as i64).saturating_sub(further))
+    // Each address has the range once more.
+    let capacity = size.saturating_mul(node.equipment.addresses.len().max(1) as i64);
+    NeedAnswer::if_enough(count as i64, capacity, held.count() as i64)
 }
 
 fn collision<'n>(node: &'n TrackedNode, usage: &NodeUsage) -> NeedAnswer<'n> {

@@ -144,7 +144,7 @@ impl LiveCluster {
             let reason = if questions.is_empty() {
                 earlier::reason_for_no_source(job, replay.state())
             } else {
-                "the logs that were read are empty"
+                "none could be found"
             };
             notes.note(format!("no output of {} is quoted, because {reason}", job_name(job)));
         }

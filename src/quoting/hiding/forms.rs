@@ -150,8 +150,10 @@ pub(super) fn is_plain_path(value: &str) -> bool {
 /// Returns true for a path such as `local/run` or `bin/start.sh`. A slash or a dot alone is no sign of a path, because
 /// logins and passwords have those too.
 pub(super) fn is_plain_task_file(value: &str) -> bool {
-    const EXTENSIONS: &str = "bash cfg conf hcl ini jar js json php properties py rb sh sql toml xml yaml yml";
-    let is_in_task_directory = matches!(value.split_once('/'), Some(("alloc" | "local" | "secrets", _)));
+    const EXTENSIONS: &str =
+        "bash cfg conf crt csv env hcl ini jar js json mjs pem php properties py rb sh sql toml ts txt xml yaml yml";
+    const FOLDERS: &str = "alloc bin config dist local scripts secrets src tmp";
+    let is_in_task_directory = value.split_once('/').is_some_and(|(folder, _)| is_among(folder, FOLDERS));
     let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| is_among(extension, EXTENSIONS));
     (is_in_task_directory || has_extension) && !value.starts_with('-') && has_plain_segments(value)
 }

@@ -24,14 +24,14 @@ struct ValuePlace<'k> {
     key: &'k str,
     /// True if that key, or one above it, suggests a credential.
     is_credential: bool,
-    /// The name of a file in a payload is the data of a request, and not a part of the job.
-    is_payload: bool,
+    /// The name of a file in a payload or a meta value can be the data of a request, and not a part of the job.
+    is_request: bool,
 }
 
 impl ValuePlace<'_> {
     fn under(self, key: &str) -> ValuePlace<'_> {
         let is_credential = self.is_credential || KeyMeaning::of(key) != KeyMeaning::Other;
-        ValuePlace { key, is_credential, ..self }
+        ValuePlace { key, is_credential, is_request: self.is_request || key == "Meta", ..self }
     }
 
     fn marker(self) -> &'static str {
@@ -49,7 +49,7 @@ impl ValuePlace<'_> {
         }
         let host = without_port(value);
         let may_be_login = may_take_password(self.key) || ends_with_word(self.key, "u user login account");
-        if !may_be_login && !self.is_payload && is_plain_task_file(value) {
+        if !may_be_login && !self.is_request && is_plain_task_file(value) {
             return "";
         }
         if !may_be_login && is_host_name(host) { host } else { value }
@@ -62,7 +62,7 @@ fn without_port(value: &str) -> &str {
 
 pub(super) fn secrets_of(job: &Row) -> KnownSecrets {
     let mut known = KnownSecrets::default();
-    known.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false, is_payload: false });
+    known.add_row(job, ValuePlace { secrecy: Secrecy::ROW, key: "", is_credential: false, is_request: false });
     known
 }
 
@@ -84,7 +84,7 @@ impl KnownSecrets {
                     let place = ValuePlace { secrecy, ..place.under(key) };
                     match field.as_text() {
                         Some(payload) if form == Form::Payload => {
-                            self.add_payload(payload, ValuePlace { is_payload: true, ..place });
+                            self.add_payload(payload, ValuePlace { is_request: true, ..place });
                         }
                         Some(command) if key == "command" => self.add_text(secret_part_of_command(command), place),
                         _ => self.add_row(field, place),

@@ -93,7 +93,8 @@ impl<'t> ProblemText<'t> {
         let room = height.map(|height| height.saturating_sub(TOTALS_AND_PROMPT));
         if let Some(room) = room.filter(|room| self.rows() > *room) {
             self.text.truncate(start);
-            self.shortened(&views, room.saturating_sub(earlier_rows));
+            // A short screen has no room for the list, so the incidents that it shows in full keep their own commands.
+            self.shortened(&self.views(true), room.saturating_sub(earlier_rows));
         }
     }
 
@@ -257,7 +258,7 @@ impl<'t> ProblemText<'t> {
         if let Some(EarlierFailure { job, output, next }) = failure
             && let Some(first) = output.first()
         {
-            let heading = format!("Allocation {} of {job} printed this before it failed:", first.allocation);
+            let heading = format!("Allocation {} of {job} printed this before its task failed:", first.allocation);
             self.quotation(&heading, output, next);
         }
         if let Some(undone) = &self.report.rolled_back {

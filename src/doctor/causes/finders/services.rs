@@ -110,8 +110,12 @@ impl ServiceUse<'_, '_> {
         if provider.job == job.row.key || may_have_unread_provider(job, need) {
             return None;
         }
-        // Nothing shows when the node died, so any event of the task's own is nearer.
-        let has_own_event = symptom.signalled.or(symptom.reloaded).is_some_and(|at| self.has_own_event(provider, at));
+        // Nomad keeps a service until it gives up the node, whereas Consul can notice the death at any time before that.
+        let is_in_consul = matches!(need.facility, Facility::ConsulService { .. });
+        let has_own_event = symptom
+            .signalled
+            .or(symptom.reloaded)
+            .is_some_and(|at| (!is_in_consul && death.act.at().is_after(at)) || self.has_own_event(provider, at));
         Some(self.through(provider, death).with_if(has_own_event, CauseEvidence::OwnEventNearer))
     }
 
