@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
+use super::operations::KnownOperations;
 use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckFamily, CheckId, CheckRank};
-use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::acts::{ActChange, CauseIdentity, ChangedObject};
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
 use crate::health::thresholds::REPORT_DELAY;
@@ -49,6 +50,7 @@ pub(super) struct IncidentMember<'p> {
 /// - That problem began to have the same error while an act outside the jobs had that effect, and it has no suspect or
 ///   lacks the same resource. If a burst of runs has filled a pool, it has filled it for every job.
 pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
+    let operations = KnownOperations::of(problems);
     // An older ledger knows only the entry of a cause. After an upgrade, other problems know the same act in full.
     let causes = problems.iter().filter_map(|problem| problem.cause.as_ref());
     let acts = HashMap::from_iter(causes.filter(|cause| cause.act.is_some()).map(|cause| (cause.index, cause)));
@@ -59,9 +61,13 @@ pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
     for (position, problem) in problems.iter().enumerate() {
         let origin = origin_of(problem);
         let own = origin.map(in_full);
-        let operation = own.and_then(|cause| cause.operation.as_ref());
+        let operation = own.and_then(|cause| operations.with_act(cause));
+        let identity = match operation {
+            Some(operation) => Some(CauseIdentity::Operation(operation.id())),
+            None => own.map(ProblemCause::identity),
+        };
         let next_key = CauseKey(keys.len());
-        let cause = own.map(|cause| *keys.entry(cause.identity()).or_insert(next_key));
+        let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
         let explanation = if origin.is_some_and(is_conclusive) { cause } else { None };
         let check = CheckId::named(&problem.check);
         members.push(IncidentMember {
