@@ -51,10 +51,14 @@ impl<'m> AffectedJobs<'m> {
         all
     }
 
+    fn is_all_known(&self) -> bool {
+        self.0.iter().all(|job| job.problem.harm() != JobHarm::Unknown)
+    }
+
     /// `3 of them have nothing running`. An exact number would say that the other jobs are better off, so the clause
     /// has one only if that is known.
     fn count(&self, HarmedJobs { names, state }: &HarmedJobs, among: &str) -> String {
-        if self.0.iter().all(|job| job.problem.harm() != JobHarm::Unknown) {
+        if self.is_all_known() {
             format!("{}{among} {state}", names.len())
         } else if names.len() <= MAX_NAMED {
             format!("{} {state}", joined(names))
@@ -69,12 +73,9 @@ impl<'m> AffectedJobs<'m> {
         if self.0.len() > MAX_NAMED {
             let affected = format!("{} {}", subject(self.0.len()), state(&self.0, tense));
             return Some(match &down[..] {
-                [] => affected,
                 [all] if all.names.len() == self.0.len() => format!("{affected}, and {}", all.state),
-                _ => format!(
-                    "{affected}, and {}",
-                    Vec::from_iter(down.iter().map(|jobs| self.count(jobs, ""))).join("; ")
-                ),
+                [some] if self.is_all_known() => format!("{affected}, and {}", self.count(some, "")),
+                _ => affected + &self.words_after(self.0.len(), false, tense),
             });
         }
         let mut clauses = Vec::from_iter(down.iter().map(|jobs| format!("{} {}", joined(&jobs.names), jobs.state)));

@@ -63,16 +63,14 @@ impl IncidentSummary {
         let story =
             Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
         let Headline { text, names, brief, quoted } = story.headline()?;
+        // A snapshot has only the last entry that changed a row, so the order of entries need not be that of times.
+        let bounds = problems().map(|problem| problem.since).filter(|since| since.or_earlier);
         Some(IncidentSummary {
             id: incident_id(group.founder),
             severity: current.iter().map(|member| member.problem.severity).min()?,
             open,
             text,
-            // A snapshot has only the last entry that changed a row, so the order of entries need not be that of times.
-            since: problems()
-                .map(|problem| problem.since)
-                .filter(|since| since.or_earlier)
-                .fold(first.since, Mark::earliest),
+            since: Mark { index: first.since.index, ..bounds.fold(first.since, Mark::earliest) },
             until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
             cause,
             loss: IncidentLoss::of(problems()),

@@ -163,7 +163,9 @@ impl<'p> Incident<'p> {
             problem.cause.as_ref().zip(self.cause).is_some_and(|(own, shared)| own.index == shared.index)
         };
         let open = self.problems.iter().filter(|problem| problem.open);
-        let lead = open.min_by_key(|problem| (!problem.quotes_error(), !has_cause(problem), problem.severity))?;
+        let lead = open.min_by_key(|problem| {
+            (!problem.quotes_error(), !has_cause(problem), problem.severity, problem.links.is_next_redundant)
+        })?;
         if lead.question_for_client().is_some() {
             return Some(&lead.next);
         }

@@ -308,7 +308,13 @@ impl<'t> ProblemText<'t> {
             times += &format!("; the incident began at {}", self.mark(start));
         }
         if let Some(cause) = view.cause_in_headline.filter(|cause| cause.index != view.period.since.index) {
-            times += &format!(" (the cause was at {})", self.mark(cause));
+            // A node fails before Nomad misses its heartbeat, so the effects can come first.
+            let verb = if cause.time.zip(view.period.since.time).is_some_and(|(cause, start)| cause > start) {
+                "was noticed"
+            } else {
+                "was"
+            };
+            times += &format!(" (the cause {verb} at {})", self.mark(cause));
         }
         if !names.is_empty() {
             times += &format!(": {}", words::first_of(names, NAMES));
