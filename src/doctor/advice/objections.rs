@@ -81,12 +81,7 @@ fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &D
     let fact = format!("{} reads a service of {provider}, which has an outage.", problem.object_name());
     // A bad deploy has to be undone in any case, and that risks nothing unless it replaces what works.
     if proposal.repair.kind == RepairKind::Revert && !proposal.replaces_working {
-        let second_suspect = problem.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
-        let is_mentioned = problem
-            .cause
-            .iter()
-            .chain(second_suspect)
-            .any(|cause| cause.is_outage_of_provider() && cause.through.as_ref() == Some(provider));
+        let is_mentioned = problem.provider_outages().any(|outage| outage.through.as_ref() == Some(provider));
         return RepairVerdict { offered, hint: (!is_mentioned).then(|| ProblemHint::plain(fact)) };
     }
     let condition = format!("{fact} If it needs that service, restore it first. Then run ");

@@ -1,7 +1,8 @@
-//! The advice on stale and missing registrations, and on a provider whose trouble has no known start.
+//! The advice on stale and missing registrations, and on a provider that is down but is not a suspect.
 
 use super::steps::CommandScope;
 use crate::acts::job_name;
+use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::view::ClusterView;
@@ -24,7 +25,8 @@ pub fn add_deletion(registration: &RowKey, problem: &mut Problem, cluster: &Clus
 }
 
 pub fn add_hints<'e>(job: &JobKey, problem: &mut Problem, cluster: &'e ClusterView<'e>) {
-    let hints = [restart(job, problem, cluster), undated_provider(job, problem, cluster)];
+    let hints =
+        [restart(job, problem, cluster), earlier_outage(problem).or_else(|| undated_provider(job, problem, cluster))];
     problem.edit_hints(|known| known.extend(hints.into_iter().flatten()));
 }
 
@@ -38,6 +40,14 @@ fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option
         command,
         format!(" registers the service of {} again, but interrupts its tasks.{others}", job_name(job)),
     ))
+}
+
+/// A service that was down is mentioned, although an act on the job itself was nearer and is the only suspect.
+fn earlier_outage(problem: &Problem) -> Option<ProblemHint> {
+    let cause = problem.cause.as_ref().filter(|cause| !cause.is_proven() && cause.through.is_none())?;
+    let outage = problem.provider_outages().find(|outage| cause.at().is_after(outage.act.at()))?;
+    let CauseLink::ServiceDown { service, reader, .. } = outage.links.last()? else { return None };
+    Some(ProblemHint::plain(format!("{reader} reads the service {service}, which was down too, but may not need it.")))
 }
 
 /// A provider that fails its health checks is no suspect for an older failure, although it may have failed first.

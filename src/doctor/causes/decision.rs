@@ -62,13 +62,13 @@ fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBas
     if is_linked && !is_disputed { CauseBasis::Proven } else { CauseBasis::Suspected }
 }
 
-/// An update is not named alone if a failure or an act may be at fault, because people would revert it. Nor does a
-/// provider or an act on the job itself hide the other. Any further suspect must be likely, and point to another person.
+/// An update is not named alone if a node or another act may be at fault, because people would revert it. Any further
+/// suspect must be likely, and point to another person.
 fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
-    // A provider that is not known to have been down yields to the job's own deploy, and to any nearer act.
-    if rival.through.is_some() && rival.support() == Weight::Possible {
-        let is_nearer = rival.has(CauseEvidence::ProviderUpdated) && rival.act.at().is_after(chosen.act.at());
-        return is_nearer && chosen.version.is_none() && chosen.through.is_none();
+    // A provider yields to a nearer act on the job itself. One that may work yields to the job's deploy in any case.
+    if rival.through.is_some() && chosen.through.is_none() {
+        let is_update = rival.has(CauseEvidence::ProviderUpdated) && chosen.version.is_none();
+        return !chosen.act.at().is_after(rival.act.at()) && (rival.support() > Weight::Possible || is_update);
     }
     if chosen.version.is_some() && rival.version.is_none() {
         return true;

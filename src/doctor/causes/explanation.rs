@@ -26,7 +26,7 @@ pub struct CauseExplanation {
     cause: Option<ProblemCause>,
     /// The best candidate is first. 0.4.0 and earlier stored only the cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    candidates: Vec<Candidate>,
+    pub(in crate::doctor) candidates: Vec<Candidate>,
     /// How full the nodes were, if the symptom is a lack of room.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub room: Option<FreeRoom>,

@@ -146,8 +146,14 @@ impl FailedDeployment {
         let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ").to_owned();
         let recorded = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id);
         let failure = first_failure(job, failed).map(FailingTask::facts).or(recorded.map(|first| first.facts.clone()));
-        let unhealthy = job.unsettled.iter().filter(|alloc| failure.is_none() && is_unhealthy(alloc, failed));
-        let unhealthy = unhealthy.copied().find_map(|alloc| {
+        // Nomad stops the canaries of a failed deployment.
+        let canaries = failed.groups.iter().flat_map(|(_, group)| group.placed_canaries.iter().flatten());
+        let allocs = job
+            .unsettled
+            .iter()
+            .copied()
+            .chain(canaries.filter_map(|id| job.cluster.state.as_far_as_known(|| job.cluster.alloc(id))));
+        let unhealthy = allocs.filter(|alloc| failure.is_none() && is_unhealthy(alloc, failed)).find_map(|alloc| {
             let message = alloc.tracked.unhealthy_message()?.without_secrets_of(&*job.spec_of(alloc)?);
             Some(UnhealthyAlloc { alloc: short(&alloc.row.id), message })
         });

@@ -26,7 +26,14 @@ fn a_dead_node_is_harmless_only_until_a_job_waits_for_a_node() {
 
 #[test]
 fn a_provider_that_is_down_is_mentioned_beside_the_revert() {
-    assert_prints("doctor proxy", TWO_CLIENTS, &["Repair: nomad job revert proxy 0", "forge"]);
+    let parts = ["Repair: nomad job revert proxy 0", "Hint: proxy reads the service forge"];
+    let text = assert_prints("doctor proxy", TWO_CLIENTS, &parts);
+    assert_eq!(["What came before", "forge"].map(|words| text.matches(words).count()), [1, 1], "{text}");
+}
+
+#[test]
+fn a_cause_that_nomad_noticed_late_is_not_dated_after_its_effects() {
+    assert_prints("doctor", TWO_CLIENTS, &["since 23:02:57, entry 126 (the cause was noticed at 23:03:15"]);
 }
 
 #[test]

@@ -82,7 +82,7 @@ const accountElement = ({ severity, headline, reason, length, since, attribution
   const sign = element('span', { className: 'sign', role: 'img', ariaLabel: severity }, SIGNS[severity]);
   const times = line(length ? `for ${length}, since ` : 'since ', momentButton(since));
   if (earlierStart) times.append('; the incident began at ', momentButton(earlierStart));
-  if (causeAt) times.append(' (the cause was at ', momentButton(causeAt), ')');
+  if (causeAt) times.append(' (the cause was recorded at ', momentButton(causeAt), ')');
   return element(
     'article',
     { className: severity },

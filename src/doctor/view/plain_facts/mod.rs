@@ -31,6 +31,8 @@ pub(super) enum PlainFactKind {
     /// Nomad has stopped an allocation that had not failed. `update` is the entry of the version that it made way for.
     Stop {
         update: Option<Index>,
+        /// The allocation has ended, and its replacement has become healthy.
+        is_over: bool,
     },
     Other,
 }
@@ -47,9 +49,10 @@ impl PlainFact {
         facts.into_iter().flatten().collect()
     }
 
-    /// Returns true if the fact is an update that the problem already gives as its cause.
-    pub fn repeats(&self, problem: &Problem) -> bool {
-        problem.all_causes().any(|cause| self.kind == PlainFactKind::Stop { update: Some(cause.index) })
+    /// Returns true for a stop that has no bearing on the problem, or whose update the problem gives as its cause.
+    pub fn adds_nothing_to(&self, problem: &Problem) -> bool {
+        let PlainFactKind::Stop { update, is_over } = self.kind else { return false };
+        is_over || problem.all_causes().any(|cause| Some(cause.index) == update)
     }
 }
 

@@ -8,16 +8,17 @@ use crate::words::Tense;
 
 /// `subject` names the allocation and the time of its stop.
 pub fn explain<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, subject: &str) -> Option<PlainFact> {
+    let next = job.cluster.alloc(&alloc.row.next);
+    let is_over = alloc.row.is_client_terminal() && next.is_some_and(|next| next.is_healthy() == Some(true));
     let stopped = |reason: String, update| PlainFact {
         text: format!("Nomad stopped {subject}{reason}."),
-        kind: PlainFactKind::Stop { update },
+        kind: PlainFactKind::Stop { update, is_over },
     };
     if alloc.row.transition.migrate == Some(true) {
         let reason =
             if alloc.tracked.is_drained { "that node was drained" } else { "a request or a drain asked to move it" };
         return Some(stopped(format!(", because {reason}"), None));
     }
-    let next = job.cluster.alloc(&alloc.row.next);
     let description = &alloc.row.desired_description;
     if description.contains("job update") {
         let history = job.own_history();

@@ -490,7 +490,7 @@ impl Verdict {
             .iter()
             .find(|problem| problem.open && problem.is_of_job() && problem.check != Problem::WRONG_COUNT);
         if !first.is_some_and(Problem::is_explained) {
-            let news = self.facts.iter().filter(|fact| !first.is_some_and(|problem| fact.repeats(problem)));
+            let news = self.facts.iter().filter(|fact| !first.is_some_and(|problem| fact.adds_nothing_to(problem)));
             report.facts = news.map(|fact| fact.text.clone()).collect();
             report.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
