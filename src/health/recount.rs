@@ -27,9 +27,11 @@ pub fn is_finished_run(job: &Job) -> bool {
     job.status() == JobStatus::Dead && !job.parent_id.is_empty()
 }
 
-/// An allocation of a purged job belongs to a new job of that name only if the scheduler has taken it over.
+/// An allocation of a purged job belongs to a new job of that name if it has lived on, or the scheduler has taken it over.
 pub fn belongs_to(alloc: &Alloc, job: &Job) -> bool {
+    let has_lived_on = !alloc.is_client_terminal() || alloc.indexes.modify >= job.indexes.create;
     alloc.indexes.create.max(alloc.alloc_modify_index) >= job.indexes.create
+        || (has_lived_on && !alloc.is_server_terminal())
 }
 
 fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeeds>) -> AllocPhase {

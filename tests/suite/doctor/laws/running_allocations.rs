@@ -23,6 +23,8 @@ const GROUP: Rule = Rule { text: "a job that has only a group down has an alloca
 const EXACT: Rule = Rule { text: "a number of jobs that are down leaves none out", minimum: 20 };
 const COUNT: Rule = Rule { text: "a job has as many running allocations as its count says", minimum: 1000 };
 
+const SAMPLE: [&str; 3] = ["reports/one-group-down", "reports/purge-keeps-allocation", "ledgers/recorder-58ecb226"];
+
 /// The doctor is asked about this often in a log, and after its last entry.
 const QUESTIONS: u64 = 100;
 
@@ -135,7 +137,7 @@ impl Subscriber for Judge<'_> {
 #[test]
 fn an_incident_agrees_with_the_allocations_of_its_entry() {
     let folders = match Effort::of_run() {
-        Effort::Sample => vec![fixtures().join("reports/one-group-down"), fixtures().join("ledgers/recorder-58ecb226")],
+        Effort::Sample => SAMPLE.map(|folder| fixtures().join(folder)).to_vec(),
         _ => vec![chosen_folder().unwrap_or_else(fixtures)],
     };
     let mut score = Score::new(&[NOTHING, GROUP, EXACT, COUNT]);
