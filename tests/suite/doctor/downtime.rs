@@ -220,7 +220,7 @@ fn a_repeating_failure_keeps_its_page_between_the_failures() {
         assert_eq!([&later["id"], &later["severity"]], [&first["id"], &Value::from("error")], "at {until}");
     }
     let incident = run(&["doctor", "--until", "2780", &fixture(STORE_DAY)]).stdout;
-    assert!(incident.contains("prod/rabbitmq has nothing running steadily"), "{incident}");
+    assert!(incident.contains("prod/rabbitmq runs again, but not yet steadily; 1 of 1 running"), "{incident}");
     // Each of the three allocations has run out of memory twice.
     assert_eq!(problems(STORE_DAY, &["search", "--until", "08:26:40"])[0]["severity"], "error");
 }

@@ -78,7 +78,6 @@ fn a_named_job_gets_the_facts_that_no_rule_gives() {
     for (evidence, job, words) in [
         (OUTAGES_AFTER_40S, "etl", "task tail has been running since 09:34:57; task load ended with exit code 0"),
         (OUTAGES_AFTER_40S, "lead", "task upload was stopped at 09:35:06 because the leader task had ended"),
-        (OUTAGES_AFTER_40S, "moved", "Nomad stopped allocation"),
         (OUTAGES_AFTER_40S, "never", "never will never launch"),
         (OUTAGES_AFTER_40S, "off", "off will not launch, because it is disabled"),
         (OUTAGES_AFTER_40S, "nightly", "the next run is due at 2026-12-31 02:30:00"),
@@ -91,6 +90,14 @@ fn a_named_job_gets_the_facts_that_no_rule_gives() {
     }
     assert!(report(OUTAGES_AFTER_40S, &["etl"])["facts"].is_array());
     assert!(report(OUTAGES_AFTER_12M, &["billing"])["facts"].is_null());
+}
+
+#[test]
+fn the_stop_of_a_healthy_jobs_allocation_is_given_only_on_request() {
+    let is_given =
+        |arguments: &[&str]| answer(arguments, OUTAGES_AFTER_40S).stdout.contains("Nomad stopped allocation");
+    assert!(!is_given(&["doctor", "moved"]));
+    assert!(is_given(&["doctor", "-v", "moved"]) && is_given(&["doctor", "--json", "moved"]));
 }
 
 #[test]

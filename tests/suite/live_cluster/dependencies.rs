@@ -41,7 +41,7 @@ fn each_chain_is_one_incident_that_leads_with_its_root() {
     let report = diagnosis(&cluster().run(1, "doctor --json"));
     for (root, users, headline) in [
         ("orders-db", &["orders-api", "frontend"][..], "shop/orders-db "),
-        ("cart-redis", &["cart-api", "basket-web"], "2 jobs that depend on shop/cart-redis "),
+        ("cart-api", &["basket-web"], "shop/cart-api "),
         ("ledger-db", &["accounts"], "data/ledger-db "),
         ("pg-main", &["writer", "reports"], "2 jobs that depend on data/pg-main "),
         ("mail", &["newsletter"], "shop/mail "),
@@ -54,6 +54,8 @@ fn each_chain_is_one_incident_that_leads_with_its_root() {
         }
     }
     assert!(problem(&report, "reader").is_object() && root_of(&report, "reader").is_empty());
+    // cart-redis works, and nothing shows that cart-api failed soon after its update, which is 12 minutes old.
+    assert_eq!(root_of(&report, "cart-api"), "");
 }
 
 #[test]
@@ -64,7 +66,7 @@ fn the_answer_about_one_job_has_its_chain() {
             "frontend",
             ["updated shop/orders-db to version 1", "which shop/orders-api reads", "which shop/frontend reads"],
         ),
-        ("basket-web", ["updated shop/cart-redis to version 1", "shop/cart-api reads", "which shop/basket-web reads"]),
+        ("basket-web", ["shop/cart-api failed", "the service cart-api", "which shop/basket-web reads"]),
     ] {
         let printed = cluster.run(1, &format!("doctor {job}")).stdout;
         assert!(steps.iter().all(|step| printed.contains(step)) && !printed.contains("lab-only-pw"), "{printed}");
@@ -123,7 +125,7 @@ fn a_service_is_not_called_down_while_a_possible_provider_is_unread() {
     });
     let report = diagnosis(&cluster.run(1, "doctor --json"));
     assert!(problem(&report, "reader").is_object());
-    assert_eq!([root_of(&report, "reader"), root_of(&report, "cart-api")], ["", "cart-redis"]);
+    assert_eq!([root_of(&report, "reader"), root_of(&report, "basket-web")], ["", "cart-api"]);
 }
 
 #[test]

@@ -104,7 +104,7 @@ fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
     let incident = incident_of(&report, "waf");
     says(incident, "6 jobs in pool edge began to fail within 10 s: a task ran out of memory");
     // Some of their allocations run between two crashes.
-    says(incident, "none of them has anything running steadily");
+    says(incident, "2 of them have nothing running");
     assert_eq!(incident["cause"], Value::Null);
 }
 

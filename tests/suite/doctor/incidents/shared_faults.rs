@@ -93,7 +93,8 @@ fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
     let report = report(log, &job);
     says(&report["incidents"][0], "8 jobs cannot start");
     assert_eq!(list(&report["incidents"][0]["problems"]).len(), list(&report["problems"]).len());
-    assert!(run_to(1, &["doctor", "sitemap", &fixture(log)]).stdout.contains("Part of an incident: 8 jobs"));
+    // A mere number of jobs is not worth a line of the text.
+    assert!(!run_to(1, &["doctor", "sitemap", &fixture(log)]).stdout.contains("Part of an incident"));
 }
 
 #[test]
