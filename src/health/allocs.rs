@@ -155,19 +155,8 @@ impl TrackedAlloc {
 
     /// If `at` is inexact, each event keeps its own time.
     fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, was_never_healthy: bool, stored: &StoredValues<'_>) {
-        let origin = self.job;
-        let (job, name) = (&|| stored.job(origin?), self.name.clone());
-        let restart_window = &|| stored.needs(origin?).restart_window(&name);
-        let memory = &|task: &str| stored.task_memory(origin?, &name, task);
-        let context = EventContext {
-            at,
-            placed: self.placed,
-            was_never_healthy,
-            version: self.version,
-            job,
-            restart_window,
-            memory,
-        };
+        let TrackedAlloc { placed, version, job, .. } = *self;
+        let context = EventContext { at, placed, was_never_healthy, version, job, alloc_name: &self.name, stored };
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         if !tasks.tasks.0.is_empty() {
             // A new version can lack a task that was handed down.

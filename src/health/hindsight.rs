@@ -41,6 +41,11 @@ pub(super) struct AllocUpdate<'a> {
     pub now: Mark,
 }
 
+fn correction(row: &Alloc, from: Mark, was: AllocStanding, is: AllocStanding, loss: Option<LossKind>) -> Correction {
+    let loss = loss.map(|kind| Loss { kind, object: row.id.clone() });
+    Correction { group: row.task_group.clone(), from, until: None, was, is, loss }
+}
+
 impl Doubt {
     pub(super) fn awaits_client(&self) -> bool {
         self.counted_as != Working
@@ -52,14 +57,7 @@ impl Doubt {
 
     /// Returns the correction for a run that has not finished its trial.
     pub(super) fn as_unknown(self, row: &Alloc) -> Correction {
-        Correction {
-            group: row.task_group.clone(),
-            from: self.since,
-            until: None,
-            was: Working,
-            is: Unknown,
-            loss: None,
-        }
+        correction(row, self.since, Working, Unknown, None)
     }
 
     /// Returns false once the checks of a working allocation have had their time.
@@ -74,10 +72,6 @@ impl AllocUpdate<'_> {
         self.tracked.phase.map_or(NotWorking, AllocPhase::standing)
     }
 
-    fn is_out_of_contact(&self) -> bool {
-        self.row.client_status().is_out_of_contact()
-    }
-
     /// Returns the tasks that have failed in this allocation since a moment, by the servers' clock.
     fn failures_since(&self, since: Mark) -> impl Iterator<Item = (&TrackedTask, &FailureRun)> {
         let runs = self.tracked.tasks.iter().filter_map(|task| Some((task, task.run.as_deref()?)));
@@ -89,15 +83,10 @@ impl AllocUpdate<'_> {
         run.latest.index == self.now.index && self.now.elapsed(run.latest) > Some(TIME_TO_REPORT)
     }
 
-    fn correction(&self, from: Mark, was: AllocStanding, is: AllocStanding, loss: Option<LossKind>) -> Correction {
-        let loss = loss.map(|kind| Loss { kind, object: self.row.id.clone() });
-        Correction { group: self.row.task_group.clone(), from, until: None, was, is, loss }
-    }
-
     /// Returns what the entry corrects of the time in `doubt`.
     pub fn correction_of(&self, doubt: Option<Doubt>) -> Option<Correction> {
         match doubt {
-            _ if self.is_out_of_contact() => None,
+            _ if self.row.client_status().is_out_of_contact() => None,
             Some(Doubt { since, counted_as: NotWorking, .. }) => self.of_lost(since),
             Some(Doubt { since, counted_as: Unknown, .. }) => self.of_late_failure(since, Unknown),
             _ if self.was != Working => None,
@@ -113,7 +102,7 @@ impl AllocUpdate<'_> {
             Some(AllocPhase::Unhealthy) => since,
             _ => since.max_by_entry(self.failures_since(since).find_map(|(_, run)| run.check.as_ref()?.refuted_start)?),
         };
-        Some(self.correction(from, Working, NotWorking, Some(LossKind::FailedChecks)))
+        Some(correction(self.row, from, Working, NotWorking, Some(LossKind::FailedChecks)))
     }
 
     fn of_unfinished_trial(&self, doubt: Doubt) -> Option<Correction> {
@@ -129,12 +118,12 @@ impl AllocUpdate<'_> {
         let until = task.last_start().filter(|start| start.elapsed(run.latest).is_some_and(|time| time.is_positive()));
         Some(Correction {
             until,
-            ..self.correction(from, was, NotWorking, (was == Working).then_some(LossKind::Restart))
+            ..correction(self.row, from, was, NotWorking, (was == Working).then_some(LossKind::Restart))
         })
     }
 
     fn of_lost(&self, since: Mark) -> Option<Correction> {
-        let ran_on = self.correction(since, NotWorking, Unknown, None);
+        let ran_on = correction(self.row, since, NotWorking, Unknown, None);
         if let Some((_, run)) = self.failures_since(since).next() {
             let is_dated = self.is_dated_earlier(run) && run.failure != TaskFailure::NotRestored;
             return is_dated.then_some(Correction { until: Some(run.latest), ..ran_on });
@@ -152,7 +141,9 @@ impl AllocUpdate<'_> {
         };
         let is_now = |at: Option<Mark>| at.is_some_and(|at| at.index == self.now.index);
         match self.tracked.phase? {
-            _ if self.is_out_of_contact() => unchanged.or_else(|| (self.was != NotWorking).then(new)),
+            _ if self.row.client_status().is_out_of_contact() => {
+                unchanged.or_else(|| (self.was != NotWorking).then(new))
+            }
             // The client of a lost allocation has returned, and has yet to say how its tasks end.
             AllocPhase::Stopping => unchanged.filter(|doubt| self.failures_since(doubt.since).next().is_none()),
             AllocPhase::Working if !self.has_checks || is_now(self.tracked.healthy) => None,

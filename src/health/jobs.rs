@@ -132,7 +132,7 @@ impl HealthRecord {
         }
         recounted.sort();
         recounted.dedup();
-        recounted.iter().filter_map(|key| state.job(key)).for_each(|job| self.compare(job, state));
+        recounted.iter().filter_map(|key| state.job(key)).for_each(|job| self.follow_timeline(job, state));
         for row in &jobs {
             let [before, after] = [row.before, row.after].map(|job| job.filter(|job| is_live(job)));
             // A new version of a live child can have another parent, or none.
@@ -161,14 +161,6 @@ impl HealthRecord {
         self.system_jobs.remove(key);
         if let Some(mut tracked) = self.jobs.remove(key) {
             self.changes.nodes.append(&mut tracked.allocs.lost_on);
-        }
-    }
-
-    /// Notes the differences between what the job wants and what works that begin or end now.
-    fn compare(&mut self, job: &Job, state: &State) {
-        if let Some(tracked) = self.jobs.get_mut(&job.key) {
-            tracked.allocs.compare(job, self.now);
-            self.follow_timeline(job, state);
         }
     }
 
@@ -203,7 +195,7 @@ impl HealthRecord {
             if !is_finished_run(job) {
                 self.recount(job, state, stored);
                 self.job_mut(&job.key).allocs.forget_events();
-                self.compare(job, state);
+                self.follow_timeline(job, state);
                 self.backdate(job, state, stored);
                 let (now, tracked) = (self.now, self.job_mut(&job.key));
                 tracked.rollout.load(state.deployments_of(&job.key).map(|row| &**row), tracked.submitted, now);

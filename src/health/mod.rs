@@ -123,13 +123,6 @@ pub struct HealthRecord {
 pub struct HealthChanges {
     pub jobs: Vec<JobKey>,
     pub nodes: Vec<Id>,
-    /// The allocations that their clients have ended, or that were deleted while they ran.
-    pub departures: Vec<AllocDeparture>,
-}
-
-pub struct AllocDeparture {
-    pub alloc: Id,
-    pub node: Id,
 }
 
 /// A command in the log.
@@ -239,10 +232,10 @@ impl HealthRecord {
         match [before, after].map(|alloc| alloc.filter(|alloc| !alloc.is_client_terminal())) {
             [None, Some(alloc)] => _ = self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone()),
             [Some(Alloc { id, node_id: node, .. }), None] => {
-                if self.on_node.get_mut(node).is_some_and(|allocs| allocs.remove(id) && allocs.is_empty()) {
+                let was_last = self.on_node.get_mut(node).is_some_and(|allocs| allocs.remove(id) && allocs.is_empty());
+                if was_last {
                     self.on_node.remove(node);
                 }
-                self.changes.departures.push(AllocDeparture { alloc: id.clone(), node: node.clone() });
             }
             _ => {}
         }

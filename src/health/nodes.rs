@@ -1,5 +1,6 @@
 //! A node's properties, and what its last ten events say.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::sync::Arc;
 
@@ -98,8 +99,9 @@ impl TrackedNode {
     pub(super) fn read(node: &Node, stored: &StoredValues<'_>) -> Self {
         let value = stored.value(node.origin);
         let details: NodeDetails<'_> = value.read();
-        let (versions, drivers) = (versions(&details), drivers(node.indexes.modify, &details));
+        let versions = shown_traits("", &details.attributes.0, is_version);
         let (version_count, traits) = (versions.len(), traits(node, &details, versions));
+        let drivers = drivers(node.indexes.modify, &details);
         let equipment = NodeEquipment::of(&details);
         let capacity = capacity(&details);
         let NodeDetails { name, datacenter, class, attributes, meta, .. } = details;
@@ -219,19 +221,16 @@ fn traits(node: &Node, details: &NodeDetails<'_>, versions: Vec<String>) -> Vec<
     let own = [("datacenter", &*details.datacenter), ("pool", &node.node_pool), ("class", &details.class)];
     let own = own.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", message(value)?)));
     // Each release of Nomad has its own defaults for `connect.`.
-    let meta = details.meta.0.iter().filter(|(key, _)| !key.starts_with("connect."));
-    let mut meta =
-        Vec::from_iter(meta.filter_map(|(key, value)| Some(format!("meta.{key} = {}", shown_meta(key, value)?))));
-    meta.sort();
+    let meta = shown_traits("meta.", &details.meta.0, |key| !key.starts_with("connect."));
     own.chain(meta).chain(versions).map(Into::into).collect()
 }
 
-fn versions(details: &NodeDetails<'_>) -> Vec<String> {
-    let versions = details.attributes.0.iter().filter(|(key, _)| is_version(key));
-    let mut versions =
-        Vec::from_iter(versions.filter_map(|(key, value)| Some(format!("{key} = {}", shown_meta(key, value)?))));
-    versions.sort();
-    versions
+fn shown_traits(prefix: &str, pairs: &[(Cow<'_, str>, Cow<'_, str>)], is_trait: fn(&str) -> bool) -> Vec<String> {
+    let pairs = pairs.iter().filter(|(key, _)| is_trait(key));
+    let mut traits =
+        Vec::from_iter(pairs.filter_map(|(key, value)| Some(format!("{prefix}{key} = {}", shown_meta(key, value)?))));
+    traits.sort();
+    traits
 }
 
 fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {

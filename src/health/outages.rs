@@ -25,10 +25,11 @@ pub struct JobShortfalls {
 }
 
 impl HealthRecord {
-    /// Brings the job's timeline up to date with its counts, after the current entry has changed them.
+    /// Brings the job's timeline and the times of its groups up to date with its counts, after an entry changed them.
     pub(super) fn follow_timeline(&mut self, job: &Job, state: &State) {
         let now = self.now;
         let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
+        allocs.compare(job, now);
         let (loss, corrections) = (allocs.loss.take(), take(&mut allocs.corrections));
         let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
         let (groups, is_by_node) = (allocs.group_counts(job), job.job_type() == JobType::System);

@@ -2,10 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Mark;
 use super::series::EventSeries;
 use super::thresholds::ROLLBACKS;
-use super::{HealthRecord, Mark};
-use crate::acts::{Act, Action, JobAction};
 use crate::fsm::row::{Deployment, DeploymentGroup, Job};
 use crate::fsm::state::State;
 use crate::model::statuses::{DeploymentStatus, HasStatus};
@@ -46,16 +45,6 @@ fn progress(deployment: &Deployment) -> i64 {
     total(deployment, |group| group.healthy.saturating_add(group.promoted.into()))
 }
 
-impl HealthRecord {
-    /// Notes that a job was submitted without a change, if the act did that.
-    pub fn note_resubmission(&mut self, act: &Act) {
-        let Action::Job(job, JobAction::Resubmitted) = &act.action else { return };
-        if let Some(tracked) = self.jobs.get_mut(&job.key) {
-            tracked.rollout.note_resubmission(self.now.index);
-        }
-    }
-}
-
 impl Rollout {
     pub(super) fn note(&mut self, before: Option<&Deployment>, after: &Deployment, now: Mark) {
         if after.status() == DeploymentStatus::Running
@@ -88,7 +77,7 @@ impl Rollout {
         }
     }
 
-    fn note_resubmission(&mut self, index: Index) {
+    pub(super) fn note_resubmission(&mut self, index: Index) {
         self.resubmitted = self.resubmitted.max(index);
         self.rollbacks.take_if(|rollbacks| rollbacks.series.last.index < index);
     }

@@ -248,8 +248,13 @@ impl HealthRecord {
         Some(self.job_mut(&parent).runs.get_or_insert_default())
     }
 
-    /// Notes whether a scheduled launch was late.
-    pub fn note_launch(&mut self, act: &Act) {
+    /// Notes that a job was submitted without a change, or whether a scheduled launch was late.
+    pub fn note_job_act(&mut self, act: &Act) {
+        if let Action::Job(job, JobAction::Resubmitted) = &act.action
+            && let Some(tracked) = self.jobs.get_mut(&job.key)
+        {
+            tracked.rollout.note_resubmission(self.now.index);
+        }
         let Action::Job(JobTarget { parent: Some(parent), .. }, action) = &act.action else { return };
         let late_by = match action {
             JobAction::Launched => None,

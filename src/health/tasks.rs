@@ -12,12 +12,14 @@ use super::client_clock::ClientClock;
 use super::lost_events::LostRuns;
 use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
 use super::runs::FailedTaskFacts;
+use super::stored::StoredValues;
 use super::thresholds::{FIRST_ATTEMPT, SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, TIME_TO_START, UNRELATED_FAILURES};
 use crate::acts::tasks::{
     ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
 };
 use crate::acts::trouble::Trouble;
 use crate::entry::body::task_events::TaskState;
+use crate::fsm::row::Origin;
 use crate::model::memory::TaskMemory;
 use crate::model::statuses::{HasStatus, TaskStatus};
 use crate::rows::Row;
@@ -181,10 +183,9 @@ pub struct EventContext<'c> {
     /// A snapshot shows that the allocation has not become healthy in its deployment.
     pub was_never_healthy: bool,
     pub version: u64,
-    pub job: &'c dyn Fn() -> Option<Rc<Row>>,
-    /// Returns the memory of the task with this name.
-    pub memory: &'c dyn Fn(&str) -> Option<TaskMemory>,
-    pub restart_window: &'c dyn Fn() -> Option<SignedDuration>,
+    pub job: Option<Origin>,
+    pub alloc_name: &'c str,
+    pub stored: &'c StoredValues<'c>,
 }
 
 impl TrackedTask {
@@ -431,10 +432,10 @@ impl TrackedTask {
             },
         };
         if is_reworded {
-            run.trouble = Trouble::of_failure(&run.failure, context.job);
+            run.trouble = Trouble::of_failure(&run.failure, || context.stored.job(context.job?));
         }
-        run.note_memory(|| (context.memory)(&self.name));
-        run.judge_check(attempt, context.restart_window);
+        run.note_memory(|| context.stored.task_memory(context.job?, context.alloc_name, &self.name));
+        run.judge_check(attempt, || context.stored.needs(context.job?).restart_window(context.alloc_name));
         self.run = Some(Box::new(run));
         self.last_failure = Some(Box::new(latest));
         (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);

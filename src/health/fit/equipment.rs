@@ -1,7 +1,6 @@
 //! The networks, devices and storage plugins that a node offers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
@@ -162,15 +161,9 @@ impl Topology {
     pub fn includes(&self, other: &Topology) -> bool {
         other.0.iter().all(|(key, value)| self.0.get(key) == Some(value))
     }
-}
 
-impl fmt::Display for Topology {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(
-            &Vec::from_iter(
-                self.0.iter().map(|(key, value)| format!("{key} {}", value.as_deref().unwrap_or("(hidden)"))),
-            )
-            .join(", "),
-        )
+    pub(super) fn words(&self) -> String {
+        let segments = self.0.iter().map(|(key, value)| format!("{key} {}", value.as_deref().unwrap_or("(hidden)")));
+        Vec::from_iter(segments).join(", ")
     }
 }

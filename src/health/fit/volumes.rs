@@ -130,7 +130,7 @@ impl PlacementRequest<'_> {
             let Some(volume) = volume else { continue };
             let plugin = Need::CsiPlugin { name: volume.row.plugin_id.to_string(), volume: name.clone() };
             self.require(plugin, move |node, usage| node_plugin(volume, &context.volumes, node, usage));
-            let any_of = volume.topologies.iter().map(ToString::to_string).collect();
+            let any_of = volume.topologies.iter().map(Topology::words).collect();
             self.require(Need::Topology { volume: name, any_of }, move |node, _| topology(volume, node));
         }
     }
@@ -202,9 +202,5 @@ fn topology(volume: &CsiVolumeFacts<'_>, node: &TrackedNode) -> NeedAnswer<'stat
     if volume.topologies.iter().any(|asked| own.includes(asked)) {
         return NeedAnswer::Unknown;
     }
-    if own.is_empty() {
-        NeedAnswer::lacking(Lack::Missing)
-    } else {
-        NeedAnswer::unmet(Lack::Different, [own.to_string()])
-    }
+    if own.is_empty() { NeedAnswer::lacking(Lack::Missing) } else { NeedAnswer::unmet(Lack::Different, [own.words()]) }
 }

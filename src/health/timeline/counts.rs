@@ -71,13 +71,6 @@ impl GroupAllocs {
     }
 }
 
-impl ServiceState {
-    /// A job is in the state of its worst group.
-    pub fn of(groups: &[GroupAllocs]) -> Self {
-        groups.iter().map(GroupAllocs::state).max().unwrap_or_default()
-    }
-}
-
 impl Capacity {
     pub fn of(groups: &[GroupAllocs]) -> Self {
         groups.iter().map(GroupAllocs::capacity).fold(Capacity::default(), |sum, group| Capacity {

@@ -129,17 +129,14 @@ impl GroupOutage {
     pub fn was_long(&self) -> bool {
         self.until.and_then(|until| until.elapsed(self.since)).is_some_and(|lasted| lasted >= SHORTEST_OUTAGE)
     }
-
-    fn begin(group: &GroupAllocs, since: Mark, replaced_group: Option<Arc<str>>) -> Box<Self> {
-        let (name, down_since) = (group.name.clone(), (group.state() == ServiceState::Down).then_some(since));
-        Box::new(GroupOutage { group: name, since, until: None, down_since, wanted: group.wanted, replaced_group })
-    }
 }
 
 impl GroupCourse {
     pub(super) fn in_outage(group: &GroupAllocs, since: Mark, replaced_group: Option<Arc<str>>) -> Self {
-        let outage = Some(GroupOutage::begin(group, since, replaced_group));
-        GroupCourse { name: group.name.clone(), wanted: group.wanted, outage }
+        let GroupAllocs { name, wanted, .. } = group.clone();
+        let down_since = (group.state() == ServiceState::Down).then_some(since);
+        let outage = GroupOutage { group: name.clone(), since, until: None, down_since, wanted, replaced_group };
+        GroupCourse { name, wanted, outage: Some(Box::new(outage)) }
     }
 
     fn follow(&mut self, group: &GroupAllocs, at: Mark) {
@@ -148,9 +145,7 @@ impl GroupCourse {
             (Some(outage), ServiceState::Down) => outage.down_since = outage.down_since.or(Some(at)),
             (Some(outage), ServiceState::Unknown) => outage.down_since = None,
             (Some(outage), _) => outage.until = Some(at),
-            (None, ServiceState::Down | ServiceState::Unknown) => {
-                self.outage = Some(GroupOutage::begin(group, at, None))
-            }
+            (None, ServiceState::Down | ServiceState::Unknown) => *self = GroupCourse::in_outage(group, at, None),
             (None, _) => {}
         }
     }

@@ -117,8 +117,9 @@ impl Step {
         self.state() != ServiceState::Whole
     }
 
+    /// A job is in the state of its worst group.
     pub fn state(&self) -> ServiceState {
-        ServiceState::of(&self.groups)
+        self.groups.iter().map(GroupAllocs::state).max().unwrap_or_default()
     }
 
     pub fn supply(&self) -> Option<Supply> {
@@ -168,7 +169,7 @@ impl Timeline {
     }
 
     pub fn state(&self) -> ServiceState {
-        ServiceState::of(self.groups())
+        self.steps.last().map(Step::state).unwrap_or_default()
     }
 
     /// `None` for a job that has no number to keep up.
@@ -271,9 +272,10 @@ impl Timeline {
             self.steps.iter().skip(1).for_each(|step| self.course.follow(step, &mut news.shortfalls));
             news.corrected_from = Some(from.index);
         }
+        let probation = self.steps.last().map(|last| last.probation).unwrap_or_default();
         let is_new = self.groups() != &*step.groups
             || (step.loss.is_some() && step.is_short())
-            || (step.probation != self.probation() && self.ongoing_outage(step.at).is_some());
+            || (step.probation != probation && self.ongoing_outage(step.at).is_some());
         if is_new {
             self.course.follow(&step, &mut news.shortfalls);
             if self.steps.is_empty() {
@@ -295,10 +297,6 @@ impl Timeline {
             copy.correct(correction);
         }
         copy.depth(from, Index(u64::MAX))
-    }
-
-    fn probation(&self) -> SignedDuration {
-        self.steps.last().map(|step| step.probation).unwrap_or_default()
     }
 
     /// Returns the moment of the first step that it has changed.

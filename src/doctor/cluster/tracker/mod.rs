@@ -29,7 +29,7 @@ use crate::fsm::table::TableName;
 use crate::health::series::EventSeries;
 use crate::health::stored::{StoredValues, read_at};
 use crate::health::thresholds::{ELECTIONS, RECENT_ELECTIONS};
-use crate::health::{AllocDeparture, HealthRecord, Mark, TrackedRequest};
+use crate::health::{HealthRecord, Mark, TrackedRequest};
 use crate::model::statuses::{HasStatus, NodeStatus};
 use crate::replay::Replayed;
 use crate::types::Index;
@@ -111,8 +111,7 @@ impl Tracker {
             }
             self.operations.note(&act);
             self.note_stop(&act);
-            self.health.note_launch(&act);
-            self.health.note_resubmission(&act);
+            self.health.note_job_act(&act);
             let accessor = act.sender.accessor().to_owned();
             let target = self.health.acts.note(act, now);
             if !accessor.is_empty() {
@@ -190,10 +189,11 @@ impl Tracker {
         let changes = std::mem::take(&mut self.health.changes);
         self.touched.extend(changes.jobs.into_iter().map(CheckTarget::Job));
         self.touched.extend(changes.nodes.into_iter().map(CheckTarget::Node));
-        for AllocDeparture { alloc, node } in changes.departures {
-            self.holder_ended(&alloc, state);
-            if state.node(&node).is_some_and(|node| node.drain.is_some() || node.status() == NodeStatus::Down) {
-                self.touched.push(CheckTarget::Node(node));
+        let ended = entry.net.allocs.iter().filter(|row| row.after.is_none_or(|alloc| alloc.is_client_terminal()));
+        for alloc in ended.filter_map(|row| row.before).filter(|alloc| !alloc.is_client_terminal()) {
+            self.holder_ended(&alloc.id, state);
+            if state.node(&alloc.node_id).is_some_and(|row| row.drain.is_some() || row.status() == NodeStatus::Down) {
+                self.touched.push(CheckTarget::Node(alloc.node_id.clone()));
             }
         }
     }
