@@ -30,7 +30,7 @@ use loss::LossLevel;
 use members::IncidentMember;
 pub(crate) use pages::page_id;
 pub(super) use summary::IncidentSummary;
-use words::BriefWords;
+use words::IncidentWords;
 
 /// Problems that share a cause, an error, a place or the way in which they began; or one problem alone.
 #[derive(Clone, Debug)]
@@ -54,11 +54,9 @@ pub struct Incident<'p> {
     /// The names of those that it counts first.
     pub names: &'p [String],
     /// What a person reads in place of `text`. `None` for a problem that was added to a report.
-    pub(super) brief: Option<&'p BriefWords>,
+    pub(super) brief: Option<&'p IncidentWords>,
     /// Whether all the problems that `text` is about are listed.
     pub(crate) is_whole: bool,
-    /// The ID of the problem with whose sentence `text` begins.
-    pub(super) quoted: Option<&'p str>,
     /// The command that shows the operation, if the cause is one.
     pub(super) operation_history: Option<&'p str>,
     /// The ID for its page, which follows from the object of its first problem.
@@ -151,7 +149,6 @@ impl<'p> Incident<'p> {
             names: &[],
             brief: None,
             is_whole: true,
-            quoted: Some(&problem.id),
             operation_history: None,
             page: &problem.incident,
         }

@@ -7,7 +7,7 @@ use super::group::{Group, majority_cause};
 use super::loss::IncidentLoss;
 use super::members::IncidentMember;
 use super::pages::PageName;
-use super::words::{BriefWords, Headline, Story};
+use super::words::{IncidentWords, Story};
 use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -30,22 +30,17 @@ pub(in crate::doctor) struct IncidentSummary {
     #[serde(skip)]
     pub(super) loss: Option<IncidentLoss>,
     #[serde(skip)]
-    described: Described,
+    words: IncidentWords,
+    /// How many problems the text is about: the open ones, or all of them if none is open.
+    #[serde(skip)]
+    problems: usize,
+    #[serde(skip)]
+    objects: usize,
     /// The command that shows the operation, if the cause is one.
     #[serde(skip)]
     pub operation_history: Option<String>,
     #[serde(skip)]
     pub(super) page: PageName,
-}
-
-/// What the text of an incident is about: its open problems, or all of them if none is open.
-#[derive(Clone, Debug)]
-struct Described {
-    problems: usize,
-    objects: usize,
-    names: Vec<String>,
-    brief: BriefWords,
-    quoted: Option<String>,
 }
 
 impl IncidentSummary {
@@ -62,19 +57,21 @@ impl IncidentSummary {
         let cause = cause_of(group, if current_leads.is_empty() { &group.leads } else { &current_leads }, &current);
         let story =
             Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
-        let Headline { text, names, brief, quoted } = story.headline()?;
+        let words = story.headline()?;
         // A snapshot has only the last entry that changed a row, so the order of entries need not be that of times.
         let bounds = problems().map(|problem| problem.since).filter(|since| since.or_earlier);
         Some(IncidentSummary {
             id: incident_id(group.founder),
             severity: current.iter().map(|member| member.problem.severity).min()?,
             open,
-            text,
+            text: words.text.clone(),
             since: Mark { index: first.since.index, ..bounds.fold(first.since, Mark::earliest) },
             until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
             cause,
             loss: IncidentLoss::of(problems()),
-            described: Described { problems: current.len(), objects: count_objects(&current), names, brief, quoted },
+            words,
+            problems: current.len(),
+            objects: count_objects(&current),
             operation_history: None,
             page: PageName::of(group),
         })
@@ -83,7 +80,7 @@ impl IncidentSummary {
     /// `problems` are those of its own that are listed.
     pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
         problems.sort_by_cached_key(|problem| prominence(problem));
-        let is_whole = problems.iter().filter(|problem| problem.open == self.open).count() == self.described.problems;
+        let is_whole = problems.iter().filter(|problem| problem.open == self.open).count() == self.problems;
         Incident {
             cause: self.cause.as_ref(),
             problems,
@@ -92,11 +89,10 @@ impl IncidentSummary {
             severity: self.severity,
             open: self.open,
             since: self.since,
-            objects: self.described.objects,
-            names: &self.described.names,
-            brief: Some(&self.described.brief),
+            objects: self.objects,
+            names: &self.words.names,
+            brief: Some(&self.words),
             is_whole,
-            quoted: self.described.quoted.as_deref(),
             operation_history: self.operation_history.as_deref(),
             page: &self.page.id,
         }

@@ -36,18 +36,14 @@ pub(super) struct Story<'a> {
     pub open_checks: &'a HashMap<&'a str, usize>,
 }
 
-pub(super) struct Headline {
+/// The text of an incident. People get a headline in its place, and the reason apart from that.
+#[derive(Clone, Debug, Default)]
+pub(in crate::doctor) struct IncidentWords {
     pub text: String,
     /// The objects that the text counts first.
     pub names: Vec<String>,
-    pub brief: BriefWords,
     /// The ID of the problem with whose sentence the text begins.
     pub quoted: Option<String>,
-}
-
-/// The text of an incident for people: a headline, and the reason apart from it.
-#[derive(Clone, Debug, Default)]
-pub(in crate::doctor) struct BriefWords {
     pub headline: String,
     /// For an incident of one object, this has only what the reason of its problem lacks.
     pub reason: Option<String>,
@@ -95,7 +91,7 @@ impl SharedTraits<'_> {
 }
 
 impl<'a> Story<'a> {
-    pub fn headline(&self) -> Option<Headline> {
+    pub fn headline(&self) -> Option<IncidentWords> {
         let first = *self.current.first()?;
         if count_objects(self.current) == 1 {
             return Some(self.of_one_object(first));
@@ -123,8 +119,9 @@ impl<'a> Story<'a> {
         let harm_to_others = after_semicolon(others.words(|count| counted(count, noun), self.tense()).as_deref());
         let text = lead.problem.text.clone() + &harm_to_others;
         let headline = headline_of(lead) + &harm_to_others;
-        let brief = BriefWords { headline, harm_to_others, ..BriefWords::default() };
-        Some(Headline { text, names: harm::names(self.current), brief, quoted: Some(lead.problem.id.clone()) })
+        let quoted = Some(lead.problem.id.clone());
+        let names = harm::names(self.current);
+        Some(IncidentWords { text, names, quoted, headline, harm_to_others, ..IncidentWords::default() })
     }
 
     fn tense(&self) -> Tense {
@@ -145,18 +142,18 @@ impl<'a> Story<'a> {
         (count > 0).then(|| format!("{others} {} affected earlier", harm::are(count, Tense::Past)))
     }
 
-    fn of_one_object(&self, first: &IncidentMember<'_>) -> Headline {
+    fn of_one_object(&self, first: &IncidentMember<'_>) -> IncidentWords {
         let place = nodes::shared(&[first]).filter(|place| matches!(place, SharedPlace::Trait { .. }));
         let place = place.map(|place| self.place(&place, first).whole);
         let notes = Vec::from_iter(place.into_iter().chain(self.earlier(first.problem.object_kind)));
         let reason = (!notes.is_empty()).then(|| notes.join("; "));
         let text = first.problem.text.clone() + &after_semicolon(reason.as_deref());
-        let brief = BriefWords { headline: headline_of(first), reason, ..BriefWords::default() };
-        Headline { text, names: Vec::new(), brief, quoted: Some(first.problem.id.clone()) }
+        let quoted = Some(first.problem.id.clone());
+        IncidentWords { text, quoted, headline: headline_of(first), reason, ..IncidentWords::default() }
     }
 
     /// `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing running`.
-    fn of_cause(&self, cause: &ProblemCause) -> Headline {
+    fn of_cause(&self, cause: &ProblemCause) -> IncidentWords {
         let (jobs, others): (Vec<&IncidentMember<'_>>, Vec<_>) =
             self.current.iter().partition(|member| member.is_job());
         let mut text = cause.text.clone();
@@ -166,7 +163,7 @@ impl<'a> Story<'a> {
                 text += &format!("; {}", several(&others, Tense::Present));
             }
             let brief = brief_of_cause(&text, || several(&others, self.tense()));
-            return Headline { text, names: harm::names(&others), brief, quoted: None };
+            return IncidentWords { text, names: harm::names(&others), ..brief };
         }
         let were_all_changed = jobs.iter().all(|job| was_changed(job));
         let subject = |count| match cause.operation.as_ref().filter(|_| were_all_changed) {
@@ -192,23 +189,23 @@ impl<'a> Story<'a> {
         let reason = || harm::reason(&jobs, None, of_all, with_error.first().copied());
         brief.reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
-        Headline { text, names: harm::names(listed), brief, quoted: None }
+        IncidentWords { text, names: harm::names(listed), ..brief }
     }
 
     /// `5 jobs that depend on store are crash-looping`, for a provider that has no problem, such as one that was stopped.
-    fn of_dependants(&self, root: &str) -> Headline {
+    fn of_dependants(&self, root: &str) -> IncidentWords {
         let count = count_objects(self.current);
         let harm = AffectedJobs::of(self.current).words_after(count, false, self.tense());
         let text = format!("{count} jobs that depend on {root} {}{harm}", harm::state(self.current, self.tense()));
         let example = self.current.iter().copied().find(|job| job.error().is_some());
         let reason =
             if count > harm::MAX_NAMED { harm::reason(self.current, None, self.current, example) } else { None };
-        let brief = BriefWords { headline: text.clone(), reason, ..BriefWords::default() };
-        Headline { text, names: harm::names(self.current), brief, quoted: None }
+        let names = harm::names(self.current);
+        IncidentWords { headline: text.clone(), text, names, reason, ..IncidentWords::default() }
     }
 
     /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
-    fn of_many_objects(&self, leads: &[&'a IncidentMember<'a>]) -> Headline {
+    fn of_many_objects(&self, leads: &[&'a IncidentMember<'a>]) -> IncidentWords {
         let objects = BTreeSet::from_iter(leads.iter().map(|lead| object_of(lead.problem)));
         // A drain gives way to ineligibility, so an object can remain with another problem than the one that led.
         let mut remaining = BTreeMap::new();
@@ -241,14 +238,14 @@ impl<'a> Story<'a> {
             },
             None => (None, None),
         };
-        let brief = BriefWords {
+        IncidentWords {
+            text,
+            names: harm::names(if remaining.is_empty() { leads } else { &remaining }),
             only_counts_jobs: are_jobs && headline.is_none() && !matches!(self.group.commonality, Commonality::Onset),
             headline: headline.unwrap_or_else(|| format!("{count}{harm}")),
             reason: harm::reason(subjects, place, traits.with_error, traits.example),
-            ..BriefWords::default()
-        };
-        let names = harm::names(if remaining.is_empty() { leads } else { &remaining });
-        Headline { text, names, brief, quoted: None }
+            ..IncidentWords::default()
+        }
     }
 
     /// ` (5 are down now)`, for nodes that are flapping.
@@ -326,10 +323,10 @@ fn after_semicolon(clause: Option<&str>) -> String {
 }
 
 /// `text` begins with the cause. If it is too long, the headline has only the harm, and the cause gets its own line.
-fn brief_of_cause(text: &str, only_harm: impl FnOnce() -> String) -> BriefWords {
+fn brief_of_cause(text: &str, only_harm: impl FnOnce() -> String) -> IncidentWords {
     let names_cause = fits_headline(text);
     let headline = if names_cause { text.to_owned() } else { only_harm() };
-    BriefWords { headline, names_cause, ..BriefWords::default() }
+    IncidentWords { headline, names_cause, ..IncidentWords::default() }
 }
 
 /// Whether a headline may begin with this cause, which makes it the cause in every reader's mind.

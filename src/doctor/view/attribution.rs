@@ -280,7 +280,8 @@ impl<'p> Incident<'p> {
         let has_cause = |problem: &&&Problem| {
             self.cause.is_none() || problem.all_causes().any(|own| has_same_act(Some(own), self.cause))
         };
-        let described = self.problems.iter().find(|problem| self.objects == 1 && self.quoted == Some(&problem.id));
+        let is_quoted = |id| self.brief.is_none_or(|brief| brief.quoted.as_ref() == Some(id));
+        let described = self.problems.iter().find(|problem| self.objects == 1 && is_quoted(&problem.id));
         if let Some(problem) = described.filter(has_cause) {
             return problem.attributions();
         }

@@ -354,7 +354,7 @@ impl<'p> Incident<'p> {
         }
         let Some(brief) = self.brief else { return view };
         view.cause_in_headline = self.cause.filter(|_| brief.names_cause).map(|cause| cause.at());
-        match self.problems.iter().find(|problem| self.quoted == Some(&problem.id)) {
+        match self.problems.iter().find(|problem| brief.quoted.as_ref() == Some(&problem.id)) {
             Some(quoted) => {
                 view.lead_with(quoted);
                 view.headline.harm += &brief.harm_to_others;
