@@ -71,6 +71,7 @@ use cluster::view::{ClusterView, Occasion};
 pub(crate) use episodes::DescriptionSource;
 pub(crate) use episodes::RecordedProblems;
 pub(crate) use episodes::revisions::ProblemRevision;
+use episodes::revisions::Revisions;
 use episodes::schedule::{Agenda, Schedule};
 use episodes::{CheckGap, Episodes};
 #[cfg(feature = "live")]
@@ -220,7 +221,7 @@ impl<'b> Doctor<'b> {
 
     /// From now on, notes each change in the facts of a problem, and in the standing of a job or a node.
     pub(crate) fn keep_revisions(&mut self) {
-        self.episodes.keep_revisions();
+        self.episodes.revisions = Some(Revisions::default());
         self.standings = Some(StandingLog::default());
     }
 
@@ -273,7 +274,7 @@ impl<'b> Doctor<'b> {
     }
 
     pub(crate) fn take_revisions(&mut self) -> Vec<ProblemRevision> {
-        self.episodes.take_revisions()
+        self.episodes.revisions.as_mut().map(|revisions| std::mem::take(&mut revisions.list)).unwrap_or_default()
     }
 
     pub fn forget_resolved(&mut self) {
@@ -308,7 +309,7 @@ impl<'b> Doctor<'b> {
                 examine(&mut self.episodes, &dead);
             }
         }
-        for target in self.episodes.take_unjudged() {
+        for target in std::mem::take(&mut self.episodes.unjudged) {
             self.schedule.recheck_soon(&target, self.now);
         }
         let postponed = Vec::from_iter(postponed.into_iter().map(CheckTarget::Job));

@@ -34,12 +34,8 @@ impl<'p> JobSymptoms<'p> {
         self.problems.iter().flat_map(|problem| problem.stage_facts())
     }
 
-    fn current_stages(&self) -> impl Iterator<Item = &'p StageFacts> {
-        self.stages().filter(|stage| stage.until.is_none())
-    }
-
     pub fn current(&self) -> impl Iterator<Item = &'p Symptom> {
-        self.current_stages().map(|stage| &stage.symptom)
+        self.stages().filter(|stage| stage.until.is_none()).map(|stage| &stage.symptom)
     }
 
     pub fn has(&self, check: CheckId) -> bool {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::episode::Episode;
 use super::results::run_checks;
-use super::revisions::{ProblemRevision, Revisions};
+use super::revisions::Revisions;
 use super::{EpisodeKey, Episodes};
 use crate::doctor::advice::advise;
 use crate::doctor::checks::support::terms::ProblemObject;
@@ -108,10 +108,6 @@ impl Episodes {
         copy
     }
 
-    pub fn keep_revisions(&mut self) {
-        self.revisions = Some(Revisions::default());
-    }
-
     /// Notes whether an entry changes how full the nodes are.
     pub fn note_placements(&mut self, entry: &Replayed<'_>) {
         if let Some(revisions) = &mut self.revisions {
@@ -203,9 +199,5 @@ impl Episodes {
         for (key, problem) in keys.into_iter().zip(problems) {
             revisions.note(key, cluster.now.index, problem);
         }
-    }
-
-    pub fn take_revisions(&mut self) -> Vec<ProblemRevision> {
-        self.revisions.as_mut().map(Revisions::take).unwrap_or_default()
     }
 }

@@ -70,15 +70,16 @@ pub(super) struct Episodes {
     correctable: HashMap<RowKey, Vec<EndedEpisode>>,
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<CheckTarget>,
+    /// The targets that have become the described ones of a shared problem, and that have yet to be judged.
     #[serde(skip)]
-    unjudged: Vec<CheckTarget>,
+    pub unjudged: Vec<CheckTarget>,
     #[serde(skip)]
     resolved: Vec<Problem>,
     /// The targets about which partial evidence has left something unknown.
     #[serde(skip)]
     pub gaps: BTreeMap<CheckTarget, CheckGap>,
     /// Only for a ledger.
-    revisions: Option<Revisions>,
+    pub revisions: Option<Revisions>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -406,11 +407,6 @@ impl Episodes {
         let object = RowKey::new("", &*cluster.health.nodes.get(id)?.name);
         let episode = self.open.get(&EpisodeKey { topic: ProblemTopic::Check(CheckId::NodeDown), object })?;
         episode.example.clone().filter(|dead| dead != target)
-    }
-
-    /// Returns the targets that have become the described ones of a shared problem, and that have yet to be judged.
-    pub fn take_unjudged(&mut self) -> Vec<CheckTarget> {
-        std::mem::take(&mut self.unjudged)
     }
 
     /// A dead node that was collected stays a problem only while a job suffers from it.

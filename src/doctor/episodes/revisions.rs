@@ -53,7 +53,7 @@ impl ProblemRevision {
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Revisions {
     #[serde(skip)]
-    list: Vec<ProblemRevision>,
+    pub list: Vec<ProblemRevision>,
     /// The last revision of each open episode.
     #[serde(with = "crate::acts::pairs")]
     latest: BTreeMap<EpisodeKey, ProblemRevision>,
@@ -176,9 +176,5 @@ impl Revisions {
 
     pub fn note_ended(&mut self, at: Index, problem: Problem) {
         self.list.push(ProblemRevision::new(at, problem));
-    }
-
-    pub fn take(&mut self) -> Vec<ProblemRevision> {
-        std::mem::take(&mut self.list)
     }
 }

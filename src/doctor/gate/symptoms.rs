@@ -8,20 +8,15 @@ use super::moment::{AllocFacts, AllocStage, CheckFacts, LastTaskFailure};
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSymptoms {
     failure: Option<LastTaskFailure>,
-    check: Option<LastUnsoundCheck>,
+    /// The last allocation with a check that did not pass, as it was then.
+    unsound: Option<AllocFacts>,
+    is_still_unsound: bool,
 }
 
-#[derive(Clone, Debug)]
-struct LastUnsoundCheck {
-    /// The allocation as it was when its check did not pass.
-    alloc: AllocFacts,
-    is_present: bool,
-}
-
-impl LastUnsoundCheck {
+impl AllocFacts {
     fn is_replaced_by(&self, alloc: &AllocFacts) -> bool {
-        let slot = self.alloc.tasks.first().map(|task| &task.slot);
-        alloc.placed > self.alloc.placed && alloc.tasks.iter().any(|task| slot == Some(&task.slot))
+        let slot = self.tasks.first().map(|task| &task.slot);
+        alloc.placed > self.placed && alloc.tasks.iter().any(|task| slot == Some(&task.slot))
     }
 }
 
@@ -35,19 +30,20 @@ impl SeenSymptoms {
         self.failure = self.failure.take().into_iter().chain(failures).max_by_key(|failure| failure.time);
 
         // A failure says more than a pending check, and the oldest allocation has had the most time to pass.
-        let has_failed = self.check.as_ref().is_some_and(|last| last.alloc.checks == CheckFacts::Failing);
+        let has_failed = self.unsound.as_ref().is_some_and(|last| last.checks == CheckFacts::Failing);
         let telling = allocs.iter().filter(|alloc| !has_failed || alloc.checks != CheckFacts::Pending);
         let unsound = telling.copied().filter(|alloc| alloc.unsound_check.is_some());
         if let Some(alloc) = unsound.min_by_key(|alloc| (alloc.checks == CheckFacts::Pending, alloc.placed, &alloc.id))
         {
-            self.check = Some(LastUnsoundCheck { alloc: alloc.clone(), is_present: true });
-        } else if let Some(last) = &mut self.check {
-            last.is_present = false;
+            self.unsound = Some(alloc.clone());
+            self.is_still_unsound = true;
+        } else if let Some(last) = &self.unsound {
+            self.is_still_unsound = false;
             let mut running = allocs.iter().filter(|alloc| alloc.stage == AllocStage::Running);
-            if running.any(|alloc| {
-                (alloc.id == last.alloc.id || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine
-            }) {
-                self.check = None;
+            if running
+                .any(|alloc| (alloc.id == last.id || last.is_replaced_by(alloc)) && alloc.checks == CheckFacts::Fine)
+            {
+                self.unsound = None;
             }
         }
     }
@@ -55,9 +51,9 @@ impl SeenSymptoms {
     /// Returns the clauses, each after a semicolon.
     pub fn words(&self) -> String {
         let failure = self.failure.as_ref().map(|failure| &failure.clause);
-        let check = self.check.as_ref().and_then(|last| {
-            let symptom = last.alloc.unsound_check.as_ref()?;
-            Some(if last.is_present { &symptom.present } else { &symptom.past })
+        let check = self.unsound.as_ref().and_then(|last| {
+            let symptom = last.unsound_check.as_ref()?;
+            Some(if self.is_still_unsound { &symptom.present } else { &symptom.past })
         });
         failure.into_iter().chain(check).flat_map(|clause| ["; ", clause]).collect()
     }

@@ -19,8 +19,8 @@ pub(super) struct OutageReading {
     depth: OutageDepth,
     /// It replaces the measure of `depth` while a run has yet to outlast the check that stopped the run before it.
     with_trials: Option<Box<OutageMeasure>>,
-    /// How far `depth` reaches.
-    seen: Option<TimelinePosition>,
+    /// How far `depth` reaches. If it is `None`, the next reading begins at the start of the problem.
+    pub seen: Option<TimelinePosition>,
     /// When everything last began to work, unless a symptom has outlasted that outage.
     pub recovered: Option<Mark>,
     /// The start of the last outage that a symptom has outlasted.
@@ -36,11 +36,6 @@ impl OutageReading {
 
     fn fewest(&self) -> Option<Supply> {
         Supply::worse(self.recorded.fewest.clone(), self.earlier.clone().and_then(&self.depth).fewest)
-    }
-
-    /// Makes the next reading begin at the start of the problem again.
-    pub fn forget_position(&mut self) {
-        self.seen = None;
     }
 
     fn read(&mut self, job: &JobKey, since: Mark, until: Index, cluster: &ClusterView<'_>) {

@@ -171,7 +171,7 @@ impl Episode {
         if let Some(outage) = &mut self.outage {
             outage.recorded.measure = outage.recorded.measure.or(recorded.links.lowest);
             outage.recorded.fewest = Supply::worse(facts.supply.clone(), outage.recorded.fewest.take());
-            outage.forget_position();
+            outage.seen = None;
         }
     }
 }
