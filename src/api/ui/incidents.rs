@@ -123,8 +123,9 @@ impl PageDiagnosis {
         let incidents = report.incidents(true);
         PageDiagnosis {
             complete: report.complete,
-            healthy: report.healthy_since.is_some() && report.condition.is_none_or(|it| it == JobCondition::Healthy),
-            summary: report.summary.as_ref().map(|summary| format!("{}.", visible(summary))),
+            healthy: report.answer.healthy_since.is_some()
+                && report.answer.condition.is_none_or(|it| it == JobCondition::Healthy),
+            summary: report.answer.summary.as_ref().map(|summary| format!("{}.", visible(summary))),
             totals: totals(diagnosis),
             open_incidents: incidents.len(),
             incidents: incidents.iter().take(MAX_INCIDENTS).map(|incident| layout.incident(incident, report)).collect(),

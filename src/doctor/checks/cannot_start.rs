@@ -5,7 +5,7 @@ use super::*;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CannotStart {
     failure: FailedTaskFacts,
-    scope: FailureScope,
+    pub(super) scope: FailureScope,
 }
 
 impl Check for CannotStart {
@@ -36,9 +36,5 @@ impl Check for CannotStart {
 
     fn failure(&self) -> Option<&FailedTaskFacts> {
         Some(&self.failure)
-    }
-
-    fn scope(&self) -> Option<&FailureScope> {
-        Some(&self.scope)
     }
 }

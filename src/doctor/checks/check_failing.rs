@@ -17,7 +17,7 @@ impl Check for CheckFailing {
         let allocs = Vec::from_iter(job.failing_checks().filter(|alloc| job.is_group_short(*alloc)));
         let (first, check) = (*allocs.first()?, UnsoundCheck::of(job, &allocs)?);
         found(move || {
-            let healthy = allocs.iter().find(|alloc| check.is_about_job() && alloc.is_healthy() == Some(true));
+            let healthy = allocs.iter().find(|alloc| check.kind.is_about_job() && alloc.is_healthy() == Some(true));
             job.diagnose_checks(first, &allocs, CheckFailing(check))
                 .effect(SymptomEffect::Stuck)
                 .decided_by(healthy.and_then(|alloc| job.setting_of(*alloc, NomadReaction::OverlooksCheck)))

@@ -7,7 +7,7 @@ use crate::health::tasks::TrackedTask;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CrashLoop {
     failure: FailedTaskFacts,
-    scope: FailureScope,
+    pub(super) scope: FailureScope,
     /// The restarts in the current allocation.
     restarts: u64,
     /// The failures in a row, in this allocation and those before it.
@@ -59,10 +59,6 @@ impl Check for CrashLoop {
             _ => format!("{} failures in a row", self.failures),
         };
         Some(format!("{}, {often}", wording.failure(&self.failure)))
-    }
-
-    fn scope(&self) -> Option<&FailureScope> {
-        Some(&self.scope)
     }
 }
 

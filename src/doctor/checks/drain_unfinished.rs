@@ -67,11 +67,12 @@ impl Check for DrainUnfinished {
         (!self.holders.is_empty()).then(|| format!("it still {} {}", tense.pick("runs", "ran"), self.holders))
     }
 
-    fn aside(&self, wording: Wording) -> Option<String> {
-        if self.is_forced {
-            return Some("forced".to_owned());
-        }
-        Some(self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", wording.time(time))))
+    fn phrase(&self, wording: Wording) -> SymptomPhrase {
+        let deadline =
+            self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", wording.time(time)));
+        let limit = if self.is_forced { "forced" } else { &deadline };
+        let state = format!("{} ({limit})", self.words(wording.tense));
+        SymptomPhrase { state, separator: Self::BEFORE_REASON, reason: self.reason(wording) }
     }
 }
 

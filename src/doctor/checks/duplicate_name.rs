@@ -59,7 +59,7 @@ impl Check for DuplicateName {
                 unused: unused.map(|number| format!("{}.{}[{number}]", job.row.key.id, newer.row.task_group)),
             };
             Diagnosis::new(newer.tracked.placed, symptom)
-                .effect(SymptomEffect::Damage)
+                .effect(SymptomEffect::Stuck)
                 .about(
                     job,
                     job.cluster

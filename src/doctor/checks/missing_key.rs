@@ -30,7 +30,7 @@ impl Check for MissingKey {
             let act = cluster.deletion(&ActTarget::RootKey(id.clone()), ChangedObject::RootKey { id });
             let since = act.as_ref().map_or(cluster.by_now(), |act| act.at());
             let error = SharedError::exact(&format!("{object} is not in the keyring"));
-            Diagnosis::new(since, MissingKey { key }).effect(SymptomEffect::Damage).with_error(error).set_by(|| act)
+            Diagnosis::new(since, MissingKey { key }).effect(SymptomEffect::Stuck).with_error(error).set_by(|| act)
         })
     }
 

@@ -42,7 +42,7 @@ impl Check for MissingVolume {
             let (job, group) = (claim.job_id.to_string(), claim.task_group.to_string());
             let symptom = MissingVolume { volume: short(&claim.volume_id), job, group, may_be_deleted };
             Diagnosis::new(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom)
-                .effect_if(!may_be_deleted, SymptomEffect::Damage)
+                .effect_if(!may_be_deleted, SymptomEffect::Stuck)
                 .set_by(|| act)
                 .next_nomad("volume claim list", &key.namespace, "")
         })

@@ -97,19 +97,9 @@ trait Check {
     /// Returns the words that follow the name of the object in a headline, such as `is crash-looping`.
     fn words(&self, tense: Tense) -> String;
 
-    /// Returns a remark that follows those words in parentheses.
-    fn aside(&self, _wording: Wording) -> Option<String> {
-        None
-    }
-
     /// Returns what explains the symptom, such as `task main ended with exit code 3`.
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(wording.failure(self.failure()?))
-    }
-
-    /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.
-    fn scope(&self) -> Option<&FailureScope> {
-        None
     }
 
     /// Returns how a task failed, if the symptom says that.
@@ -118,11 +108,6 @@ trait Check {
     }
 
     fn job<'e>(_job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        None
-    }
-
-    /// The job was purged or collected.
-    fn removed_job<'e>(_key: &'e JobKey, _cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 
@@ -146,24 +131,23 @@ trait Check {
     fn servers<'e>(_cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
-}
 
-fn run<'e, C: Check>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-    match object {
-        CheckedObject::Job(job) => C::job(job),
-        CheckedObject::RemovedJob(key) => C::removed_job(key, cluster),
-        CheckedObject::Node(node) => C::node(node),
-        CheckedObject::Scheduler => C::scheduler(cluster),
-        CheckedObject::Row(key, row) => C::row(key, row, cluster),
-        CheckedObject::Token(token) => C::token(token, cluster),
-        CheckedObject::Servers => C::servers(cluster),
+    /// A check overrides this if it also looks at jobs that were purged or collected.
+    fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        match object {
+            CheckedObject::Job(job) => Self::job(job),
+            CheckedObject::RemovedJob(_) => None,
+            CheckedObject::Node(node) => Self::node(node),
+            CheckedObject::Scheduler => Self::scheduler(cluster),
+            CheckedObject::Row(key, row) => Self::row(key, row, cluster),
+            CheckedObject::Token(token) => Self::token(token, cluster),
+            CheckedObject::Servers => Self::servers(cluster),
+        }
     }
-}
 
-fn phrase<C: Check>(facts: &C, wording: Wording) -> SymptomPhrase {
-    let aside = facts.aside(wording).map(|aside| format!(" ({aside})")).unwrap_or_default();
-    let state = facts.words(wording.tense) + &aside;
-    SymptomPhrase { state, separator: C::BEFORE_REASON, reason: facts.reason(wording) }
+    fn phrase(&self, wording: Wording) -> SymptomPhrase {
+        SymptomPhrase { state: self.words(wording.tense), separator: Self::BEFORE_REASON, reason: self.reason(wording) }
+    }
 }
 
 /// An older release stored this symptom as text. The doctor shows it if garbage collection has removed the evidence.
@@ -207,7 +191,7 @@ macro_rules! checks {
 
             pub fn run<'e>(self, object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
                 match self {
-                    $(CheckId::$check => run::<$module::$check>(object, cluster),)*
+                    $(CheckId::$check => <$module::$check as Check>::run(object, cluster),)*
                 }
             }
         }
@@ -222,7 +206,7 @@ macro_rules! checks {
 
             pub fn phrase(&self, wording: Wording) -> SymptomPhrase {
                 match self {
-                    $(Symptom::$check(facts) => phrase(facts, wording),)*
+                    $(Symptom::$check(facts) => Check::phrase(facts, wording),)*
                     Symptom::Older(older) => SymptomPhrase { state: older.words.clone(), separator: "", reason: None },
                 }
             }
@@ -230,13 +214,6 @@ macro_rules! checks {
             pub fn failure(&self) -> Option<&FailedTaskFacts> {
                 match self {
                     $(Symptom::$check(facts) => facts.failure(),)*
-                    Symptom::Older(_) => None,
-                }
-            }
-
-            pub fn scope(&self) -> Option<&FailureScope> {
-                match self {
-                    $(Symptom::$check(facts) => facts.scope(),)*
                     Symptom::Older(_) => None,
                 }
             }
@@ -298,6 +275,18 @@ checks! {
     token_expired::TokenExpired,
     volume_unreachable::VolumeUnreachable,
     voter_lost::VoterLost,
+}
+
+impl Symptom {
+    /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.
+    pub fn scope(&self) -> Option<&FailureScope> {
+        match self {
+            Symptom::CannotStart(facts) => Some(&facts.scope),
+            Symptom::CrashLoop(facts) => Some(&facts.scope),
+            Symptom::TaskFailed(facts) => Some(&facts.scope),
+            _ => None,
+        }
+    }
 }
 
 impl CheckId {

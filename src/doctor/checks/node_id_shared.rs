@@ -36,7 +36,7 @@ impl Check for NodeIdShared {
             }
             found(move || {
                 Diagnosis::new(series.first, NodeIdShared { identities, changes: series.count })
-                    .effect(SymptomEffect::Damage)
+                    .effect(SymptomEffect::Stuck)
                     .extent(series.count)
             })
         })

@@ -73,7 +73,7 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
     let tally = job.tracked.runs().tally;
     let since = runs.since;
     if tally.is_mostly_failing {
-        return SymptomEffect::MostRunsFail;
+        return SymptomEffect::Stuck;
     }
     if job.row.periodic.is_some() {
         let next_launch = runs

@@ -42,7 +42,7 @@ impl Check for StaleService {
                 Diagnosis::new(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.finding.evidence.allocations.push(id.to_string());
             let is_left_behind = purge.is_none() || cluster.has_passed(TIME_TO_DEREGISTER, since);
-            diagnosis.effect_if(is_left_behind, SymptomEffect::Damage).set_by(move || {
+            diagnosis.effect_if(is_left_behind, SymptomEffect::Stuck).set_by(move || {
                 purge.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job), ActChange::Deleted))
             })
         })

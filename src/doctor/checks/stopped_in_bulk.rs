@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::acts::operations::StopMethod;
-use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {
@@ -15,12 +14,23 @@ impl Check for StoppedInBulk {
         ..CheckInfo::new("stopped_in_bulk")
     };
 
-    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        diagnose(&job.row.key, job.cluster)
-    }
-
-    fn removed_job<'e>(key: &'e JobKey, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-        diagnose(key, cluster)
+    fn run<'e>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        let key = match object {
+            CheckedObject::Job(job) => &job.row.key,
+            CheckedObject::RemovedJob(key) => key,
+            _ => return None,
+        };
+        let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
+        found(move || {
+            Diagnosis::new(stop.at, StoppedInBulk { method: stop.method }).set_by(move || {
+                let change = match stop.method {
+                    StopMethod::Stopped => ActChange::Stopped,
+                    StopMethod::Purged => ActChange::Deleted,
+                    StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
+                };
+                Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
+            })
+        })
     }
 
     fn words(&self, _: Tense) -> String {
@@ -31,18 +41,4 @@ impl Check for StoppedInBulk {
         };
         format!("was {done} while it was working, together with other services")
     }
-}
-
-fn diagnose<'e>(key: &'e JobKey, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
-    let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
-    found(move || {
-        Diagnosis::new(stop.at, StoppedInBulk { method: stop.method }).set_by(move || {
-            let change = match stop.method {
-                StopMethod::Stopped => ActChange::Stopped,
-                StopMethod::Purged => ActChange::Deleted,
-                StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
-            };
-            Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
-        })
-    })
 }

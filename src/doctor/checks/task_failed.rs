@@ -7,7 +7,7 @@ use crate::model::statuses::{DeploymentStatus, HasStatus};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TaskFailed {
     failure: FailedTaskFacts,
-    scope: FailureScope,
+    pub(super) scope: FailureScope,
     will_retry: bool,
 }
 
@@ -54,9 +54,5 @@ impl Check for TaskFailed {
         let outlook =
             if self.will_retry { String::new() } else { format!(", and {} not restarted", wording.tense.is()) };
         Some(wording.failure(&self.failure) + &outlook)
-    }
-
-    fn scope(&self) -> Option<&FailureScope> {
-        Some(&self.scope)
     }
 }

@@ -56,15 +56,6 @@ impl TooFewRunning {
         matches!(self, TooFewRunning::NotStarted { .. })
     }
 
-    pub(in crate::doctor) fn state(&self, tense: Tense) -> String {
-        let TooFewRunning::NotPlaced { nodes, .. } = self else { return format!("{} not started", tense.has()) };
-        match nodes.len() {
-            0 => format!("{} allocations", tense.pick("lacks", "lacked")),
-            1 | 2 => format!("{} missing from {nodes}", tense.is()),
-            count => format!("{} missing from {count} nodes", tense.is()),
-        }
-    }
-
     /// Returns true if an allocation is not placed, and no node, evaluation or deployment holds it up.
     pub fn waits_for_nothing(&self) -> bool {
         matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Nothing, .. })
@@ -134,7 +125,12 @@ impl Check for TooFewRunning {
     }
 
     fn words(&self, tense: Tense) -> String {
-        self.state(tense)
+        let TooFewRunning::NotPlaced { nodes, .. } = self else { return format!("{} not started", tense.has()) };
+        match nodes.len() {
+            0 => format!("{} allocations", tense.pick("lacks", "lacked")),
+            1 | 2 => format!("{} missing from {nodes}", tense.is()),
+            count => format!("{} missing from {count} nodes", tense.is()),
+        }
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {

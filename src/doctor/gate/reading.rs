@@ -14,7 +14,7 @@ use crate::doctor::checks::support::unsound_check::UnsoundCheck;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::view::verdict::HealthStanding;
+use crate::doctor::view::verdict::{HealthStanding, standing};
 use crate::fsm::row::Deployment;
 use crate::health::counts::AllocPhase;
 use crate::health::live_checks::{CheckStatus, CheckVerdict, UnreadChecks};
@@ -24,15 +24,14 @@ use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::TIME_TO_PASS_CHECKS;
 use crate::model::TaskStage;
 use crate::model::statuses::{ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus};
-use crate::types::JobKey;
 use crate::words::{Tense, health_check};
 
 impl DeployMoment {
     /// `problems` can include those of other objects.
     pub(crate) fn of(job: &CheckedJob<'_>, problems: &[Problem], now: Timestamp) -> Self {
-        let standing = HealthStanding::of_job(job);
+        let standing = standing::of_job(&job.row.key, job.cluster);
         let is_own = |problem: &&Problem| {
-            let key = JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
+            let key = problem.object_key();
             let parent = job.cluster.state.job(&key).and_then(|run| run.parent());
             problem.open
                 && problem.object_kind == ProblemObject::Job
@@ -103,7 +102,7 @@ fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
     match standing {
         _ if job.row.stop => JobShape::Stopped,
         _ if job.row.groups.iter().all(|group| group.count == 0) => JobShape::WithoutCount,
-        HealthStanding::Parent(_) => JobShape::Parent { is_untried: standing.is_untried() },
+        HealthStanding::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
         _ if job.row.job_type().is_long_running() => JobShape::LongRunning,
         HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
         HealthStanding::Ended(_) => JobShape::FailedBatch,

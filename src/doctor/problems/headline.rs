@@ -9,7 +9,7 @@ use super::harm::JobHarm;
 use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
-use crate::doctor::checks::support::wording::Audience;
+use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
@@ -133,7 +133,9 @@ impl Problem {
     fn state_of_job(&self, facts: &ProblemFacts, supply: &Supply) -> String {
         let tense = self.tense();
         let absence = facts.described_stages().next().and_then(|lead| match &lead.symptom {
-            Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => Some(symptom.state(tense)),
+            Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => {
+                Some(lead.symptom.phrase(Wording { tense, audience: Audience::Program }).state)
+            }
             _ => None,
         });
         let may_be = tense.pick("may be", "may have been");

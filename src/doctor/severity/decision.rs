@@ -97,7 +97,7 @@ fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     }
     match effect {
         SymptomEffect::Nothing | SymptomEffect::HeldByPool => Urgency::Never,
-        SymptomEffect::Stuck | SymptomEffect::Damage | SymptomEffect::MostRunsFail => Urgency::Now,
+        SymptomEffect::Stuck => Urgency::Now,
         SymptomEffect::Unplaced { .. } | SymptomEffect::Blocked { .. } | SymptomEffect::Failures { .. }
             if harm.has_never_worked =>
         {

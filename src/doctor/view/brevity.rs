@@ -12,7 +12,7 @@ impl Problem {
     fn has_answer_in_reason(&self) -> bool {
         let mut stages = self.links.facts.iter().flat_map(|facts| facts.described_stages());
         stages.any(|stage| match &stage.symptom {
-            Symptom::CheckFailing(failing) => !failing.0.is_about_job(),
+            Symptom::CheckFailing(failing) => !failing.0.kind.is_about_job(),
             Symptom::TooFewRunning(shortfall) => shortfall.is_kept_from_node(),
             other => other.check().info().has_answer_in_reason,
         })
@@ -34,8 +34,8 @@ impl<'p> IncidentView<'p> {
     /// `report` is the one that has the incident.
     pub fn shorten(&mut self, report: &DoctorReport) {
         let is_answered = self.lead.is_some_and(Problem::has_answer_in_reason)
-            || (report.do_facts_answer && !self.facts_in(report).is_empty());
-        self.omits_settings = !self.is_open && !report.is_about_job;
+            || (report.answer.do_facts_answer && !self.facts_in(report).is_empty());
+        self.omits_settings = !self.is_open && !report.answer.is_about_job;
         self.attributions.retain(|one| {
             !(one.is_routine() || (self.omits_settings && one.is_setting()) || (is_answered && one.is_unknown()))
         });
@@ -61,6 +61,6 @@ impl<'p> IncidentView<'p> {
     /// Returns the plain facts of the named job, which belong under the first open incident of the report.
     pub fn facts_in<'r>(&self, report: &'r DoctorReport) -> &'r [String] {
         let is_first = self.is_open && report.problems.first().is_some_and(|first| first.incident == self.id);
-        if is_first { &report.facts } else { &[] }
+        if is_first { &report.answer.facts } else { &[] }
     }
 }

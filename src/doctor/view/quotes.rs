@@ -18,7 +18,8 @@ impl DoctorReport {
             let job = if is_job_named { String::new() } else { problem.object_name() };
             by_job.entry(job).or_default().extend(&mut problem.output);
         }
-        by_job.entry(String::new()).or_default().extend(self.rolled_back.iter_mut().flat_map(|own| &mut own.output));
+        let rolled_back = self.answer.rolled_back.iter_mut().flat_map(|own| &mut own.output);
+        by_job.entry(String::new()).or_default().extend(rolled_back);
         for quotes in by_job.into_values().chain([earlier.iter_mut().collect()]) {
             keep_best_lines(quotes, if is_job_named { MOST_LINES } else { SHORT_LINES });
         }
@@ -29,8 +30,9 @@ impl Problem {
     /// Takes the quotations, and suggests the stream that has the reason.
     pub(crate) fn quote(&mut self, quotes: Vec<QuotedOutput>, region: &str) {
         self.output = quotes;
+        let namespace = self.namespace.as_deref().unwrap_or_default();
         if (self.quotes_error() || matches!(self.live_detail(), Some(LiveDetail::TaskLogs(_))))
-            && let Some(command) = logs_command(&self.output, region, self.namespace.as_deref().unwrap_or_default())
+            && let Some(command) = QuotedOutput::logs_command(&self.output, region, namespace)
         {
             self.links.live_detail = Some(Box::new(LiveDetail::TaskLogs(command)));
         }
@@ -45,8 +47,12 @@ impl Problem {
 
 impl QuotedOutput {
     /// Returns the command that prints the best stream, or `None` if no task has printed anything.
-    pub(crate) fn command_for(quotes: &[QuotedOutput], region: &str, namespace: &str) -> Option<String> {
-        Some(logs_command(quotes, region, namespace)?.line())
+    pub(crate) fn logs_command(quotes: &[QuotedOutput], region: &str, namespace: &str) -> Option<NomadCommand> {
+        let streams = quotes.iter().filter(|quote| quote.origin != OutputOrigin::Check);
+        let best = streams.min_by_key(|quote| (!quote.has_reason, !quote.has_best_line()))?;
+        let subcommand = if best.origin == OutputOrigin::Stdout { "alloc logs -stdout" } else { "alloc logs -stderr" };
+        let command = NomadCommand::new(subcommand).in_region(region).in_namespace(namespace);
+        Some(command.with(&best.allocation).with(&best.name))
     }
 
     pub(crate) fn new(allocation: String, origin: OutputOrigin, name: &str, excerpt: StreamExcerpt) -> Self {
@@ -63,13 +69,4 @@ impl QuotedOutput {
             has_reason,
         }
     }
-}
-
-fn logs_command(quotes: &[QuotedOutput], region: &str, namespace: &str) -> Option<NomadCommand> {
-    let streams = quotes.iter().filter(|quote| quote.origin != OutputOrigin::Check);
-    let best = streams.min_by_key(|quote| (!quote.has_reason, !quote.has_best_line()))?;
-    let subcommand = if best.origin == OutputOrigin::Stdout { "alloc logs -stdout" } else { "alloc logs -stderr" };
-    Some(
-        NomadCommand::new(subcommand).in_region(region).in_namespace(namespace).with(&best.allocation).with(&best.name),
-    )
 }

@@ -43,42 +43,51 @@ pub struct DoctorReport {
     /// Open ones first: outages, other errors, errors of jobs that have never worked, and warnings. Within each of these
     /// classes, the problems are in the order of their incidents.
     pub problems: Vec<Problem>,
-    /// What is true of the job or node that was asked about, if it has no open problem.
     #[doc(hidden)]
-    pub summary: Option<String>,
-    /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
-    #[doc(hidden)]
-    pub facts: Vec<String>,
-    /// The one of `facts` that only says why Nomad stopped an allocation of a job that is healthy.
-    #[doc(hidden)]
-    pub routine_fact: Option<String>,
-    /// The question has named a job.
-    pub(super) is_about_job: bool,
-    /// The facts show what the job waits for.
-    pub(super) do_facts_answer: bool,
-    /// The state of the job that was asked about.
-    #[doc(hidden)]
-    pub condition: Option<JobCondition>,
-    /// The state that the job would have without its open problems and its recent failures.
-    #[doc(hidden)]
-    pub standing: Option<JobCondition>,
-    /// Since when the job or node that was asked about has been healthy.
-    #[doc(hidden)]
-    pub healthy_since: Option<Mark>,
+    pub answer: SubjectAnswer,
     /// False if no check looks at the object that was asked about, so that the lack of problems says nothing.
     #[doc(hidden)]
     pub is_examined: bool,
-    /// How the wait for a deploy has ended, if one came before this diagnosis.
-    #[doc(hidden)]
-    pub gate: Option<GateVerdict>,
-    /// What the named job's previous version printed, if it was rolled back and somebody has asked a cluster for that.
-    #[doc(hidden)]
-    pub rolled_back: Option<RolledBackOutput>,
     /// The stops of all jobs. It is empty unless somebody has asked for them.
     pub(crate) stops: Vec<JobStop>,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
     evidence: CommandEvidence,
+}
+
+/// What a report says about the object that was asked about, apart from its problems.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct SubjectAnswer {
+    /// What is true of the job or node that was asked about, if it has no open problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub summary: Option<String>,
+    /// Sentences about the tasks and allocations of the job that was asked about, if no rule explains its state.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub facts: Vec<String>,
+    /// The one of `facts` that only says why Nomad stopped an allocation of a job that is healthy.
+    #[serde(skip)]
+    pub routine_fact: Option<String>,
+    /// The question has named a job.
+    #[serde(skip)]
+    pub(super) is_about_job: bool,
+    /// The facts show what the job waits for.
+    #[serde(skip)]
+    pub(super) do_facts_answer: bool,
+    /// The state of the job that was asked about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub condition: Option<JobCondition>,
+    /// The state that the job would have without its open problems and its recent failures.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standing: Option<JobCondition>,
+    /// Since when the job or node that was asked about has been healthy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub healthy_since: Option<Mark>,
+    /// How the wait for a deploy has ended, if one came before this diagnosis.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gate: Option<GateVerdict>,
+    /// What the named job's previous version printed, if it was rolled back and somebody has asked a cluster for that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rolled_back: Option<RolledBackOutput>,
 }
 
 impl Serialize for DoctorReport {
@@ -89,41 +98,14 @@ impl Serialize for DoctorReport {
             #[serde(skip_serializing_if = "Option::is_none")]
             coverage: Option<&'r CoverageLimits>,
             at: Mark,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            summary: Option<&'r str>,
-            #[serde(skip_serializing_if = "<[_]>::is_empty")]
-            facts: &'r [String],
-            #[serde(skip_serializing_if = "Option::is_none")]
-            condition: Option<JobCondition>,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            standing: Option<JobCondition>,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            healthy_since: Option<Mark>,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            gate: Option<&'r GateVerdict>,
-            #[serde(skip_serializing_if = "Option::is_none")]
-            rolled_back: Option<&'r RolledBackOutput>,
+            #[serde(flatten)]
+            answer: &'r SubjectAnswer,
             problems: &'r [Problem],
             incidents: I,
         }
-        let DoctorReport { complete, at, condition, standing, healthy_since, ref problems, .. } = *self;
-        let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
-        let (coverage, gate) = (self.coverage.as_ref(), self.gate.as_ref());
-        Document {
-            complete,
-            coverage,
-            at,
-            summary,
-            facts: &self.facts,
-            condition,
-            standing,
-            healthy_since,
-            gate,
-            rolled_back: self.rolled_back.as_ref(),
-            problems,
-            incidents,
-        }
-        .serialize(serializer)
+        let DoctorReport { complete, at, ref answer, ref problems, .. } = *self;
+        let incidents = self.listed_incidents();
+        Document { complete, coverage: self.coverage.as_ref(), at, answer, problems, incidents }.serialize(serializer)
     }
 }
 
@@ -139,23 +121,13 @@ impl DoctorReport {
             problem.links.clues.next = Some(problem.command_of_check());
         }
         let incidents = incidents::find(&mut problems);
-        let (summary, condition, standing, healthy_since) = (None, None, None, None);
         let mut report = DoctorReport {
             complete,
             coverage: None,
             at,
             problems,
-            summary,
-            condition,
-            standing,
-            healthy_since,
-            facts: Vec::new(),
-            routine_fact: None,
-            is_about_job: false,
-            do_facts_answer: false,
+            answer: SubjectAnswer::default(),
             is_examined: true,
-            gate: None,
-            rolled_back: None,
             stops: Vec::new(),
             incidents,
             evidence: CommandEvidence::at(path),

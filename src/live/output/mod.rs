@@ -106,7 +106,8 @@ impl LiveCluster {
             let responses = checks.filter_map(|check| quoter.quote_response(&check.name, &check.response));
             let quotes = Vec::from_iter(responses.chain(tasks));
             let region = JobModel::of(&job).region();
-            let next = QuotedOutput::command_for(&quotes, region, &alloc.job_key.namespace);
+            let command = QuotedOutput::logs_command(&quotes, region, &alloc.job_key.namespace);
+            let next = command.map(|command| command.line());
             has_quotes |= !quotes.is_empty();
             match place {
                 QuotePlace::Problem(position) => {
@@ -117,7 +118,7 @@ impl LiveCluster {
                     }
                 }
                 QuotePlace::RolledBack => {
-                    report.rolled_back =
+                    report.answer.rolled_back =
                         next.map(|next| RolledBackOutput { version: of_alloc.version, output: quotes, next });
                 }
                 QuotePlace::EarlierFailure => {
@@ -139,7 +140,7 @@ impl LiveCluster {
         if let Some(job) = &self.job
             && !has_quotes
             && failures.is_empty()
-            && report.gate.is_none()
+            && report.answer.gate.is_none()
         {
             let reason = if questions.is_empty() {
                 earlier::reason_for_no_source(job, replay.state())
@@ -152,7 +153,7 @@ impl LiveCluster {
             notes.warn(format!("the output of {} is unknown, because {reason}", first_few(&jobs)));
         }
         let earlier_quotes = earlier.as_mut().map(|own| own.output.as_mut_slice()).unwrap_or_default();
-        report.limit_quotes(self.job.is_some() || report.condition.is_some(), earlier_quotes);
+        report.limit_quotes(self.job.is_some() || report.answer.condition.is_some(), earlier_quotes);
         report.suggest(CommandSource::Cluster { has_output: true });
         Ok(earlier)
     }
@@ -173,7 +174,7 @@ impl LiveCluster {
         }
         let quoted = Vec::from_iter(questions.iter().map(|question| question.alloc));
         // A gate judges one deploy, which the failures before it do not explain.
-        if report.gate.is_none()
+        if report.answer.gate.is_none()
             && let Some(job) = &self.job
             && let Some(source) = earlier::output_source(job, self.asked_id.as_deref(), &quoted, replay.state(), stored)
             && let Some(alloc) = replay.state().alloc(&source.alloc)

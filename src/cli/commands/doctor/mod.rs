@@ -146,7 +146,7 @@ impl DoctorCommand {
             &self.question(&source),
             reporter,
         )?;
-        diagnosis.report.gate = self.gate.clone();
+        diagnosis.report.answer.gate = self.gate.clone();
         if self.task_logs
             && !self.output.wants_metrics
             && let Some(cluster) = source.cluster()
@@ -183,7 +183,7 @@ impl DoctorCommand {
 
     fn without_evidence(&self, path: &Path) -> ClusterDiagnosis {
         let mut report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, path);
-        report.gate = self.gate.clone();
+        report.answer.gate = self.gate.clone();
         let metrics = self.output.wants_metrics.then(|| Observation::of_nothing(report.clone()));
         ClusterDiagnosis {
             report,
@@ -306,20 +306,20 @@ impl ProblemListing<'_> {
         if earlier_failure.is_some() && !is_table && output.style.format != Format::Json {
             reporter.note("this format has only problems; use --json to see the output of the earlier failure");
         }
-        let verdict = match &report.gate {
+        let verdict = match &report.answer.gate {
             Some(gate) => verdict_of(gate),
             None if report.problems.iter().any(Problem::is_open_error) => AuditVerdict::Findings,
             None if report.is_answered() && report.is_examined => AuditVerdict::Clean,
             None => AuditVerdict::Inconclusive,
         };
-        match &report.gate {
+        match &report.answer.gate {
             Some(_) if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
             Some(gate) if is_table => output.text(&format!("{}\n\n", gate.text))?,
             Some(gate) if verdict == AuditVerdict::Clean => reporter.note(gate.text.as_str()),
             Some(gate) => reporter.warn(gate.text.as_str()),
             None => {}
         }
-        if let Some(summary) = &report.summary
+        if let Some(summary) = &report.answer.summary
             && !is_table
         {
             reporter.note(summary);

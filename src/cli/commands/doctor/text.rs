@@ -55,12 +55,12 @@ impl<'t> ProblemText<'t> {
     pub fn verdict(&mut self) {
         let report = self.report;
         let start = self.text.len();
-        if let Some(summary) = &report.summary {
+        if let Some(summary) = &report.answer.summary {
             self.line(0, &format!("{summary}."));
         }
         if report.totals().open() == 0 {
-            for fact in &report.facts {
-                if self.is_verbose || report.routine_fact.as_ref() != Some(fact) {
+            for fact in &report.answer.facts {
+                if self.is_verbose || report.answer.routine_fact.as_ref() != Some(fact) {
                     self.line(0, fact);
                 }
             }
@@ -261,7 +261,7 @@ impl<'t> ProblemText<'t> {
             let heading = format!("Allocation {} of {job} printed this before its task failed:", first.allocation);
             self.quotation(&heading, output, next);
         }
-        if let Some(undone) = &self.report.rolled_back {
+        if let Some(undone) = &self.report.answer.rolled_back {
             let heading = format!("Version {} printed this before it was rolled back:", undone.version);
             self.quotation(&heading, &undone.output, &undone.next);
         }
@@ -290,7 +290,7 @@ impl<'t> ProblemText<'t> {
     /// Prints the end of each stream that was read.
     pub fn last_lines(&mut self, failure: Option<&EarlierFailure>) {
         let report = self.report;
-        let rolled_back = report.rolled_back.iter().map(|own| (format!("version {}", own.version), &own.output));
+        let rolled_back = report.answer.rolled_back.iter().map(|own| (format!("version {}", own.version), &own.output));
         let of_problems = report.problems.iter().map(|problem| (problem.object_name(), &problem.output));
         let earlier = failure.map(|own| (own.job.clone(), &own.output));
         for (owner, quotes) in rolled_back.chain(earlier).chain(of_problems) {

@@ -34,7 +34,7 @@ pub enum SymptomEffect {
         count: usize,
         longest_run: SignedDuration,
     },
-    /// Work does not go on until somebody changes something.
+    /// Somebody has to act: work has stopped, most runs fail, data is unreadable, or Nomad's state contradicts itself.
     Stuck,
     /// Launches of a periodic job were skipped.
     SkippedLaunches(usize),
@@ -53,12 +53,8 @@ pub enum SymptomEffect {
         chance: f64,
         is_usual: bool,
     },
-    /// Most runs of a job fail, although some succeed.
-    MostRunsFail,
     Elections(usize),
     VotersLeft(usize),
-    /// Data cannot be read, or Nomad's state contradicts itself.
-    Damage,
 }
 
 impl SymptomEffect {

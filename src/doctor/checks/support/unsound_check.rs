@@ -16,7 +16,7 @@ pub(crate) struct UnsoundCheck {
     name: String,
     service: String,
     #[serde(default)]
-    kind: CheckKind,
+    pub kind: CheckKind,
     status: CheckStatus,
     http_code: Option<u16>,
     is_required: bool,
@@ -46,10 +46,6 @@ impl UnsoundCheck {
             allocs: NameList::of(alike.map(|alloc| short(&alloc.row.id))),
             others: NameList::of(others.map(|own| own.name.clone())),
         })
-    }
-
-    pub fn is_about_job(&self) -> bool {
-        self.kind.is_about_job()
     }
 
     /// `check "alive" of service web has the status failure (HTTP 503) in allocation 0a1b2c3d`.

@@ -5,7 +5,7 @@
 //! `condition.rs` reduces it to one word.
 
 mod condition;
-mod standing;
+pub(in crate::doctor) mod standing;
 pub mod stops;
 mod words;
 
@@ -151,7 +151,7 @@ pub(crate) struct ParentStanding {
     late_by: Option<i64>,
     /// `None` if a run of the current version has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    trial: Option<VersionTrial>,
+    pub trial: Option<VersionTrial>,
     /// When a run of a periodic job last succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_success: Option<Mark>,
@@ -176,7 +176,7 @@ enum NoLaunch {
 /// How far the current version of a parent is from its first finished run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum VersionTrial {
+pub(crate) enum VersionTrial {
     NotLaunched,
     Launched,
 }
@@ -341,18 +341,6 @@ impl HealthStanding {
     }
 }
 
-#[cfg(feature = "live")]
-impl HealthStanding {
-    pub fn of_job(job: &crate::doctor::cluster::job::CheckedJob<'_>) -> Self {
-        standing::of_job(&job.row.key, job.cluster)
-    }
-
-    /// Returns true for a parent of whose current version the evidence has no finished run.
-    pub fn is_untried(&self) -> bool {
-        matches!(self, HealthStanding::Parent(parent) if parent.trial.is_some())
-    }
-}
-
 impl IdleReason {
     /// Whether this reason adds nothing to an earlier one. Who stopped a job says more than that it was collected later.
     fn follows(self, earlier: IdleReason) -> bool {
@@ -456,7 +444,7 @@ impl Verdict {
     pub(crate) fn add_to(&self, report: &mut DoctorReport, has_all_problems: bool) {
         let is_idle = self.standing.as_ref().is_some_and(HealthStanding::is_idle);
         report.is_examined = self.is_examined();
-        report.is_about_job = matches!(self.subject, Subject::Job(_));
+        report.answer.is_about_job = matches!(self.subject, Subject::Job(_));
         if !is_idle && !has_all_problems && report.is_examined {
             return;
         }
@@ -465,21 +453,22 @@ impl Verdict {
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
         let of_job = self.standing.as_ref().filter(|_| matches!(self.subject, Subject::Job(_)));
-        report.condition = of_job.and_then(|standing| standing.condition(report));
+        report.answer.condition = of_job.and_then(|standing| standing.condition(report));
         // Few tokens may read every table, and the job's own rows are enough to say how it stands.
         let is_standing_known = report.complete || (report.is_live() && report.is_answered());
-        report.standing = of_job.filter(|_| is_standing_known).and_then(HealthStanding::condition_without_problems);
-        if report.standing == Some(JobCondition::Healthy) {
+        report.answer.standing =
+            of_job.filter(|_| is_standing_known).and_then(HealthStanding::condition_without_problems);
+        if report.answer.standing == Some(JobCondition::Healthy) {
             let stop = self.facts.iter().find(|fact| matches!(fact.kind, PlainFactKind::Stop { .. }));
-            report.routine_fact = stop.map(|fact| fact.text.clone());
+            report.answer.routine_fact = stop.map(|fact| fact.text.clone());
         }
-        if !is_clear && report.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
-            report.summary = Some(self.sentence_without_all_clear(clock));
+        if !is_clear && report.answer.standing.is_some() && report.problems.iter().all(|problem| !problem.open) {
+            report.answer.summary = Some(self.sentence_without_all_clear(clock));
         }
         if is_clear || is_idle || !report.is_examined {
             let since = self.healthy_since(report);
-            report.summary = Some(self.sentence(since, clock));
-            report.healthy_since =
+            report.answer.summary = Some(self.sentence(since, clock));
+            report.answer.healthy_since =
                 since.filter(|_| !matches!(self.standing.as_ref(), Some(HealthStanding::Unrecorded { .. })));
         }
     }
@@ -491,11 +480,11 @@ impl Verdict {
             .find(|problem| problem.open && problem.is_of_job() && problem.check != Problem::WRONG_COUNT);
         if !first.is_some_and(Problem::is_explained) {
             let news = self.facts.iter().filter(|fact| !first.is_some_and(|problem| fact.adds_nothing_to(problem)));
-            report.facts = news.map(|fact| fact.text.clone()).collect();
-            report.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
+            report.answer.facts = news.map(|fact| fact.text.clone()).collect();
+            report.answer.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
         if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing.as_ref()) {
-            report.facts.extend(parent.outlook(self.scheduled, report.clock()));
+            report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
         }
     }
 

@@ -27,7 +27,7 @@ use crate::model::schedule::PeriodicModel;
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
-pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
+pub(crate) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
     let Some(row) = cluster.state.job(key) else { return of_removed_job(key, cluster) };
     if row.stop || has_only_zeros(row) {
         return of_idle_job(row, cluster);
