@@ -41,14 +41,21 @@ impl HealthRecord {
     /// The earliest moment since which an allocation that the job needs has not worked steadily.
     fn first_loss(&self, job: &Job, state: &State) -> Option<Mark> {
         let allocs = &self.job(&job.key).allocs;
-        let rows = allocs.unsettled.iter().filter_map(|id| state.alloc(id));
+        let rows = state.allocs_of(&job.key).filter(|row| belongs_to(row, job));
         let losses = rows.filter_map(|row| {
             let (tracked, group) = (self.alloc(&row.id), allocs.group(&row.task_group)?);
             let count = job.groups.iter().find(|spec| spec.name == row.task_group)?.count;
-            let is_newest = allocs.slot(row, tracked)?.placed == row.indexes.create;
+            let slot = allocs.slot(row, tracked)?;
+            let is_newest = slot.placed == row.indexes.create && allocs.unsettled.contains(&row.id);
+            // What was stopped before the current version says nothing, because the job may not have wanted it then.
+            let is_unreplaced = slot.started == row.indexes.create
+                && tracked.stopped.is_some_and(|at| at.index > job.job_modify_index)
+                && row.job.as_ref().is_some_and(|own| own.version == job.version);
             let is_needed = group.lacking.contains_key(&row.node_id)
                 || (group.short_since.is_some() && tracked.number().is_some_and(|number| number < count));
-            tracked.down_since(self.now).filter(|_| is_newest && is_needed)
+            let since = tracked.down_since(self.now).filter(|_| is_needed)?;
+            // A stop does not show that the allocation had worked until then.
+            if is_newest { Some(since) } else { is_unreplaced.then(|| since.at_the_latest()) }
         });
         losses.min_by_key(|loss| (loss.time.is_none(), loss.time, loss.index))
     }

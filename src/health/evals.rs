@@ -138,11 +138,15 @@ impl HealthRecord {
             };
             tracked.note_outcome(eval.id.clone(), eval.status(), body.failed_groups.0, at);
         }
+        // Garbage collection may have removed earlier ones, unless the job's first evaluation is still there.
+        let is_partial = evals.iter().all(|eval| eval.indexes.create > job.indexes.create);
+        tracked.failed_evals.iter_mut().for_each(|found| found.since.or_earlier = is_partial);
         let known = &mut self.job_mut(&job.key).failed_evals;
         *known = tracked.failed_evals.map(|found| known.take().unwrap_or(found));
         if let Some(mut found) = tracked.unplaced {
-            // Garbage collection may have removed earlier ones, unless the job's first evaluation is still there.
-            found.since.or_earlier = evals.iter().all(|eval| eval.indexes.create > job.indexes.create);
+            // An evaluation that has failed may have been blocked before.
+            let mut failed = evals.iter().filter(|eval| eval.status() == EvalStatus::Failed);
+            found.since.or_earlier = is_partial || failed.any(|eval| eval.indexes.create < found.since.index);
             let known = &mut self.job_mut(&job.key).unplaced;
             let logged = known.as_ref().map(|known| known.since);
             found.since =

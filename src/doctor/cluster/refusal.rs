@@ -29,6 +29,8 @@ pub enum Blocker {
     Device,
     /// The constraint has this text.
     Constraint(String),
+    /// The node is down or ineligible.
+    AbsentNode,
     Other,
 }
 
@@ -109,6 +111,7 @@ impl Blocker {
             Need::Port { number } => Blocker::Port(*number),
             Need::DistinctHosts | Need::DistinctProperty { .. } => Blocker::Distinct,
             Need::HostVolume { .. } => Blocker::HostVolume,
+            Need::ReadyNode => Blocker::AbsentNode,
             Need::CsiVolume { name, .. } if reason.lack == Lack::InUse => Blocker::Claims(name.clone()),
             Need::CsiVolume { name, .. }
             | Need::CsiPlugin { volume: name, .. }

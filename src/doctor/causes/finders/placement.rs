@@ -63,7 +63,7 @@ fn of_refusal<'e>(job: &'e CheckedJob<'e>, group: RefusedGroup, since: Mark) -> 
         let still_fits = job.cluster.known_node(&alloc.row.node_id).is_none_or(|node| needs.may_fit(node.tracked));
         if !still_fits || candidates.iter().any(|other| other.has(CauseEvidence::TookPort)) {
             more.push(Candidate::new(act, CauseEvidence::StartedAgain));
-        } else if lacks_nodes {
+        } else if lacks_nodes || (candidates.is_empty() && group.blockers == [Blocker::AbsentNode]) {
             more.push(Candidate::new(act, CauseEvidence::TookAllocation));
         } else if candidates.is_empty() && resource.is_none() {
             more.push(Candidate::new(act, CauseEvidence::CameBefore));

@@ -88,7 +88,7 @@ fn fields_in_the_way(group: &RefusedGroup) -> SuspectFields {
         Blocker::Claims(_) | Blocker::CsiVolume(_) | Blocker::HostVolume => SuspectFields::Volumes,
         Blocker::Device => SuspectFields::Devices,
         Blocker::Distinct => SuspectFields::DistinctHosts,
-        Blocker::Constraint(_) | Blocker::Other => SuspectFields::Constraints,
+        Blocker::Constraint(_) | Blocker::AbsentNode | Blocker::Other => SuspectFields::Constraints,
         _ => SuspectFields::Placement,
     }
 }

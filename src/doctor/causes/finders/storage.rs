@@ -128,8 +128,9 @@ pub fn of_group<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, blockers: &[Blo
         );
     }
     // The scheduler can list a plugin among the constraints. The job's own constraints are compared below.
-    let may_be_plugin =
-        |blocker: &Blocker| matches!(blocker, Blocker::CsiVolume(_) | Blocker::Constraint(_) | Blocker::Other);
+    let may_be_plugin = |blocker: &Blocker| {
+        matches!(blocker, Blocker::CsiVolume(_) | Blocker::Constraint(_) | Blocker::AbsentNode | Blocker::Other)
+    };
     if !blockers.first().is_none_or(may_be_plugin) {
         return candidates;
     }
