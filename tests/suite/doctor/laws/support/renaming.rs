@@ -79,6 +79,8 @@ fn is_separator(letter: char) -> bool {
 pub struct Vocabulary {
     names: BTreeSet<String>,
     keywords: BTreeSet<String>,
+    /// An entry deletes evaluations by a filter, which can match any part of a name.
+    has_filter: bool,
 }
 
 impl Vocabulary {
@@ -96,7 +98,7 @@ impl Vocabulary {
     /// Returns `None` if no name can be replaced.
     pub fn renaming(&self, word: &str, dice: &mut Dice) -> Option<Renaming> {
         let names = Vec::from_iter(self.names.difference(&self.keywords).cloned());
-        if names.is_empty() {
+        if names.is_empty() || self.has_filter {
             return None;
         }
         let mut new_names = BTreeMap::from_iter(names.iter().map(|name| (name.clone(), format!("{name}-{word}"))));
@@ -109,6 +111,7 @@ impl Vocabulary {
 
     fn read(&mut self, field: &str, value: &Packed<'_>) {
         match field {
+            "Filter" => self.has_filter |= !value.text().is_empty(),
             "JobID" => self.add_names(value.text().split('/').next().unwrap()),
             "image" => self.add_names(value.text().rsplit('/').next().unwrap()),
             "Meta" => value.pairs().iter().for_each(|(_, value)| self.add_name(value.text())),
