@@ -3,6 +3,7 @@
 use foldhash::{HashMap, HashSet};
 
 use super::prerequisites::DependencyStates;
+use super::services::outranked_outage;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::facts::StageFacts;
@@ -81,7 +82,9 @@ fn judge_proposal(proposal: &RepairProposal, problem: &Problem, dependencies: &D
     let fact = format!("{} reads a service of {provider}, which has an outage.", problem.object_name());
     // A bad deploy has to be undone in any case, and that risks nothing unless it replaces what works.
     if proposal.repair.kind == RepairKind::Revert && !proposal.replaces_working {
-        let is_mentioned = problem.provider_outages().any(|outage| outage.through.as_ref() == Some(provider));
+        let mut suspects = std::iter::successors(problem.cause.as_ref(), |cause| cause.alternative.as_deref());
+        let is_mentioned = suspects.any(|suspect| suspect.through.as_ref() == Some(provider))
+            || outranked_outage(problem).is_some_and(|outage| outage.through.as_ref() == Some(provider));
         return RepairVerdict { offered, hint: (!is_mentioned).then(|| ProblemHint::plain(fact)) };
     }
     let condition = format!("{fact} If it needs that service, restore it first. Then run ");

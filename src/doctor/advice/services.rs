@@ -2,7 +2,9 @@
 
 use super::steps::CommandScope;
 use crate::acts::job_name;
+use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::view::ClusterView;
@@ -42,11 +44,16 @@ fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option
     ))
 }
 
-/// A service that was down is mentioned, although an act on the job itself was nearer and is the only suspect.
-fn earlier_outage(problem: &Problem) -> Option<ProblemHint> {
+/// Returns the outage of a provider that is no suspect, because an act on the job itself was nearer.
+pub(super) fn outranked_outage(problem: &Problem) -> Option<&Candidate> {
     let cause = problem.cause.as_ref().filter(|cause| !cause.is_proven() && cause.through.is_none())?;
-    let outage = problem.provider_outages().find(|outage| cause.at().is_after(outage.act.at()))?;
-    let CauseLink::ServiceDown { service, reader, .. } = outage.links.last()? else { return None };
+    let candidates = problem.stage_facts().flat_map(|stage| stage.explanation.candidates.iter());
+    let mut outages = candidates.filter(|one| one.is_suspect() && one.has(CauseEvidence::ServiceDown));
+    outages.find(|outage| cause.at().is_after(outage.act.at()))
+}
+
+fn earlier_outage(problem: &Problem) -> Option<ProblemHint> {
+    let CauseLink::ServiceDown { service, reader, .. } = outranked_outage(problem)?.links.last()? else { return None };
     Some(ProblemHint::plain(format!("{reader} reads the service {service}, which was down too, but may not need it.")))
 }
 

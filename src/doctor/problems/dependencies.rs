@@ -7,8 +7,6 @@ use super::identity::short_hash;
 use super::problem::Problem;
 use crate::acts::job_name;
 use crate::acts::trouble::Trouble;
-use crate::doctor::causes::candidate::Candidate;
-use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::{ClientError, ExternalSystem, FailedStep, FailureReason};
@@ -80,12 +78,6 @@ impl Problem {
             Some(Symptom::StaleService(service)) => service.job.as_slice(),
             _ => &[],
         }
-    }
-
-    /// Returns the candidates that took down a service which the job reads, and that nothing has cleared.
-    pub(crate) fn provider_outages(&self) -> impl Iterator<Item = &Candidate> {
-        let candidates = self.stage_facts().flat_map(|stage| stage.explanation.candidates.iter());
-        candidates.filter(|candidate| candidate.is_suspect() && candidate.has(CauseEvidence::ServiceDown))
     }
 
     /// Returns true for a problem of a job, or of something that a job provides.

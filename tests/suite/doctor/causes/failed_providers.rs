@@ -117,7 +117,9 @@ fn a_job_keeps_its_own_suspect_and_mentions_the_provider() {
     let new = story.crash(db).deploy(old, &user("api", "pg").command("/bin/broken"));
     let answer = crash_in_turn(story.start(new), &[new]);
     assert_eq!((answer.root_of("api"), &*answer.incidents()), ("api", "api | db"));
-    assert_eq!(answer.problem("api")["cause"]["alternative"]["through"], "db");
+    let problem = answer.problem("api");
+    assert!(problem["cause"]["alternative"].is_null(), "{problem}");
+    assert!(problem["hints"].to_string().contains("api reads the service pg, which was down too"), "{problem}");
 }
 
 #[test]
