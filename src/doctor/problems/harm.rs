@@ -41,6 +41,6 @@ impl Problem {
     /// Returns true for a job that has no allocation and cannot be placed.
     fn fits_no_node(&self) -> bool {
         let mut stages = self.stage_facts().filter(|stage| !self.open || stage.until.is_none());
-        stages.any(|stage| matches!(&stage.symptom, Symptom::Unplaceable(symptom) if symptom.has_no_allocs))
+        stages.any(|stage| matches!(&stage.symptom, Symptom::Unplaceable(own) if own.runs_nowhere || own.has_no_allocs))
     }
 }
