@@ -56,12 +56,15 @@ fn every_check_has_a_scenario_and_a_recording() {
 }
 
 #[test]
-fn no_check_keeps_the_description_of_the_one_that_it_was_copied_from() {
+fn the_manual_describes_every_check_in_its_own_words() {
     let manual = read("docs/doctor.md");
     let (_, table) = manual.split_once("| check | finds |\n").unwrap();
     let mut descriptions = BTreeSet::new();
     for (_, finds) in table.lines().map_while(|row| row.split_once(" | ")) {
         assert!(descriptions.insert(finds), "two checks have the description {finds}");
+    }
+    for CheckFile { name, .. } in check_files() {
+        assert!(table.contains(&format!("| `{name}` |")), "{name} needs a row in docs/doctor.md");
     }
 }
 
