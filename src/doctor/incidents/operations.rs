@@ -23,6 +23,7 @@ pub(super) fn as_cause(operation: &Arc<Operation>) -> ProblemCause {
 }
 
 /// The operations that the causes of some problems are part of.
+/// It can differ from a cause's own `operation`, and the IDs of stored incidents depend on it.
 pub(super) struct KnownOperations<'p> {
     /// A problem has an operation as the doctor last knew it, so one that ended early has too small a copy.
     largest: BTreeMap<Index, &'p Arc<Operation>>,

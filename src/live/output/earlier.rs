@@ -44,7 +44,7 @@ fn failure_in(alloc: &Alloc, stored: &StoredValues<'_>) -> Option<OutputSource> 
 /// Says why no output of a named job was asked for.
 pub(super) fn reason_for_no_source(key: &JobKey, state: &State) -> &'static str {
     if state.job(key).is_some_and(|job| job.job_type().is_batch()) {
-        "no allocation in question has failed after starting a task"
+        "no allocation that was examined has failed after starting a task"
     } else {
         "no open problem points to a task that has run"
     }

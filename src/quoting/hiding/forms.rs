@@ -153,9 +153,9 @@ pub(super) fn is_plain_task_file(value: &str) -> bool {
     const EXTENSIONS: &str =
         "bash cfg conf crt csv env hcl ini jar js json mjs pem php properties py rb sh sql toml ts txt xml yaml yml";
     const FOLDERS: &str = "alloc bin config dist local scripts secrets src tmp";
-    let is_in_task_directory = value.split_once('/').is_some_and(|(folder, _)| is_among(folder, FOLDERS));
+    let is_in_usual_folder = value.split_once('/').is_some_and(|(folder, _)| is_among(folder, FOLDERS));
     let has_extension = value.rsplit_once('.').is_some_and(|(_, extension)| is_among(extension, EXTENSIONS));
-    (is_in_task_directory || has_extension) && !value.starts_with('-') && has_plain_segments(value)
+    (is_in_usual_folder || has_extension) && !value.starts_with('-') && has_plain_segments(value)
 }
 
 fn has_plain_segments(value: &str) -> bool {

@@ -112,7 +112,7 @@ fn an_earlier_run_is_quoted_by_its_name_its_parent_or_its_allocation() {
 fn a_named_job_without_a_quotation_gets_the_reason() {
     for (status, name, reason) in [
         (404, FAILED_RUN, "the client no longer has it"),
-        (200, FAILED_RUN, "are empty"),
+        (200, FAILED_RUN, "none could be found"),
         (200, "good", "no open problem"),
     ] {
         let cluster = cluster_with(move |path, answer| {
