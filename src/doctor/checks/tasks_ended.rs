@@ -84,8 +84,13 @@ fn follows_provider<'e>(job: &JobKey, exit: &JointExit, cluster: &'e ClusterView
     };
     cluster.stored.named_services(row.origin).iter().any(|need| {
         let providers = cluster.providers(need);
-        let outage = cluster.outage_at(need, exit.first).filter(|outage| !exit.jobs.contains(&outage.provider.job));
-        outage.is_some_and(|outage| exit.first.is_within(SURVIVAL_WITHOUT_SERVICE, outage.since))
+        let was_down = |at: Mark| {
+            let outage = cluster.outage_at(need, at).filter(|outage| !exit.jobs.contains(&outage.provider.job));
+            outage.is_some_and(|outage| at.is_within(SURVIVAL_WITHOUT_SERVICE, outage.since))
+        };
+        // The first exit can be that of an unrelated job, from before the service went down.
+        was_down(exit.first)
+            || was_down(exit.last)
             || (has_own_error && !providers.is_empty() && providers.iter().all(was_disturbed))
     })
 }

@@ -123,6 +123,19 @@ fn a_job_keeps_its_own_suspect_and_mentions_the_provider() {
 }
 
 #[test]
+fn a_node_is_not_blamed_for_a_job_whose_provider_was_stopped_after_the_first_exit() {
+    for (needed, is_node_blamed) in [("pg", false), ("other", true)] {
+        let mut story = Story::new();
+        let provider = story.run_on(&db(), "birch");
+        let [cache, mail, api] =
+            [service("cache"), service("mail"), user("api", needed)].map(|job| story.run_on(&job, "ash"));
+        story.crash(cache).wait(2.seconds()).stop_job(provider).shut_down(provider);
+        let answer = Answer::of(story.wait(2.seconds()).crash(mail).crash(api).wait(15.seconds()));
+        assert_eq!(answer.problems().any(|problem| problem["check"] == "tasks_ended"), is_node_blamed, "{needed}");
+    }
+}
+
+#[test]
 fn only_the_providers_in_the_named_datacenter_count() {
     for (host, root) in [("pg.service.consul", ""), ("pg.service.west.consul", "db"), ("pg.service.dc1.consul", "")] {
         let mut story = Story::new();
