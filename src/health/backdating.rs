@@ -53,7 +53,10 @@ impl HealthRecord {
                 && row.job.as_ref().is_some_and(|own| own.version == job.version);
             let is_needed = group.lacking.contains_key(&row.node_id)
                 || (group.short_since.is_some() && tracked.number().is_some_and(|number| number < count));
-            let since = tracked.down_since(self.now).filter(|_| is_needed)?;
+            if !is_needed {
+                return None;
+            }
+            let since = tracked.down_since(self.now)?;
             // A stop does not show that the allocation had worked until then.
             if is_newest { Some(since) } else { is_unreplaced.then(|| since.at_the_latest()) }
         });

@@ -44,7 +44,7 @@ fn restart(job: &JobKey, problem: &Problem, cluster: &ClusterView<'_>) -> Option
     ))
 }
 
-/// Returns the outage of a provider that is no suspect, because an act on the job itself was nearer.
+/// Returns a provider's outage that is not suspected, because a later act changed the job itself.
 pub(super) fn outranked_outage(problem: &Problem) -> Option<&Candidate> {
     let cause = problem.cause.as_ref().filter(|cause| !cause.is_proven() && cause.through.is_none())?;
     let candidates = problem.stage_facts().flat_map(|stage| stage.explanation.candidates.iter());

@@ -28,7 +28,7 @@ pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
         return None;
     }
     let rivals = Vec::from_iter(others.iter().filter(|other| other.is_suspect() && !other.is_weakened()));
-    // A restart can expose the outage of a provider, so that outage still stands in the way of a proof.
+    // A restart can expose the outage of a provider, so that outage still counts as a rival.
     let passed_over = others.iter().filter(|other| other.has(CauseEvidence::OwnEventNearer));
     let has_likely_rival = passed_over.chain(rivals.iter().copied()).any(|rival| rival.support() >= Weight::Likely);
     let mut cause = as_cause(chosen, basis(&chosen.evidence, has_likely_rival));

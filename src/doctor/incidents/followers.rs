@@ -129,7 +129,10 @@ impl<'m> LeaderSearch<'m> {
     /// The problem of a node, a volume or the like that the object needs.
     fn needed_object(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let problem = member.problem;
-        let needed = problem.links.clues.needs.as_ref().filter(|_| member.explanation.is_none())?;
+        if member.explanation.is_some() {
+            return None;
+        }
+        let needed = problem.links.clues.needs.as_ref()?;
         let blocks = |check: CheckId| check.info().blocks_others || check.info().role != CheckRole::Other;
         self.candidates(member, needed.kind, needed.name.clone())
             .filter(|other| other.check.is_some_and(blocks))

@@ -44,7 +44,7 @@ enum TaskCourse {
     },
 }
 
-/// Returns `None` if the allocation's status says all that there is to say of its tasks.
+/// Returns `None` if the tasks' states add nothing to the allocation's status.
 pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFact> {
     let spec = job.spec_of(alloc)?;
     let group = JobModel::of(&spec).group(&alloc.row.task_group)?;

@@ -452,12 +452,12 @@ impl Verdict {
         self.add_facts(report);
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
-        let of_job = self.standing.as_ref().filter(|_| matches!(self.subject, Subject::Job(_)));
+        let of_job = if matches!(self.subject, Subject::Job(_)) { self.standing.as_ref() } else { None };
         report.answer.condition = of_job.and_then(|standing| standing.condition(report));
         // Few tokens may read every table, and the job's own rows are enough to say how it stands.
         let is_standing_known = report.complete || (report.is_live() && report.is_answered());
         report.answer.standing =
-            of_job.filter(|_| is_standing_known).and_then(HealthStanding::condition_without_problems);
+            if is_standing_known { of_job.and_then(HealthStanding::condition_without_problems) } else { None };
         if report.answer.standing == Some(JobCondition::Healthy) {
             let stop = self.facts.iter().find(|fact| matches!(fact.kind, PlainFactKind::Stop { .. }));
             report.answer.routine_fact = stop.map(|fact| fact.text.clone());
@@ -469,7 +469,7 @@ impl Verdict {
             let since = self.healthy_since(report);
             report.answer.summary = Some(self.sentence(since, clock));
             report.answer.healthy_since =
-                since.filter(|_| !matches!(self.standing.as_ref(), Some(HealthStanding::Unrecorded { .. })));
+                if matches!(self.standing, Some(HealthStanding::Unrecorded { .. })) { None } else { since };
         }
     }
 
