@@ -13,7 +13,7 @@ const TICKS: f64 = 100.0;
 #[derive(Clone, Copy, Default)]
 pub struct Measure {
     pub wall: Duration,
-    cpu_seconds: Option<f64>,
+    pub cpu_seconds: Option<f64>,
     peak_bytes: Option<u64>,
     pub exit: i32,
 }

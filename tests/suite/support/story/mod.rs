@@ -11,7 +11,6 @@ mod nodes;
 mod servers;
 mod storage;
 mod tasks;
-pub mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +21,7 @@ use super::run::{Output, raftscope};
 use super::synth::bolt::Layout;
 use super::synth::dice::Dice;
 use super::synth::history::{Entry, LogType};
+pub use super::synth::wire;
 use super::synth::write_entries;
 pub use allocs::Alloc;
 pub use job_spec::{JobSpec, batch, periodic, service, system};

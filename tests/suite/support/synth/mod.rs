@@ -1,5 +1,5 @@
 //! Generates raft logs and writes them in a server's file formats. `history/` makes valid histories of any length, and
-//! `wild/` makes the worst that a log can hold.
+//! `wild/` makes the worst that a log can hold. `cluster/` makes a bad day of a cluster of any size.
 //!
 //! The tests, `examples/synth.rs` and the benches use this module; those outside the suite include it by path. It
 //! shares no code with the readers that it tests.
@@ -8,6 +8,7 @@
 #![allow(dead_code)]
 
 pub mod bolt;
+pub mod cluster;
 pub mod dice;
 pub mod dispatches;
 pub mod history;
@@ -17,6 +18,7 @@ pub mod server;
 pub mod tar;
 pub mod wal;
 pub mod wild;
+pub mod wire;
 
 use std::io::Result;
 use std::path::Path;

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::support::synth::msgpack::{Encode, List, Pairs, Time};
+use super::msgpack::{Encode, List, Pairs, Time};
 
-/// Nomad's numbers for the message types that stories write.
+/// Nomad's numbers for the message types that stories and clusters write.
 #[derive(Clone, Copy)]
 pub enum Request {
     NodeRegister = 0,
