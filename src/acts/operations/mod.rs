@@ -3,7 +3,7 @@
 //! [`OperationFinder`] reads acts in the order of the log, and nothing else, so a ledger's acts give the same operations
 //! as the log's. `steps.rs` says what an act could have in common with others, `series.rs` says how many such acts make
 //! an operation, and `dispatches.rs` tells a burst of dispatches from a steady stream.
-//! `docs/internals/acts.md` has the rules.
+//! `docs/internals/acts.md` has the limits.
 //!
 //! Ledgers store these types, so the names of their variants and fields must stay, and a new field needs a default.
 

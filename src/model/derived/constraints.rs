@@ -1,4 +1,4 @@
-//! Recognises the constraints that servers add to a group or a task. `docs/internals/acts.md` lists them.
+//! Recognises the constraints that servers add to a group or a task. `docs/nomad/scheduler.md` lists them.
 
 use serde::{Deserialize, Serialize};
 

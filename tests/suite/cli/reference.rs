@@ -10,17 +10,16 @@ use crate::support::declared;
 const INTRODUCTION: &str = "\
 # Commands
 
-This page has every command and every option of `raftscope`. A test makes it from the program's help, so do not edit it by hand.
+This page lists the commands of `raftscope`, and the options that many of them share. A test makes it from the program's help, so do not edit it by hand.
 
 `raftscope COMMAND --help` lists the main options of a command, and `raftscope help COMMAND` describes them all. \
-An option that is marked \"not in `--help`\" is rarely needed, or is kept from an earlier release. It works all the same. \
-The options that many commands have are described once, under [Shared options](#shared-options).
+Both have examples. `raftscope man COMMAND` prints a manual page.
 ";
 
 /// An option is described under "Shared options" if this many commands describe it in the same words.
 const SHARED_BY: usize = 4;
 
-/// An operand or an option.
+/// An option.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct HelpItem {
     /// `-o, --output <FILE>`
@@ -31,13 +30,8 @@ struct HelpItem {
 #[derive(Default)]
 struct CommandHelp {
     name: String,
-    examples: Vec<String>,
-    about: Vec<String>,
-    usage: Vec<String>,
-    operands: Vec<HelpItem>,
-    main_options: Vec<HelpItem>,
-    other_options: Vec<HelpItem>,
-    closing: Vec<String>,
+    summary: String,
+    options: Vec<HelpItem>,
 }
 
 impl HelpItem {
@@ -45,8 +39,8 @@ impl HelpItem {
         self.spelling.split(' ').find(|word| word.starts_with("--")).unwrap()
     }
 
-    fn line(&self, mark: &str) -> String {
-        format!("- `{}`{mark}: {}\n", self.spelling, with_code(&self.description))
+    fn line(&self) -> String {
+        format!("- `{}`: {}\n", self.spelling, with_code(&self.description))
     }
 }
 
@@ -56,55 +50,19 @@ impl CommandHelp {
         for paragraph in run_to(0, &["help", name]).stdout.split("\n\n") {
             let (first, rest) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
             match first {
-                "Examples:" => help.examples = rest.lines().map(|line| line.trim().to_owned()).collect(),
-                "Arguments:" => help.operands = items(rest),
-                "Options:" => help.main_options = items(rest),
-                "Other options:" => help.other_options = items(rest),
-                _ if first.starts_with("Usage:") => {
-                    help.usage = paragraph.lines().map(|line| one_line(line.trim_start_matches("Usage:"))).collect();
-                }
-                _ if help.usage.is_empty() => help.about.push(one_line(paragraph)),
-                _ => help.closing.push(one_line(paragraph)),
+                "Examples:" => {}
+                "Options:" | "Other options:" => help.options.extend(items(rest)),
+                _ if help.summary.is_empty() => help.summary = one_line(paragraph),
+                _ => {}
             }
         }
-        help.main_options.retain(|option| option.long_name() != "--help");
+        help.options.retain(|option| option.long_name() != "--help");
         help
-    }
-
-    fn options(&self) -> impl Iterator<Item = &HelpItem> {
-        self.main_options.iter().chain(&self.other_options)
-    }
-
-    fn section(&self, is_listed: bool, shared: &[&HelpItem]) -> String {
-        let mut blocks = Vec::from_iter(self.about.iter().map(|paragraph| with_code(paragraph) + "\n"));
-        if !is_listed {
-            blocks
-                .push("This command is kept from the first release, and `raftscope --help` does not list it.\n".into());
-        }
-        blocks.push(code_block("text", &self.usage));
-        blocks.extend(self.operands.iter().map(|operand| with_code(&operand.description) + "\n"));
-        blocks.push(code_block("sh", &self.examples));
-        let (mut own, mut names) = (String::new(), String::new());
-        for (options, mark) in [(&self.main_options, ""), (&self.other_options, " (not in `--help`)")] {
-            let (common, rest): (Vec<_>, Vec<_>) = options.iter().partition(|option| shared.contains(option));
-            own.extend(rest.iter().map(|option| option.line(mark)));
-            if !common.is_empty() {
-                let list = Vec::from_iter(common.iter().map(|option| format!("`{}`", option.long_name())));
-                writeln!(names, "- [Shared options](#shared-options){mark}: {}.", list.join(", ")).unwrap();
-            }
-        }
-        blocks.push(own + &names);
-        blocks.extend(self.closing.iter().map(|paragraph| with_code(paragraph) + "\n"));
-        format!("\n## {}\n\n{}", self.name, blocks.join("\n"))
     }
 }
 
 fn one_line(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
-}
-
-fn code_block(language: &str, lines: &[String]) -> String {
-    format!("```{language}\n{}\n```\n", lines.join("\n"))
 }
 
 /// Writes options and variables as code, unless they are part of a longer piece of code.
@@ -142,7 +100,7 @@ fn items(list: &str) -> Vec<HelpItem> {
 /// Returns the most common description of each option that enough commands have, in the order of the names.
 fn shared_options(commands: &[CommandHelp]) -> Vec<&HelpItem> {
     let mut counts = BTreeMap::<&HelpItem, usize>::new();
-    for option in commands.iter().flat_map(CommandHelp::options) {
+    for option in commands.iter().flat_map(|command| &command.options) {
         *counts.entry(option).or_default() += 1;
     }
     let mut candidates = Vec::from_iter(counts.into_iter().filter(|(_, count)| *count >= SHARED_BY));
@@ -157,23 +115,22 @@ fn page() -> String {
     let mut commands = Vec::from_iter(declared.iter().map(|command| CommandHelp::of(&command.name)));
     for (help, command) in commands.iter().zip(&declared) {
         for name in command.options.iter().map(|option| format!("--{}", option.name)).filter(|name| name != "--help") {
-            assert!(help.options().any(|option| option.long_name() == name), "{} lacks {name}", help.name);
+            assert!(help.options.iter().any(|option| option.long_name() == name), "{} lacks {name}", help.name);
         }
     }
     commands.sort_by_key(|command| place(&command.name).unwrap_or(usize::MAX));
     let shared = shared_options(&commands);
 
     let mut page = format!("{INTRODUCTION}\n| command | what it does |\n| --- | --- |\n");
-    for CommandHelp { name, about, .. } in commands.iter().filter(|command| place(&command.name).is_some()) {
-        writeln!(page, "| [`{name}`](#{name}) | {} |", about[0]).unwrap();
+    for CommandHelp { name, summary, .. } in commands.iter().filter(|command| place(&command.name).is_some()) {
+        writeln!(page, "| `{name}` | {summary} |").unwrap();
     }
     for paragraph in overview.split_once("Options of every command:").unwrap().1.split("\n\n").skip(1) {
         writeln!(page, "\n{}", with_code(&one_line(paragraph))).unwrap();
     }
-    page.extend(commands.iter().map(|command| command.section(place(&command.name).is_some(), &shared)));
     page +=
         "\n## Shared options\n\nEvery command also takes `--help`, and `raftscope --version` prints the version.\n\n";
-    page.extend(shared.iter().map(|option| option.line("")));
+    page.extend(shared.iter().map(|option| option.line()));
     page
 }
 
