@@ -71,6 +71,13 @@ const TIME: u8 = 0xff;
 
 pub type Result<T> = std::result::Result<T, DecodeError>;
 
+/// Returns the length of the value with which `bytes` begin.
+pub(crate) fn length_of(bytes: &[u8]) -> Result<usize> {
+    let mut reader = Reader::new(bytes);
+    reader.skip()?;
+    Ok(reader.position())
+}
+
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
     buf: &'a [u8],
@@ -180,7 +187,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Moves past one whole value, however deep.
+    #[inline]
     pub fn skip(&mut self) -> Result<()> {
+        // Most fields are nil, false, 0 or empty, and take one byte.
+        if let Some(0x00..=0x7f | 0xa0 | 0xc0 | 0xc2 | 0xc3) = self.buf.get(self.pos) {
+            self.pos += 1;
+            return Ok(());
+        }
         self.skip_values(1)
     }
 
@@ -276,6 +289,9 @@ impl<'a> Reader<'a> {
     /// Text, with what is not UTF-8 replaced by U+FFFD, as Nomad prints it (state-rows.md 1.1).
     pub fn text(&mut self) -> Result<Cow<'a, str>> {
         let bytes = self.raw()?;
+        if bytes.is_empty() {
+            return Ok(Cow::Borrowed(""));
+        }
         Ok(std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed))
     }
 

@@ -26,6 +26,7 @@ mod row;
 mod scaling;
 mod secrets;
 pub(crate) mod shape;
+mod shared_entries;
 mod unknown_fields;
 pub(crate) mod variables;
 

@@ -2,7 +2,8 @@
 
 use rayon::prelude::*;
 
-use super::{Bodies, KeyedRow, LogBodies, StateRow};
+use super::shared_entries::SharedEntries;
+use super::{Bodies, KeyedRow, StateRow};
 use crate::evidence::Evidence;
 
 /// Two batches are in memory at a time, and one row can take a megabyte.
@@ -16,9 +17,11 @@ pub(super) fn in_order<T: Send, E>(
     mut take: impl FnMut(T) -> Result<(), E>,
 ) -> Result<(), E> {
     let mut ready = Vec::new();
-    for batch in rows.chunks(BATCH) {
+    let mut shared = SharedEntries::of(rows, evidence);
+    for (number, batch) in rows.chunks(BATCH).enumerate() {
+        shared.forget_before(number * BATCH);
         let previous = std::mem::take(&mut ready);
-        let made = batch.par_iter().map_init(|| LogBodies::of(evidence), |bodies, (_, row)| make(row, bodies));
+        let made = batch.par_iter().map_init(|| shared.bodies(), |bodies, (_, row)| make(row, bodies));
         rayon::in_place_scope(|scope| {
             scope.spawn(|_| made.collect_into_vec(&mut ready));
             previous.into_iter().try_for_each(&mut take)

@@ -263,14 +263,11 @@ impl Pager {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes one read if the page with its overflow has `expected_pages`, else two.
+    /// Takes one read if the page with its overflow has at most `expected_pages`, else two.
     fn load(&self, id: u64, offset: u64, inline: Option<u64>, expected_pages: u64) -> Result<BoltPage, PageError> {
-        let read = |len: u64| {
-            let bytes = self.file.read_up_to(offset, len.min(MOST_HELD) as usize);
-            bytes.map_err(|error| PageError(format!("page {id} cannot be read: {error}")))
-        };
+        let unreadable = |error| PageError(format!("page {id} cannot be read: {error}"));
         let expected_span = inline.unwrap_or(expected_pages.saturating_mul(self.page_size));
-        let mut body = read(expected_span)?;
+        let mut body = self.file.read_up_to(offset, expected_span.min(MOST_HELD) as usize).map_err(unreadable)?;
         let (found, flags, count, overflow) = self.header(&body);
         if found != id {
             return Err(PageError(format!("page {id} has the header of page {found}")));
@@ -284,8 +281,10 @@ impl Pager {
             Some(len) => len,
             None => self.span(id, overflow)?,
         };
-        if span != expected_span {
-            body = read(span)?;
+        let held = body.len();
+        body.resize(span.min(MOST_HELD).min(self.file.len().saturating_sub(offset)) as usize, 0);
+        if let Some(rest) = body.get_mut(held..) {
+            self.file.read_at(offset + held as u64, rest).map_err(unreadable)?;
         }
         // A file that was cut inside the page still has the page's first elements.
         let count = self.true_count(&body, leaf, usize::from(count), span);
@@ -373,16 +372,23 @@ impl Pager {
 
     /// Key and value of a leaf element; `None` where the file ends before them or cannot be read.
     pub fn content<'p>(&self, page: &'p BoltPage, element: &LeafElement) -> Option<KeyValue<'p>> {
-        let bytes = |at: u64, len: u64| {
-            let (start, len) = (usize::try_from(at).ok()?, usize::try_from(len).ok()?);
-            match page.body.get(start..start.checked_add(len)?) {
-                Some(held) => Some(Cow::Borrowed(held)),
-                None => {
-                    let apart = self.file.read_up_to(page.offset + at, len).ok()?;
-                    (apart.len() == len).then_some(Cow::Owned(apart))
-                }
-            }
-        };
-        Some((bytes(element.key_at, element.key_len)?, bytes(element.key_at + element.key_len, element.value_len)?))
+        Some((self.key(page, element)?, self.bytes(page, element.key_at + element.key_len, element.value_len)?))
+    }
+
+    /// Returns the key of a leaf element without reading its value, or `None` if the file ends before that value does.
+    pub(super) fn key<'p>(&self, page: &'p BoltPage, element: &LeafElement) -> Option<Cow<'p, [u8]>> {
+        if page.value_end(element) > self.file.len() {
+            return None;
+        }
+        self.bytes(page, element.key_at, element.key_len)
+    }
+
+    fn bytes<'p>(&self, page: &'p BoltPage, at: u64, len: u64) -> Option<Cow<'p, [u8]>> {
+        let (start, len) = (usize::try_from(at).ok()?, usize::try_from(len).ok()?);
+        if let Some(held) = page.body.get(start..start.checked_add(len)?) {
+            return Some(Cow::Borrowed(held));
+        }
+        let apart = self.file.read_up_to(page.offset + at, len).ok()?;
+        (apart.len() == len).then_some(Cow::Owned(apart))
     }
 }

@@ -292,6 +292,5 @@ fn key_at<'p>(pager: &Pager, page: &'p BoltPage, i: usize) -> Option<Cow<'p, [u8
     if !page.is_leaf() {
         return page.branch(i).0.map(Cow::Borrowed);
     }
-    let element = page.leaf(i)?;
-    pager.content(page, &element).map(|(key, _)| key)
+    pager.key(page, &page.leaf(i)?)
 }

@@ -22,10 +22,13 @@ const CAPACITY: usize = 16 << 20;
 /// Larger task groups are not cached, in bytes of msgpack.
 const LARGEST: usize = CAPACITY / 16;
 
+/// Further orders of maps are added only while the cache is smaller than this, because there can be very many.
+const ROOM_FOR_ORDERS: usize = CAPACITY / 4;
+
 /// Everything that printed task groups depend on, except for [`GroupsDraft::only_for`].
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct GroupsKey {
-    /// In the cache, with sorted maps.
+    /// The cache has each draft with sorted maps, and in some of the orders in which they were written.
     msgpack: Vec<u8>,
     namespace: String,
     job_type: String,
@@ -109,8 +112,12 @@ impl GroupCache {
         let names = [head.text("ID"), head.text("Name")];
         let mut cached = self.get(&key);
         if cached.is_none() {
+            let as_written = key.clone();
             key.msgpack = with_sorted_maps(&key.msgpack)?;
             cached = self.get(&key);
+            if let Some(groups) = cached.as_ref().filter(|groups| groups.only_for.is_none()) {
+                self.insert_order(as_written, groups.clone());
+            }
         }
         if let Some(groups) = cached.filter(|groups| groups.only_for.as_ref().is_none_or(|own| *own == names)) {
             return Some(groups);
@@ -132,6 +139,15 @@ impl GroupCache {
 
     fn get(&self, key: &GroupsKey) -> Option<Arc<GroupsDraft>> {
         self.cached.read().unwrap_or_else(PoisonError::into_inner).drafts.get(key).cloned()
+    }
+
+    /// Adds a key for a draft that the cache has with another order of its maps.
+    fn insert_order(&self, key: GroupsKey, groups: Arc<GroupsDraft>) {
+        let mut cached = self.cached.write().unwrap_or_else(PoisonError::into_inner);
+        if cached.size < ROOM_FOR_ORDERS {
+            cached.size += key.msgpack.len();
+            cached.drafts.insert(key, groups);
+        }
     }
 
     fn insert(&self, key: GroupsKey, groups: Arc<GroupsDraft>) {

@@ -1,0 +1,115 @@
+//! Reads an entry only once if many rows of a table point into it.
+//!
+//! A plan can hold thousands of allocations, and rows are not printed in the order of their entries. So the first row that
+//! needs such an entry takes out the values of all the others too. They are kept until the last of those rows is done.
+
+use std::sync::{Arc, OnceLock};
+
+use foldhash::HashMap;
+
+use super::bodies::Body;
+use super::{Bodies, KeyedRow, LogBodies, RowError, StateRow};
+use crate::evidence::Evidence;
+use crate::evidence::msgpack::length_of;
+use crate::fsm::row::{Origin, Source};
+use crate::types::Index;
+
+/// An entry with at most this many values is read again for each, which takes no memory in between.
+const FEW_VALUES: usize = 4;
+
+pub(super) struct SharedEntries<'e> {
+    evidence: &'e Evidence,
+    entries: HashMap<Index, SharedEntry>,
+}
+
+struct SharedEntry {
+    /// The offsets of the values that rows point to, in order.
+    offsets: Vec<u64>,
+    /// The position of the last row that points into the entry.
+    last_row: usize,
+    /// The value at each of the offsets. It is `None` if one of them cannot be read.
+    values: OnceLock<Option<Vec<Arc<[u8]>>>>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ValueUse {
+    entry: Index,
+    offset: u64,
+    row: usize,
+}
+
+impl<'e> SharedEntries<'e> {
+    pub fn of(rows: &[KeyedRow], evidence: &'e Evidence) -> Self {
+        let mut uses = Vec::new();
+        for (position, (_, row)) in rows.iter().enumerate() {
+            for Origin { source, offset } in origins(row).into_iter().flatten() {
+                if let Source::Entry(entry) = source {
+                    uses.push(ValueUse { entry, offset, row: position });
+                }
+            }
+        }
+        uses.sort_unstable();
+        let shared = uses.chunk_by(|a, b| a.entry == b.entry).filter_map(|uses| {
+            let last = uses.iter().max_by_key(|one| one.row)?;
+            let mut offsets = Vec::from_iter(uses.iter().map(|one| one.offset));
+            offsets.dedup();
+            let entry = SharedEntry { offsets, last_row: last.row, values: OnceLock::new() };
+            (entry.offsets.len() > FEW_VALUES).then_some((last.entry, entry))
+        });
+        SharedEntries { evidence, entries: shared.collect() }
+    }
+
+    /// Frees the values that only the rows before this position need.
+    pub fn forget_before(&mut self, row: usize) {
+        self.entries.retain(|_, entry| entry.last_row >= row);
+    }
+
+    /// Returns the bodies for one thread.
+    pub fn bodies(&self) -> impl Bodies {
+        SharedBodies { shared: self, others: LogBodies::of(self.evidence) }
+    }
+
+    fn value(&self, origin: Origin) -> Option<Arc<[u8]>> {
+        let Source::Entry(index) = origin.source else { return None };
+        let entry = self.entries.get(&index)?;
+        let position = entry.offsets.binary_search(&origin.offset).ok()?;
+        entry.values.get_or_init(|| self.read(index, &entry.offsets)).as_ref()?.get(position).cloned()
+    }
+
+    fn read(&self, index: Index, offsets: &[u64]) -> Option<Vec<Arc<[u8]>>> {
+        let payload = self.evidence.log.data(index).ok()??;
+        let values = offsets.iter().map(|offset| {
+            let rest = payload.get(usize::try_from(*offset).ok()?..)?;
+            rest.get(..length_of(rest).ok()?).map(Arc::from)
+        });
+        values.collect()
+    }
+}
+
+/// Returns the origins of a row that can be in the same entry as those of many other rows.
+fn origins(row: &StateRow) -> Vec<Option<Origin>> {
+    match row {
+        StateRow::Alloc(alloc) => {
+            let job = alloc.job.as_ref().map(|job| job.origin);
+            vec![Some(alloc.origin), job, alloc.task_states, alloc.states, Some(alloc.network_status)]
+        }
+        StateRow::Eval(eval) => vec![Some(eval.origin)],
+        StateRow::Other(_, _, row) => vec![row.origin, row.first],
+        _ => Vec::new(),
+    }
+}
+
+struct SharedBodies<'s> {
+    shared: &'s SharedEntries<'s>,
+    /// The bodies for all other values, and for a shared entry that cannot be read, so that the caller gets its error.
+    others: LogBodies<'s>,
+}
+
+impl Bodies for SharedBodies<'_> {
+    fn body(&self, origin: Origin) -> Result<Body, RowError> {
+        match self.shared.value(origin) {
+            Some(bytes) => Ok(Body { bytes, offset: 0 }),
+            None => self.others.body(origin),
+        }
+    }
+}
