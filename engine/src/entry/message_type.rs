@@ -12,7 +12,8 @@ use crate::types::Version;
 pub const MAX_NUMBER: u8 = 127;
 
 /// Types that are recognised without decoding the message.
-pub(crate) mod numbers {
+#[doc(hidden)]
+pub mod numbers {
     pub const NODE_REGISTER: u8 = 0;
     pub const NODE_STATUS: u8 = 2;
     pub const JOB_REGISTER: u8 = 4;

@@ -64,7 +64,7 @@ impl PartialEq for Id {
 impl Hash for Id {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         if let Some(bytes) = self.uuid() {
-            hasher.write(&bytes);
+            hasher.write_u128(u128::from_ne_bytes(bytes));
         } else if let Id::Text(text) = self {
             text.hash(hasher);
         }
@@ -75,12 +75,20 @@ impl Hash for Id {
 const HEX_PAIRS: [usize; 16] = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
 const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
 
-fn nibble(c: u8) -> Option<u8> {
-    match c {
-        b'0'..=b'9' => Some(c - b'0'),
-        b'a'..=b'f' => Some(c - b'a' + 10),
-        _ => None,
+/// The value of each hexadecimal digit, and 0xff for other bytes. The digits of a UUID are random, so a branch that tells
+/// letters from numerals would often be mispredicted.
+const DIGIT_VALUES: [u8; 256] = {
+    let mut values = [0xff; 256];
+    let mut value = 0;
+    while value < HEX_DIGITS.len() {
+        values[HEX_DIGITS[value] as usize] = value as u8;
+        value += 1;
     }
+    values
+};
+
+fn nibble(digit: u8) -> Option<u8> {
+    Some(DIGIT_VALUES[usize::from(digit)]).filter(|value| *value < 16)
 }
 
 fn parse_uuid(text: &[u8]) -> Option<[u8; 16]> {
@@ -138,7 +146,7 @@ impl PartialOrd for Id {
 impl Ord for Id {
     fn cmp(&self, other: &Self) -> Ordering {
         match (self, other) {
-            (Id::Uuid(a), Id::Uuid(b)) => a.cmp(b),
+            (Id::Uuid(a), Id::Uuid(b)) => u128::from_be_bytes(*a).cmp(&u128::from_be_bytes(*b)),
             _ => self.folded_text().cmp(&other.folded_text()),
         }
     }

@@ -17,6 +17,8 @@ pub mod csi;
 #[doc(hidden)]
 pub mod doubt;
 pub mod id;
+#[doc(hidden)]
+pub mod job_copies;
 pub(crate) mod lookup;
 pub mod outcome;
 pub mod restore;

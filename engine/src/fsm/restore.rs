@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::apply::{host_volume_of, volume_of};
 use super::csi::{Half, JobShares, Plugin};
 use super::id::{Id, Word};
+use super::job_copies::CopyFinder;
 use super::row::{Alloc, Deployment, Eval, Indexes, LastDrain, Node, NodeEvent, Source, Summary};
 use super::rules::Rules;
 use super::state::{State, fold};
@@ -24,14 +25,24 @@ use crate::entry::body::snapshot::{
 use crate::entry::body::volume::{CsiInfoBody, CsiPluginBody, JobDescriptionBody};
 use crate::entry::message_type::FIRST_ENTERPRISE_RECORD;
 use crate::entry::wire::{Pairs, Wire, WireText};
-use crate::evidence::msgpack::{DecodeError, Reader, Result as Decoded};
+use crate::evidence::msgpack::{DecodeError, Reader, Result as Decoded, length_of};
 use crate::types::{Index, JobKey};
+
+const JOB: u8 = 1;
+const EVAL: u8 = 3;
+const ALLOC: u8 = 4;
+const JOB_VERSION: u8 = 9;
+
+/// These types of record make up most of a snapshot. Each is decoded in one pass before it changes the state, and that
+/// pass also finds its end.
+const READ_ONCE: [u8; 4] = [JOB, EVAL, ALLOC, JOB_VERSION];
 
 /// A state on its way out of a snapshot, and what of that servers would not take.
 #[derive(Debug)]
 pub struct Restore {
     rules: Rules,
     index: Index,
+    copies: CopyFinder,
     pub state: State,
     /// Number of records by type, for types that no community release writes. They are left out.
     pub unknown: BTreeMap<u8, u64>,
@@ -44,7 +55,15 @@ pub struct Restore {
 impl Restore {
     pub fn new(rules: &Rules, index: Index) -> Self {
         let (rules, state) = (rules.clone(), State::new(rules.node_pools));
-        Restore { rules, index, state, unknown: BTreeMap::new(), too_new: BTreeMap::new(), undecodable: Vec::new() }
+        Restore {
+            rules,
+            index,
+            copies: CopyFinder::default(),
+            state,
+            unknown: BTreeMap::new(),
+            too_new: BTreeMap::new(),
+            undecodable: Vec::new(),
+        }
     }
 
     /// Whether a server with these rules accepts the snapshot.
@@ -54,10 +73,33 @@ impl Restore {
 
     /// `offset` is where the `value` begins in the snapshot's stream.
     pub fn record(&mut self, kind: u8, offset: u64, value: &[u8]) {
+        let known = self.apply(kind, offset, value, &mut Reader::new(value));
+        self.count(kind, offset, known);
+    }
+
+    /// Restores the record with which `bytes` begin, and returns its length. After an error, nothing has changed.
+    pub(crate) fn leading_record(&mut self, kind: u8, offset: u64, bytes: &[u8]) -> Decoded<usize> {
+        let mut reader = Reader::new(bytes);
+        if READ_ONCE.contains(&kind)
+            && let Ok(is_known) = self.apply(kind, offset, bytes, &mut reader)
+        {
+            self.count(kind, offset, Ok(is_known));
+            return Ok(reader.position());
+        }
+        let length = length_of(bytes)?;
+        self.record(kind, offset, bytes.split_at(length).0);
+        Ok(length)
+    }
+
+    fn apply<'v>(&mut self, kind: u8, offset: u64, value: &'v [u8], reader: &mut Reader<'v>) -> Decoded<bool> {
         let source = Source::Snapshot(self.index);
         let mut txn = Txn { start: offset, ..Txn::new(&mut self.state, &self.rules, source, value) };
-        let known = txn.restore(kind, value);
-        self.state.take_journal();
+        let known = txn.restore(kind, value, reader, &mut self.copies);
+        self.state.clear_journal();
+        known
+    }
+
+    fn count(&mut self, kind: u8, offset: u64, known: Decoded<bool>) {
         match known {
             Ok(true) if self.rules.knows_record(kind) => {}
             Ok(true) => *self.too_new.entry(kind).or_default() += 1,
@@ -80,7 +122,11 @@ impl Restore {
             row.indexes.modify = modify;
             state.put_deployment(&deployment.id, Some(Arc::new(row)));
         }
-        state.take_journal();
+        state.clear_journal();
+        // In partial evidence, some allocations can have only an outline of their job.
+        if state.coverage().is_none() {
+            state.job_copies = std::mem::take(&mut self.copies).finish(self.index);
+        }
         state.learn_version_limit();
         // Snapshots leave out the claims, but the table's index shows whether there ever was one.
         state.may_lack_claims = state.table_indexes().contains_key("task_volume");
@@ -104,13 +150,14 @@ fn read<'a, T: Wire<'a>>(value: &'a [u8]) -> Decoded<T> {
 }
 
 impl Txn<'_> {
-    /// False if the record's type is unknown.
-    fn restore(&mut self, kind: u8, value: &[u8]) -> Decoded<bool> {
+    /// Returns false if the record's type is unknown. `reader` is at the start of `value`, and a record of a type in
+    /// [`READ_ONCE`] moves it to the end.
+    fn restore(&mut self, kind: u8, value: &[u8], reader: &mut Reader<'_>, copies: &mut CopyFinder) -> Decoded<bool> {
         let indexes = || read(value).map(|head: RecordBody<'_>| indexes_of(&head));
         match kind {
             0 => self.restore_node(&read(value)?, indexes()?),
-            1 => {
-                let body = read(value)?;
+            JOB => {
+                let body = Wire::read(reader)?;
                 let mut row = self.job_row(&body, true);
                 self.state.note_reschedule_policies(&row, &body);
                 if self.rules.node_pools && row.node_pool.is_empty() {
@@ -122,14 +169,14 @@ impl Txn<'_> {
                 let body: IndexBody<'_> = read(value)?;
                 self.state.put_table_index(body.key.into_owned().into(), Some(Index(body.value)));
             }
-            3 => {
-                let body: EvalBody<'_> = read(value)?;
+            EVAL => {
+                let body = EvalBody::read(reader)?;
                 let row =
                     Eval { indexes: stored_indexes(body.create_index, body.modify_index), ..self.eval_row(&body) };
                 self.state.put_eval(&row.id.clone(), Some(Arc::new(row)));
             }
-            4 => {
-                let body: AllocBody<'_> = read(value)?;
+            ALLOC => {
+                let body = AllocBody::read(reader)?;
                 let row = self.alloc_row(&body, None);
                 let row = Alloc {
                     indexes: stored_indexes(body.create_index, body.modify_index),
@@ -138,14 +185,17 @@ impl Txn<'_> {
                     job_defaults: Some(self.job_defaults()),
                     ..row
                 };
+                if let Some(job) = &body.job {
+                    copies.add(&row.job_key, job, self.origin(job.at).offset);
+                }
                 self.state.put_alloc(&row.id.clone(), Some(Arc::new(row)));
                 self.state.note_reschedule_tracker(&body);
             }
             // The time table, which newer servers do not have.
             5 => {}
             7 => self.restore_summary(&read(value)?, indexes()?),
-            9 => {
-                let body = read(value)?;
+            JOB_VERSION => {
+                let body = Wire::read(reader)?;
                 let row = self.job_row(&body, false);
                 self.state.note_reschedule_policies(&row, &body);
                 self.state.put_version(&fold(&row.key), row.version, Some(Arc::new(row)));

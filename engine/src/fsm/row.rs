@@ -173,7 +173,10 @@ pub struct Summary {
 
 impl Summary {
     pub fn group(&self, name: &str) -> Option<&GroupSummary> {
-        self.groups.iter().find(|(n, _)| &**n == name).map(|(_, g)| g)
+        // The state machine keeps the groups sorted, but a user of the library may not have.
+        let sorted = self.groups.binary_search_by(|(own, _)| (**own).cmp(name)).ok();
+        let position = sorted.or_else(|| self.groups.iter().position(|(own, _)| **own == *name))?;
+        self.groups.get(position).map(|(_, group)| group)
     }
 
     pub(crate) fn group_mut(&mut self, name: &str) -> Option<&mut GroupSummary> {

@@ -127,6 +127,9 @@ impl PartialOrd for JobKey {
 
 impl Ord for JobKey {
     fn cmp(&self, other: &Self) -> Ordering {
+        if Arc::ptr_eq(&self.namespace, &other.namespace) {
+            return if Arc::ptr_eq(&self.id, &other.id) { Ordering::Equal } else { self.id.cmp(&other.id) };
+        }
         self.name.cmp(&other.name)
     }
 }

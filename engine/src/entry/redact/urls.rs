@@ -21,6 +21,8 @@ const SHORTEST_RANDOM_RUN: usize = 12;
 /// Returns the login at the start of a URL without its scheme, or of an image. A password can contain any character,
 /// although a URL with such a password is invalid.
 pub fn login(address: &str) -> Option<&str> {
+    // Most words have no `@`, and looking for one character is much faster than looking for a text.
+    address.find('@')?;
     let address = address.split_once("@sha256:").map_or(address, |(address, _)| address);
     without_query(address).rsplit_once('@').map(|(login, _)| login)
 }

@@ -58,6 +58,11 @@ impl CredentialVariables {
         }
     }
 
+    /// Returns how many values have been learned.
+    pub fn count(&self) -> usize {
+        self.values.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.values.is_empty()
     }

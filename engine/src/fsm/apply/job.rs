@@ -39,15 +39,10 @@ impl Txn<'_> {
         if token.is_empty() || !self.switch(|r| r.idempotency_in_fsm) {
             return None;
         }
-        let token = Digest::of_text(token);
-        let is_twin = |other: &&Arc<Job>| other.parent_id == job.parent_id && other.dispatch_token == token;
-        let twins: Vec<&Arc<Job>> = match job.parent() {
-            Some(parent) => self.state.children(&parent).filter(is_twin).collect(),
-            None => {
-                self.state.jobs().filter(is_twin).filter(|other| other.key.namespace == job.key.namespace).collect()
-            }
-        };
-        twins.into_iter().map(|twin| twin.key.clone()).min()
+        let others =
+            self.state.jobs_of_tokens.get(&Digest::of_text(token))?.iter().filter_map(|key| self.state.job(key));
+        let twins = others.filter(|other| other.parent_id == job.parent_id && other.key.namespace == job.key.namespace);
+        twins.map(|twin| twin.key.clone()).min()
     }
 
     /// The launch time is the server's clock.

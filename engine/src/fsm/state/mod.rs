@@ -21,10 +21,12 @@ use foldhash::fast::RandomState;
 
 use super::doubt::DoubtfulEntry;
 use super::id::Id;
+use super::job_copies::JobCopies;
 use super::outcome::{CountMove, RowChange};
 use super::row::{Alloc, Deployment, Eval, Indexes, Job, Node, Scaling, Summary};
 use super::table::{RowKey, TableName, TableRow, global};
 use super::versions::VersionPruning;
+use crate::entry::content::Digest;
 use crate::evidence::coverage::StateCoverage;
 use crate::types::{Index, JobKey};
 
@@ -74,6 +76,8 @@ pub struct State {
     jobs: Map<JobKey, Box<JobSlot>>,
     /// The name of each slot, after its folded name. The first look-up by prefix builds it, as few rules need one.
     names: OnceLock<BTreeSet<(JobKey, JobKey)>>,
+    /// The namespace of the newest slot.
+    last_namespace: Option<Arc<str>>,
     /// By folded name; the versions of each are sorted by number.
     versions: Map<JobKey, Vec<Arc<Job>>>,
     evals: Map<Id, Arc<Eval>>,
@@ -85,6 +89,10 @@ pub struct State {
     rows: BTreeMap<TableName, BTreeMap<RowKey, Arc<TableRow>>>,
     services_of_allocs: Map<Id, Vec<RowKey>>,
     policies_of_jobs: Map<JobKey, Vec<RowKey>>,
+    /// The jobs that were dispatched with each idempotency token.
+    pub(super) jobs_of_tokens: Map<Digest, Vec<JobKey>>,
+    #[doc(hidden)]
+    pub job_copies: JobCopies,
     /// The nodes that last registered with `GCVolumesOnNodeGC`. It is outside the journal, so a deleted node stays: its
     /// deletion can be undone.
     pub(super) nodes_with_volume_gc: Set<Id>,
@@ -105,7 +113,9 @@ pub struct State {
 
 /// The folded name; it shares the text if that is lower case already.
 pub fn fold(key: &JobKey) -> JobKey {
-    if key.id.chars().any(char::is_uppercase) {
+    // Without an early exit, the compiler tests many bytes at once.
+    let is_plain = key.id.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii() & !byte.is_ascii_uppercase());
+    if !is_plain && key.id.chars().any(char::is_uppercase) {
         JobKey::new(key.namespace.clone(), key.id.to_lowercase())
     } else {
         key.clone()
@@ -121,6 +131,11 @@ pub struct JobRows<'s> {
 }
 
 impl<'s> JobRows<'s> {
+    /// Returns the evaluations that are pending or blocked. That takes no time if all have ended.
+    pub fn unfinished_evals(self) -> impl Iterator<Item = &'s Arc<Eval>> {
+        self.evals_of().filter(|eval| !eval.is_terminal()).take(self.slot.map_or(0, |slot| slot.evals.live))
+    }
+
     pub fn children(self) -> impl Iterator<Item = &'s Arc<Job>> {
         let keys = self.slot.map(|slot| slot.children.iter()).unwrap_or_default();
         keys.filter_map(|key| self.state.job(key))
@@ -181,6 +196,11 @@ impl State {
 
     /// The name of a job, in the texts that the state has of it already: those are seen to be equal at once.
     pub(super) fn job_key(&self, namespace: &str, id: &str) -> JobKey {
+        // Keys that share the text of their namespace take less memory, and compare faster.
+        let namespace = match self.last_namespace.as_ref() {
+            Some(last) if **last == *namespace => last.clone(),
+            _ => namespace.into(),
+        };
         let key = JobKey::new(namespace, id);
         self.jobs.get_key_value(&key).map_or(key, |(known, _)| known.clone())
     }

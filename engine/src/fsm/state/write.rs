@@ -5,6 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use super::{JobSlot, Map, Referrers, State, fold};
+use crate::entry::content::Digest;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::{CountMove, RowChange};
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, Node, Summary};
@@ -17,6 +18,7 @@ impl State {
             if let Some(names) = self.names.get_mut() {
                 names.insert((fold(key), key.clone()));
             }
+            self.last_namespace = Some(key.namespace.clone());
             Box::default()
         })
     }
@@ -30,6 +32,12 @@ impl State {
         }
     }
 
+    /// Forgets the changes so far, and keeps the journal's memory for the next ones.
+    pub(in crate::fsm) fn clear_journal(&mut self) {
+        self.journal.clear();
+        self.moves.clear();
+    }
+
     pub(in crate::fsm) fn put_job(&mut self, key: &JobKey, row: Option<Arc<Job>>) {
         let after = row.clone();
         let before = std::mem::replace(&mut self.slot_mut(key).job, row);
@@ -41,6 +49,11 @@ impl State {
             }
             if let Some(new) = after.as_ref().and_then(|job| job.parent()) {
                 self.slot_mut(&new).children.insert(key.clone());
+            }
+        }
+        for (job, exists) in [(&before, false), (&after, true)] {
+            if let Some(job) = job.as_ref().filter(|job| job.dispatch_token != Digest::default()) {
+                link(&mut self.jobs_of_tokens, &job.dispatch_token, key, exists);
             }
         }
         if after.is_none() {
@@ -197,7 +210,8 @@ impl State {
 
     /// What was written since the last call.
     pub(in crate::fsm) fn take_journal(&mut self) -> (Vec<RowChange>, Vec<CountMove>) {
-        (std::mem::take(&mut self.journal), std::mem::take(&mut self.moves))
+        // The journal keeps its capacity, so that it need not grow again for each entry.
+        (Vec::from_iter(self.journal.drain(..)), std::mem::take(&mut self.moves))
     }
 }
 
