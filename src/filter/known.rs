@@ -153,9 +153,9 @@ impl Filter {
                 if is_done(&sought) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             })?;
         }
-        for snapshot in evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable()) {
-            if is_done(&sought) {
-                break;
+        for snapshot in &evidence.snapshots {
+            if is_done(&sought) || !snapshot.is_usable() {
+                continue;
             }
             let rules = Rules::for_version(Version::NEWEST);
             let (fsm, _) = start::at(evidence, Base::Snapshot(snapshot.info().index), &rules, ())?;

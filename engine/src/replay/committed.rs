@@ -44,7 +44,7 @@ impl Committed {
 
 /// The last entry that snapshots beside a log prove to be committed: a server had applied all that they hold.
 pub fn by_snapshots(evidence: &Evidence) -> Index {
-    // This is the first look at their checksums, which reads every byte.
+    // This reads every byte of the snapshots that have not been verified yet.
     let usable = evidence.snapshots.par_iter().filter(|snapshot| snapshot.is_usable());
     usable.map(|snapshot| snapshot.info().index).max().unwrap_or_default()
 }

@@ -54,6 +54,7 @@ mod unreplayed;
 pub mod whatif;
 
 use base::{Base, Holdings};
+use infer::LogSurvey;
 use notes::Notes;
 use range::{EntryBounds, Range};
 use rules::{Chosen, RulesFrom, RulesName};
@@ -113,16 +114,23 @@ pub struct ReplayPlan {
 }
 
 impl ReplaySource {
-    pub fn open(path: &Path, mut notes: impl Notes) -> Result<Self, EvidenceError> {
+    pub fn open(path: &Path, notes: impl Notes) -> Result<Self, EvidenceError> {
+        let source = ReplaySource::open_unverified(path, notes)?;
+        Ok(ReplaySource { proven: committed::by_snapshots(&source.evidence), ..source })
+    }
+
+    /// Leaves the checksums of the snapshots to the replay, which reads them anyway. Until then, `proven` is 0.
+    #[doc(hidden)]
+    pub fn open_unverified(path: &Path, mut notes: impl Notes) -> Result<Self, EvidenceError> {
         let evidence = open(path)?;
         evidence.window.notes.iter().for_each(|n| notes.note(n.as_str()));
-        Ok(ReplaySource { proven: committed::by_snapshots(&evidence), evidence, altered: Vec::new() })
+        Ok(ReplaySource { proven: Index(0), evidence, altered: Vec::new() })
     }
 
     /// Ends the log at the last entry that is proven to be committed, and leaves out unproven entries before gaps.
     pub fn leave_out_uncommitted(&mut self, mut notes: impl Notes) -> Result<(), Error> {
         let evidence = &mut self.evidence;
-        let proven = committed::proven(evidence, self.proven)?;
+        let proven = committed::proven(evidence, self.proven.max(committed::by_snapshots(evidence)))?;
         let unproven = committed::unproven_before_gaps(evidence);
         unproven.iter().for_each(|range| notes.note(committed::left_out(&evidence.window.path, range)));
         evidence.omit(unproven);
@@ -157,7 +165,10 @@ impl ReplaySource {
     fn start(self, plan: &ReplayPlan, extent: Extent, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
         let ReplaySource { evidence, proven, altered } = self;
         let path = &evidence.window.path;
-        let holdings = start::holdings(&evidence, &mut notes)?;
+        let mut snapshots = start::decode_ahead(&evidence, plan);
+        let proven = proven.max(committed::by_snapshots(&evidence));
+        let mut survey = LogSurvey::new(&plan.types);
+        let holdings = start::holdings_with(&evidence, &mut |record| survey.add(record), &mut notes)?;
         let Some(last) = holdings.last() else {
             if let Some(Integrity::Bad(why)) = evidence.snapshots.last().map(|snapshot| snapshot.verify()) {
                 let detail = format!("there is no log, and no snapshot that can be used: {why}");
@@ -168,12 +179,12 @@ impl ReplaySource {
             return Ok(None);
         };
         // The last state starts from the newest snapshot. Older ones then only serve to infer the version.
-        let wants_last_state = plan.purpose == Purpose::State && plan.range.until.is_none();
-        let first_needed = holdings.snapshots.last().copied().filter(|_| wants_last_state);
-        let mut snapshots = SnapshotCache::needed_from(first_needed.unwrap_or_default());
+        if plan.purpose == Purpose::State && plan.range.until.is_none() {
+            snapshots.first_needed = holdings.snapshots.last().copied().unwrap_or_default();
+        }
         let mut chosen = match plan.rules.rules(&mut notes) {
             Some(rules) => Chosen::new(rules, RulesFrom::Flag),
-            None => infer::infer(&evidence, &holdings, &plan.types, &mut snapshots)?,
+            None => infer::infer(&evidence, &holdings, survey, &mut snapshots)?,
         };
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);
         let times = plan.range.times(&*evidence.log, last)?;
@@ -245,6 +256,7 @@ impl ReplaySource {
             missing_at_end,
             extent,
             snapshots,
+            base_state: None,
             mismatches: Vec::new(),
             warned_up_to: Index(0),
             doubts_stated_up_to: Index(0),
@@ -273,6 +285,8 @@ pub struct Replay {
     pub reached: Reached,
     fsm: Fsm,
     snapshots: SnapshotCache,
+    /// The state at the base, if it was kept for the next rewind.
+    base_state: Option<State>,
     submissions: SubmissionTrail,
     /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
     mismatches: Vec<StateMismatch>,
@@ -382,10 +396,24 @@ impl Replay {
         Ok(())
     }
 
+    /// Prepares a replay at its base to run twice in the same way. The second run then reads only the snapshots that
+    /// disagree with it.
+    #[doc(hidden)]
+    pub fn prepare_rewind(&mut self) {
+        if self.reached.index == self.base.index() {
+            self.base_state = Some(self.state().clone());
+            self.snapshots.reproduced.get_or_insert_default();
+        }
+    }
+
     /// Goes back to the base: the next run begins there.
     pub fn rewind(&mut self) -> Result<(), EvidenceError> {
-        let (fsm, (index, term)) = self.again(None)?;
-        self.fsm = fsm;
+        let index = self.base.index();
+        let term = self.base.term(&self.evidence);
+        self.fsm = match self.base_state.take() {
+            Some(state) => start::with_state(&self.chosen, self.base, state, index),
+            None => self.again(None)?.0,
+        };
         self.reached =
             Reached { index, term, passed: Vec::from_iter(self.missing_at_end.clone()), ..Reached::default() };
         Ok(())
@@ -410,6 +438,7 @@ impl Replay {
             reached: self.reached.clone(),
             fsm: start::with_state(&self.chosen, self.base, self.state().clone(), self.reached.index),
             snapshots: SnapshotCache::default(),
+            base_state: None,
             submissions: self.submissions.clone(),
             mismatches: Vec::new(),
             ..*self

@@ -417,7 +417,7 @@ impl fmt::Display for Chosen {
 
 /// Infers the rules from the evidence, as a replay does. This decodes the snapshots.
 pub fn choose(evidence: &Evidence, held: &Holdings, types: &MessageTypes) -> Result<Chosen, EvidenceError> {
-    infer::infer(evidence, held, types, &mut SnapshotCache::default())
+    infer::infer(evidence, held, infer::LogSurvey::new(types), &mut SnapshotCache::default())
 }
 
 /// The newest version of each set of rules that the keys around an entry allow; empty if they show nothing.

@@ -1,7 +1,6 @@
 //! Turns snapshots into states. That takes longer than replaying a server's log, so each is decoded once.
 
-use std::collections::BTreeMap;
-use std::ops::ControlFlow;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rayon::prelude::*;
 
@@ -46,12 +45,16 @@ impl DecodedSnapshot {
             let detail = format!("there is no usable snapshot at index {index}");
             return Err(EvidenceError::Unreadable { path: evidence.window.path.clone(), detail });
         };
-        let mut restore = Restore::new(rules, index);
+        DecodedSnapshot::of(snapshot, rules)
+    }
+
+    fn of(snapshot: &Snapshot, rules: &Rules) -> Result<Self, EvidenceError> {
+        let mut restore = Restore::new(rules, snapshot.info().index);
         let mut community = RecordCounts::new();
-        let broken = snapshot.records(&mut |record| {
+        let broken = snapshot.decode(&mut |record| {
+            let length = restore.leading_record(record.kind, record.offset, record.value)?;
             *community.entry(record.kind).or_default() += 1;
-            restore.record(record.kind, record.offset, record.value);
-            ControlFlow::Continue(())
+            Ok(length)
         })?;
         if let Some(coverage) = snapshot.coverage() {
             restore.state.limit_to(coverage);
@@ -107,14 +110,12 @@ pub struct SnapshotCache {
     kept: BTreeMap<Index, DecodedSnapshot>,
     damage: BTreeMap<Index, String>,
     /// No replay will start before this index, so the states of earlier snapshots are given away instead of copied.
-    first_needed: Index,
+    pub(super) first_needed: Index,
+    /// The snapshots that a replay has reproduced. It is `None` unless the same replay will run again.
+    pub(super) reproduced: Option<BTreeSet<Index>>,
 }
 
 impl SnapshotCache {
-    pub(super) fn needed_from(first_needed: Index) -> Self {
-        SnapshotCache { first_needed, ..SnapshotCache::default() }
-    }
-
     /// A copy of the state at `base`.
     pub fn state(&mut self, evidence: &Evidence, base: Base, rules: &Rules) -> Result<State, EvidenceError> {
         match base {
@@ -129,11 +130,15 @@ impl SnapshotCache {
         self.damage.values()
     }
 
-    /// Decodes these snapshots side by side. One that fails is left for [`SnapshotCache::get`] to report.
-    pub(super) fn preload(&mut self, evidence: &Evidence, indexes: &[Index], rules: &Rules) {
-        let missing = Vec::from_iter(indexes.iter().filter(|index| !self.kept.contains_key(index)));
-        let Some((newest, older)) = missing.split_last() else { return };
-        let read = |&&index: &&Index| Some((index, DecodedSnapshot::read(evidence, index, rules).ok()?));
+    /// Decodes these snapshots side by side, which also verifies them. One that fails is left for
+    /// [`SnapshotCache::get`] to report.
+    pub(super) fn preload(&mut self, mut snapshots: Vec<&Snapshot>, rules_for: &(dyn Fn(&Snapshot) -> Rules + Sync)) {
+        snapshots.retain(|snapshot| !self.kept.contains_key(&snapshot.info().index));
+        let Some((newest, older)) = snapshots.split_last() else { return };
+        let read = |snapshot: &&Snapshot| {
+            let decoded = DecodedSnapshot::of(snapshot, &rules_for(snapshot)).ok()?;
+            snapshot.is_usable().then(|| (snapshot.info().index, decoded))
+        };
         // The newest one is usually the largest, and glibc extends the heap of the main thread in larger steps.
         let mut read_older = Vec::new();
         let read_newest = rayon::in_place_scope(|scope| {
@@ -143,32 +148,14 @@ impl SnapshotCache {
             read(newest)
         });
         for (index, decoded) in read_older.into_iter().chain(read_newest) {
-            self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
-            self.kept.insert(index, decoded);
+            // Of two snapshots at one index, rows are read from the first usable one.
+            self.kept.entry(index).or_insert(decoded);
         }
     }
 
     /// Returns true if no replay will start from `base`, so that its state only serves to infer the version.
     pub(super) fn is_superseded(&self, base: Base) -> bool {
         base.index() < self.first_needed
-    }
-
-    /// Decodes these snapshots while another thread does `work`, which should not need them.
-    pub(super) fn preload_beside(
-        &mut self,
-        evidence: &Evidence,
-        indexes: &[Index],
-        rules: &Rules,
-        work: impl FnOnce(&mut Self) + Send,
-    ) {
-        let missing = Vec::from_iter(indexes.iter().copied().filter(|index| !self.kept.contains_key(index)));
-        let mut loaded = SnapshotCache::default();
-        rayon::in_place_scope(|scope| {
-            scope.spawn(|_| work(self));
-            loaded.preload(evidence, &missing, rules);
-        });
-        self.kept.append(&mut loaded.kept);
-        self.damage.append(&mut loaded.damage);
     }
 
     pub(super) fn get(
@@ -188,10 +175,8 @@ impl SnapshotCache {
         index: Index,
         rules: &Rules,
     ) -> Result<DecodedSnapshot, EvidenceError> {
-        if let Some(kept) = self.kept.remove(&index).filter(|kept| kept.rules.restores_like(rules)) {
-            return Ok(kept);
-        }
-        let decoded = DecodedSnapshot::read(evidence, index, rules)?;
+        let kept = self.kept.remove(&index).filter(|kept| kept.rules.restores_like(rules));
+        let decoded = kept.map_or_else(|| DecodedSnapshot::read(evidence, index, rules), Ok)?;
         self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
         Ok(decoded)
     }

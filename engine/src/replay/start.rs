@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use crate::evidence::snapshot::{Integrity, Snapshot};
-use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
+use crate::evidence::{Damage, Evidence, EvidenceError, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch};
@@ -14,14 +14,23 @@ use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{Chosen, RulesFrom};
 use crate::replay::snapshots::SnapshotCache;
-use crate::replay::{Checkpoints, UncomparedSnapshots, replay};
+use crate::replay::{Checkpoints, Purpose, ReplayPlan, UncomparedSnapshots, infer, replay};
 use crate::types::{Index, Position, Term, Version};
 
 /// A server deletes all but its newest snapshots.
 const SNAPSHOTS_KEPT: usize = 2;
 
 /// Checks each snapshot's checksum; where there are snapshots, looks through the log for holes.
-pub fn holdings(evidence: &Evidence, mut notes: impl Notes) -> Result<Holdings, EvidenceError> {
+pub fn holdings(evidence: &Evidence, notes: impl Notes) -> Result<Holdings, EvidenceError> {
+    holdings_with(evidence, &mut |_| {}, notes)
+}
+
+/// Returns the holdings. If that takes a scan of the log, `observe` gets every entry.
+pub(super) fn holdings_with(
+    evidence: &Evidence,
+    observe: &mut dyn FnMut(Record<'_>),
+    mut notes: impl Notes,
+) -> Result<Holdings, EvidenceError> {
     let mut held = Holdings { bounds: evidence.log.bounds(), ..Holdings::default() };
     for snapshot in &evidence.snapshots {
         match snapshot.verify() {
@@ -32,15 +41,38 @@ pub fn holdings(evidence: &Evidence, mut notes: impl Notes) -> Result<Holdings, 
     held.snapshots.sort();
     held.snapshots.dedup();
     // Without snapshots there is only one place to start from, and the replay finds the hole itself.
-    if let Some((first, _)) = held.bounds.filter(|_| !held.snapshots.is_empty()) {
+    if let Some((first, last)) = held.bounds.filter(|_| !held.snapshots.is_empty()) {
         evidence.log.scan(first..=Index(u64::MAX), &mut |scanned| {
-            if let Scanned::Damaged(damage) = scanned {
-                held.holes.extend(Hole::of(&damage));
+            match scanned {
+                Scanned::Entry(record) if record.index <= last => observe(record),
+                Scanned::Entry(_) => {}
+                Scanned::Damaged(damage) => held.holes.extend(Hole::of(&damage)),
             }
             ControlFlow::Continue(())
         })?;
     }
     Ok(held)
+}
+
+/// Decodes the unverified snapshots that a replay is likely to need. That verifies them too, so each is read only once.
+pub(super) fn decode_ahead(evidence: &Evidence, plan: &ReplayPlan) -> SnapshotCache {
+    let rules = plan.rules.rules(());
+    let indexes = || evidence.snapshots.iter().map(|snapshot| snapshot.info().index);
+    let newest = indexes().max().unwrap_or_default();
+    let oldest_needed = match (&rules, evidence.log.bounds()) {
+        (Some(_), _) if plan.range.until.is_some() => return SnapshotCache::default(),
+        (Some(_), _) if plan.purpose == Purpose::State => newest,
+        (_, Some((first, _))) => newest.min(first.prev()),
+        (_, None) => newest,
+    };
+    let surplus = evidence.snapshots.len().saturating_sub(SNAPSHOTS_KEPT);
+    let needed = evidence.snapshots.iter().skip(surplus).filter(|snapshot| {
+        let index = snapshot.info().index;
+        index >= oldest_needed && snapshot.is_unverified() && indexes().filter(|own| *own == index).count() == 1
+    });
+    let mut cache = SnapshotCache::default();
+    cache.preload(needed.collect(), &|snapshot| rules.clone().unwrap_or_else(|| infer::likely_rules(snapshot)));
+    cache
 }
 
 /// A state machine at `base`, and the index and term where it stands.
@@ -151,6 +183,22 @@ impl Checkpoints for Later<'_> {
 
     fn note_mismatch(&mut self, mismatch: StateMismatch) {
         self.mismatches.push(mismatch);
+    }
+
+    fn note_match(&mut self) {
+        if let Some(reproduced) = &mut self.cache.reproduced {
+            reproduced.insert(self.passed);
+        }
+    }
+
+    fn pass_if_matched(&mut self) -> bool {
+        match (self.next(), &self.cache.reproduced) {
+            (Some(next), Some(reproduced)) if reproduced.contains(&next) => {
+                self.passed = next;
+                true
+            }
+            _ => false,
+        }
     }
 
     fn upgraded_state(&mut self, entry: Index) -> Option<State> {

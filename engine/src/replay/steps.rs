@@ -142,6 +142,16 @@ pub trait Checkpoints {
     #[doc(hidden)]
     fn note_mismatch(&mut self, _mismatch: StateMismatch) {}
 
+    /// The snapshot that was loaded last agrees with the replay.
+    #[doc(hidden)]
+    fn note_match(&mut self) {}
+
+    /// Passes the next snapshot and returns true, if it has agreed with an earlier run of this replay.
+    #[doc(hidden)]
+    fn pass_if_matched(&mut self) -> bool {
+        false
+    }
+
     /// Returns all snapshots of the evidence. A few entries depend on fields that rows leave there.
     #[doc(hidden)]
     fn snapshots(&self) -> &[Snapshot] {
@@ -378,8 +388,13 @@ fn apply_with<'a>(
 fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subscribers: &mut [&mut dyn Subscriber]) {
     while checkpoints.next().is_some_and(|next| next <= index) {
         let here = checkpoints.next() == Some(index);
+        if here && checkpoints.pass_if_matched() {
+            fsm.settle_doubts();
+            continue;
+        }
         let Some((mut state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
         let Some(mismatch) = fsm.state().mismatch(&state, index, fsm.rules()) else {
+            checkpoints.note_match();
             fsm.settle_doubts();
             continue;
         };

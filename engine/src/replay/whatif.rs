@@ -33,9 +33,14 @@ pub struct Alterations<P> {
 }
 
 impl<P: Patch> Alterations<P> {
+    #[doc(hidden)]
+    pub fn is_empty(&self) -> bool {
+        self.skip.is_empty() && self.patch.is_empty()
+    }
+
     /// Puts the altered log in the place of the evidence's own, with a warning. Returns what was altered.
     pub fn apply(&self, evidence: &mut Evidence, mut notes: impl Notes) -> Result<Vec<String>, Error> {
-        if self.skip.is_empty() && self.patch.is_empty() {
+        if self.is_empty() {
             return Ok(Vec::new());
         }
         let mut altered = Altered::new(mem::replace(&mut evidence.log, Box::new(NoLog)));

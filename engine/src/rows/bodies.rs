@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::row::Row;
 use super::shape;
 use crate::evidence::msgpack::{DecodeError, Reader};
-use crate::evidence::snapshot::Snapshot;
+use crate::evidence::snapshot::{Snapshot, StatePart};
 use crate::evidence::{Evidence, EvidenceError, Log};
 use crate::fsm::row::{Origin, Source};
 use crate::types::Index;
@@ -96,11 +96,9 @@ impl<'a> LogBodies<'a> {
         // One that is damaged still answers for what of it is whole.
         let snapshot = usable.or_else(|| there.clone().next());
         let snapshot = snapshot.ok_or_else(|| RowError::Missing(place(Source::Snapshot(index))))?;
-        // Rows of one table have similar sizes.
-        let likely_size = last.as_ref().map(|last| last.bytes.len() + last.bytes.len() / 2);
-        let bytes: Arc<[u8]> = snapshot.value_of_likely_size(offset, likely_size)?.into();
-        *last = Some(SnapshotValue { snapshot: index, offset, bytes: bytes.clone() });
-        Ok(Body { bytes, offset: 0 })
+        let StatePart { offset: start, bytes } = snapshot.part_with(offset)?;
+        *last = Some(SnapshotValue { snapshot: index, offset: start, bytes: bytes.clone() });
+        Ok(Body { bytes, offset: (offset - start) as usize })
     }
 
     fn payload(&self, index: Index) -> Result<Arc<[u8]>, RowError> {

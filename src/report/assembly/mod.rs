@@ -124,6 +124,9 @@ impl ReportRequest<'_> {
         replay: &'e mut Replay,
         driver: impl ReplayDriver,
     ) -> Result<(PostMortem, EvidenceDetails<'e>), Error> {
+        if self.html.is_some() {
+            replay.prepare_rewind();
+        }
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = PersonActReader::new(replay, &bodies, self.filter);

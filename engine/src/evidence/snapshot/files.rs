@@ -122,7 +122,16 @@ pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
     };
     let is_leftover = name.ends_with(UNFINISHED);
     let info = info(path, meta, &state, problems);
-    Some(Snapshot { info, state, promise, is_leftover, verdict: OnceLock::new(), backup_source: None, coverage: None })
+    Some(Snapshot {
+        info,
+        state,
+        promise,
+        is_leftover,
+        verdict: OnceLock::new(),
+        record_offsets: OnceLock::new(),
+        backup_source: None,
+        coverage: None,
+    })
 }
 
 /// A `state.bin` alone: what is before it in the log cannot be told, so the index is that of its tables.
@@ -156,6 +165,7 @@ fn without_meta(path: String, index: u64, state: File, problems: Vec<String>) ->
         promise: Promise::default(),
         is_leftover: false,
         verdict: OnceLock::new(),
+        record_offsets: OnceLock::new(),
         backup_source: None,
         coverage: None,
     }

@@ -2,8 +2,9 @@
 //!
 //! A snapshot is a `meta.json` and a `state.bin` in a directory or an archive, or a `state.bin` alone. `files` finds
 //! these files and reads the metadata, and `stream` splits `state.bin` into records. `Snapshot` combines the two, and
-//! can verify the snapshot's integrity. `cluster_id` finds the cluster that it belongs to.
+//! verifies the state with `checksum`. `cluster_id` finds the cluster that it belongs to.
 
+mod checksum;
 mod cluster_id;
 mod files;
 pub mod stream;
@@ -13,15 +14,14 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use sha2::{Digest, Sha256};
-
 use super::EvidenceError;
 use super::coverage::StateCoverage;
 use super::file::File;
 use crate::evidence::configuration::Server;
 use crate::evidence::msgpack::Reader;
 use crate::types::{Index, Term};
-use stream::{RecordDamage, StateRecord};
+use checksum::Checksums;
+use stream::{RecordDamage, RecordMeasure, StateRecord};
 
 pub(super) use files::{Meta, converted};
 pub use files::{bare, beside, in_dir, list};
@@ -60,8 +60,16 @@ pub struct Snapshot {
     /// Its server was still writing it, or removing it.
     is_leftover: bool,
     verdict: OnceLock<Integrity>,
+    /// The offsets of the values of all records, once the whole state has been decoded.
+    record_offsets: OnceLock<Arc<[u64]>>,
     backup_source: Option<PathBuf>,
     coverage: Option<Arc<StateCoverage>>,
+}
+
+/// A run of bytes from a snapshot's state.
+pub(crate) struct StatePart {
+    pub offset: u64,
+    pub bytes: Arc<[u8]>,
 }
 
 /// What comparing the state with its checksum came to.
@@ -111,10 +119,24 @@ impl Snapshot {
 
     /// Compares the state with its size and checksum, once; reads all of it.
     pub fn verify(&self) -> &Integrity {
-        self.verdict.get_or_init(|| match self.info.problems.first() {
-            Some(problem) => Integrity::Bad(problem.clone()),
+        self.verdict.get_or_init(|| match self.evident_problem() {
+            Some(problem) => Integrity::Bad(problem),
             None => self.check().unwrap_or_else(|error| Integrity::Bad(format!("{}: {error}", self.state.path()))),
         })
+    }
+
+    /// Returns true if [`Snapshot::verify`] would have to read the state.
+    pub(crate) fn is_unverified(&self) -> bool {
+        self.verdict.get().is_none() && self.evident_problem().is_none()
+    }
+
+    /// Returns the first problem that shows without reading the state.
+    fn evident_problem(&self) -> Option<String> {
+        if let Some(problem) = self.info.problems.first() {
+            return Some(problem.clone());
+        }
+        let size = self.promise.size.filter(|size| *size != self.state.len())?;
+        Some(format!("{}: {} bytes where meta.json tells of {size}", self.state.path(), self.state.len()))
     }
 
     /// True when a replay may begin from it.
@@ -132,10 +154,6 @@ impl Snapshot {
 
     fn check(&self) -> io::Result<Integrity> {
         let path = self.state.path();
-        if let Some(size) = self.promise.size.filter(|size| *size != self.state.len()) {
-            let detail = format!("{path}: {} bytes where meta.json tells of {size}", self.state.len());
-            return Ok(Integrity::Bad(detail));
-        }
         if self.promise.crc.is_none() && self.promise.sha256.is_none() {
             // Without a sum, only walking to the end can tell a whole state from a cut one.
             return Ok(match stream::walk(&self.state, &mut |_| ControlFlow::Continue(()))? {
@@ -143,26 +161,41 @@ impl Snapshot {
                 None => Integrity::NoChecksum,
             });
         }
-        let mut crc = crc64fast::Digest::new();
-        let mut sha = self.promise.sha256.as_ref().map(|_| Sha256::new());
+        let mut sums = Checksums::new(&self.promise);
         let mut reader = self.state.reader();
         let mut buf = vec![0; 1 << 18];
         loop {
             let n = reader.read(&mut buf)?;
             let Some(piece) = buf.get(..n).filter(|piece| !piece.is_empty()) else { break };
-            crc.write(piece);
-            if let Some(sha) = &mut sha {
-                sha.update(piece);
+            sums.add(piece);
+        }
+        Ok(sums.verdict(path))
+    }
+
+    /// Passes every record to `decode`. This also verifies the snapshot, unless a record is damaged.
+    pub(crate) fn decode(&self, decode: &mut RecordMeasure<'_>) -> Result<Option<RecordDamage>, EvidenceError> {
+        let mut sums = self.is_unverified().then(|| Checksums::new(&self.promise));
+        if let Some(sums) = &mut sums {
+            let header = stream::value_at(&self.state, 0).map_err(|source| self.io_error(source))?;
+            sums.add(&header.unwrap_or_default());
+        }
+        let mut offsets = Vec::new();
+        let walked = stream::walk_with(&self.state, decode, &mut |record| {
+            offsets.push(record.offset);
+            if let Some(sums) = &mut sums {
+                sums.add(&[record.kind]);
+                sums.add(record.value);
+            }
+            ControlFlow::Continue(())
+        });
+        let damage = walked.map_err(|source| self.io_error(source))?;
+        if damage.is_none() {
+            self.record_offsets.get_or_init(|| offsets.into());
+            if let Some(sums) = sums {
+                self.verdict.get_or_init(|| sums.verdict(self.state.path()));
             }
         }
-        if self.promise.crc.is_some_and(|sum| sum != crc.sum64()) {
-            return Ok(Integrity::Bad(format!("{path}: its CRC does not fit the one in meta.json")));
-        }
-        let sha = sha.map(|sha| hex(&sha.finalize()));
-        if sha.is_some() && sha != self.promise.sha256 {
-            return Ok(Integrity::Bad(format!("{path}: its SHA-256 does not fit the one in SHA256SUMS")));
-        }
-        Ok(Integrity::Good)
+        Ok(damage)
     }
 
     /// Calls `sink` for each record of the state in order, until it breaks off. What follows damage is
@@ -171,25 +204,35 @@ impl Snapshot {
         &self,
         sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>,
     ) -> Result<Option<RecordDamage>, EvidenceError> {
-        stream::walk(&self.state, sink).map_err(|source| EvidenceError::Io { path: self.state.path().into(), source })
+        stream::walk(&self.state, sink).map_err(|source| self.io_error(source))
     }
 
     /// The value of a record, by the offset that [`StateRecord::offset`] told.
     pub fn value_at(&self, offset: u64) -> Result<Vec<u8>, EvidenceError> {
-        self.value_of_likely_size(offset, None)
+        let value = stream::value_at(&self.state, offset).map_err(|source| self.io_error(source))?;
+        value.ok_or_else(|| EvidenceError::Unreadable {
+            path: self.state.path().into(),
+            detail: format!("no whole record begins at byte {offset}"),
+        })
     }
 
-    /// Like [`Snapshot::value_at`], but faster if the value has at most `size` bytes and not far fewer.
-    pub(crate) fn value_of_likely_size(&self, offset: u64, size: Option<usize>) -> Result<Vec<u8>, EvidenceError> {
-        let path = || self.state.path().to_string();
-        match stream::value_of_likely_size(&self.state, offset, size) {
-            Ok(Some(value)) => Ok(value),
-            Ok(None) => {
-                let detail = format!("no whole record begins at byte {offset}");
-                Err(EvidenceError::Unreadable { path: path(), detail })
+    /// Returns bytes that include the value at `offset`. They are its whole record if the state has been decoded.
+    pub(crate) fn part_with(&self, offset: u64) -> Result<StatePart, EvidenceError> {
+        let offsets = self.record_offsets.get().map_or(&[][..], |offsets| offsets);
+        let (earlier, later) = offsets.split_at(offsets.partition_point(|start| *start <= offset));
+        // A type byte comes before the next value.
+        let end = later.first().map_or(self.state.len(), |next| next - 1);
+        match earlier.last() {
+            Some(&start) if offset < end => {
+                let bytes = self.state.read_up_to(start, (end - start) as usize);
+                Ok(StatePart { offset: start, bytes: bytes.map_err(|source| self.io_error(source))?.into() })
             }
-            Err(source) => Err(EvidenceError::Io { path: path(), source }),
+            _ => Ok(StatePart { offset, bytes: self.value_at(offset)?.into() }),
         }
+    }
+
+    fn io_error(&self, source: io::Error) -> EvidenceError {
+        EvidenceError::Io { path: self.state.path().into(), source }
     }
 }
 

@@ -5,13 +5,16 @@ use std::io;
 use std::ops::ControlFlow;
 
 use super::super::file::{File, Pieces};
-use crate::evidence::msgpack::{DecodeError, Reader};
+use crate::evidence::msgpack::{DecodeError, length_of};
 
 /// A record that seems to be larger than this has a damaged length.
 const LARGEST_RECORD: usize = 32 << 20;
 
 /// Most records fit into this many bytes, so a look-up reads no more at first.
 const USUAL_RECORD: usize = 4 << 10;
+
+/// If a record is cut off at the end of a piece, it is read again with at least this many bytes.
+const LARGE_PIECE: usize = 256 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateRecord<'a> {
@@ -45,14 +48,28 @@ pub fn looks_like(head: &[u8]) -> bool {
 
 /// Calls `sink` for each whole record in order, until it breaks off; what follows damage is not read.
 pub fn walk(file: &File, sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>) -> io::Result<Option<RecordDamage>> {
+    walk_with(file, &mut |record| length_of(record.value), sink)
+}
+
+/// Takes a record whose value is followed by other bytes, or is cut off, and returns the length of that value. After an
+/// error it can be called again for the same record, with more bytes.
+pub(crate) type RecordMeasure<'m> = dyn FnMut(StateRecord<'_>) -> Result<usize, DecodeError> + 'm;
+
+/// Walks like [`walk`], but `measure` finds the end of each record. A caller that decodes the records learns that on the
+/// way, which saves a pass over each.
+pub(super) fn walk_with(
+    file: &File,
+    measure: &mut RecordMeasure<'_>,
+    sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>,
+) -> io::Result<Option<RecordDamage>> {
     let mut pieces = Pieces::new(file.clone());
-    let mut at = match value(&mut pieces, 0)? {
+    let mut at = match value(&mut pieces, 0, &mut length_of)? {
         Ok(header) => header.len() as u64,
         Err(error) => return Ok(Some(problem("the header cannot be read: it", 0, error))),
     };
     while let Some(&kind) = pieces.ahead(at, 1)?.first() {
         let offset = at + 1;
-        let value = match value(&mut pieces, offset)? {
+        let value = match value(&mut pieces, offset, &mut |value| measure(StateRecord { kind, offset, value }))? {
             Ok(value) => value,
             Err(error) => return Ok(Some(problem(&format!("the record of type {kind}"), at, error))),
         };
@@ -74,32 +91,27 @@ fn problem(what: &str, offset: u64, error: DecodeError) -> RecordDamage {
 
 /// The value that begins at `offset`, as [`StateRecord::offset`] told; `None` where none can be read.
 pub fn value_at(file: &File, offset: u64) -> io::Result<Option<Vec<u8>>> {
-    value_of_likely_size(file, offset, None)
-}
-
-pub(super) fn value_of_likely_size(file: &File, offset: u64, size: Option<usize>) -> io::Result<Option<Vec<u8>>> {
-    let size = size.map_or(USUAL_RECORD, |size| size.clamp(USUAL_RECORD / 2, 16 * USUAL_RECORD));
-    let mut bytes = file.read_up_to(offset, size)?;
-    let mut reader = Reader::new(&bytes);
-    if reader.skip().is_ok() {
-        bytes.truncate(reader.position());
+    let mut bytes = file.read_up_to(offset, USUAL_RECORD)?;
+    if let Ok(length) = length_of(&bytes) {
+        bytes.truncate(length);
         return Ok(Some(bytes));
     }
-    Ok(value(&mut Pieces::new(file.clone()), offset)?.ok().map(<[u8]>::to_vec))
+    Ok(value(&mut Pieces::new(file.clone()), offset, &mut length_of)?.ok().map(<[u8]>::to_vec))
 }
 
-fn value(pieces: &mut Pieces, offset: u64) -> io::Result<Result<&[u8], DecodeError>> {
+fn value<'p>(
+    pieces: &'p mut Pieces,
+    offset: u64,
+    measure: &mut dyn FnMut(&[u8]) -> Result<usize, DecodeError>,
+) -> io::Result<Result<&'p [u8], DecodeError>> {
     let mut least = 1;
     loop {
         let bytes = pieces.ahead(offset, least)?;
-        let (mut reader, held) = (Reader::new(bytes), bytes.len());
-        match reader.skip() {
-            Ok(()) => {
-                let len = reader.position();
-                return pieces.read(offset, len).map(Ok);
-            }
+        let held = bytes.len();
+        match measure(bytes) {
+            Ok(length) => return pieces.read(offset, length).map(Ok),
             Err(DecodeError::Eof { .. }) if held < LARGEST_RECORD && offset + (held as u64) < pieces.file().len() => {
-                least = 2 * held;
+                least = LARGE_PIECE.max(2 * held);
             }
             Err(error) => return Ok(Err(error)),
         }

@@ -20,7 +20,10 @@ impl ReplaySource {
     /// Adds the backups in these files and folders. Call it before the log is altered.
     #[doc(hidden)]
     pub fn add_backups(&mut self, paths: &[PathBuf], notes: impl Notes) -> Result<(), Error> {
-        if let Some(coverage) = self.evidence.coverage().filter(|_| !paths.is_empty()) {
+        if paths.is_empty() {
+            return Ok(());
+        }
+        if let Some(coverage) = self.evidence.coverage() {
             let (path, source) = (&self.evidence.window.path, coverage.source);
             return Err(Error::Usage(format!("--backup needs a log to replay, and {path} is a {source}")));
         }

@@ -20,10 +20,12 @@ use super::snapshots::SnapshotCache;
 use crate::entry::body::restart;
 use crate::entry::message_type::MessageTypes;
 use crate::entry::writer::WriterSigns;
+use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{DamageKind, Evidence, EvidenceError, Scanned};
 use crate::fsm::rules::Rules;
 use crate::types::{Index, Version};
 use probe::Probe;
+pub(super) use survey::LogSurvey;
 use survey::{Era, Survey, TermSigns};
 use terms::Exclusion;
 
@@ -33,11 +35,11 @@ const LONG_LOG: u64 = 32_768;
 pub(super) fn infer(
     evidence: &Evidence,
     holdings: &Holdings,
-    types: &MessageTypes,
+    log: LogSurvey<'_>,
     snapshots: &mut SnapshotCache,
 ) -> Result<Chosen, EvidenceError> {
-    let survey = Survey::of(evidence, types)?;
-    let restart_type = types.lookup(restart::NAME);
+    let restart_type = log.types.lookup(restart::NAME);
+    let survey = Survey::of(evidence, log)?;
     let mut inference = Inference { evidence, holdings, survey: &survey, restart_type, snapshots };
     let ends = survey.eras.iter().skip(1).map(|era| era.first.prev()).chain([holdings.last().unwrap_or_default()]);
     let mut stretches = Vec::new();
@@ -50,9 +52,15 @@ pub(super) fn infer(
 
 /// The releases that write the keys found around an index, oldest first.
 pub(super) fn writers_at(evidence: &Evidence, index: Index) -> Result<Vec<Version>, EvidenceError> {
-    let survey = Survey::of(evidence, &MessageTypes::new())?;
+    let survey = Survey::of(evidence, LogSurvey::new(&MessageTypes::new()))?;
     let era = survey.eras.iter().rfind(|era| era.first <= index).filter(|era| era.signs.include_keys());
     Ok(era.map(|era| candidates(&era.signs)).unwrap_or_default())
+}
+
+/// Guesses the rules from a snapshot alone. If the inferred ones restore it differently, it is decoded again.
+pub(super) fn likely_rules(snapshot: &Snapshot) -> Rules {
+    let signs = survey::signs_of(snapshot).unwrap_or_default();
+    Rules::for_version(likeliest(&candidates(&signs), &signs))
 }
 
 /// The clients' version counts too, since Enterprise continues lines after their last community release.
@@ -90,13 +98,6 @@ struct Fit {
     conflict: Option<Index>,
     /// The last election between the evidence for the stretch's versions and the conflict.
     election: Option<Index>,
-}
-
-/// A probe that has been given the entries from its base to the next snapshot, or to its end if that comes first.
-struct StartedProbe {
-    probe: Probe,
-    /// False if a hole stopped it.
-    has_arrived: bool,
 }
 
 /// The entries that a probe replays.
@@ -138,8 +139,8 @@ impl Inference<'_> {
                 let span =
                     ProbeSpan { base, first, last: if is_long { last.min(self.survey.last_witness) } else { last } };
                 let own = self.own_snapshots(base.index(), last);
-                let started = self.start_readers(&mut versions, &mut exclusions, &own, span, &rules)?;
-                self.finish(started, span, &rules)?
+                self.keep_readers(&mut versions, &mut exclusions, &own, &rules)?;
+                self.run_probe(&versions, span, &rules)?
             }
             None => self.new_probe(&versions, first),
         };
@@ -185,35 +186,6 @@ impl Inference<'_> {
         self.holdings.snapshots.iter().filter(is_own).copied().collect()
     }
 
-    /// Starts a probe for the versions that can read the `own` snapshots, and adds the others to `exclusions`.
-    ///
-    /// If the replay begins at a later snapshot, the probe starts while that snapshot is decoded. Otherwise it stays on
-    /// this thread, so that the replay can reuse its memory.
-    fn start_readers(
-        &mut self,
-        versions: &mut Vec<Version>,
-        exclusions: &mut Vec<Exclusion>,
-        own: &[Index],
-        span: ProbeSpan,
-        rules: &Rules,
-    ) -> Result<StartedProbe, EvidenceError> {
-        let (mut unread, mut early) = (own, None);
-        if self.snapshots.is_superseded(span.base) {
-            let (at_base, later) = own.split_at(own.partition_point(|index| *index <= span.base.index()));
-            let Inference { evidence, holdings, survey, restart_type, .. } = *self;
-            self.snapshots.preload_beside(evidence, later, rules, |snapshots| {
-                let mut beside = Inference { evidence, holdings, survey, restart_type, snapshots };
-                let narrowed = beside.keep_readers(versions, exclusions, at_base, rules);
-                early = Some(narrowed.and_then(|()| beside.start(versions, span, rules)));
-            });
-            unread = later;
-        }
-        let (early, probed) = (early.transpose()?, versions.len());
-        self.keep_readers(versions, exclusions, unread, rules)?;
-        // A version that has now been ruled out can have ruled out others in the early probe.
-        early.filter(|_| versions.len() == probed).map_or_else(|| self.start(versions, span, rules), Ok)
-    }
-
     /// Keeps the versions that can read the `own` snapshots, and adds the others to `exclusions`.
     fn keep_readers(
         &mut self,
@@ -222,9 +194,8 @@ impl Inference<'_> {
         own: &[Index],
         rules: &Rules,
     ) -> Result<(), EvidenceError> {
-        if own.len() > 1 {
-            self.snapshots.preload(self.evidence, own, rules);
-        }
+        let is_own = |snapshot: &&Snapshot| own.contains(&snapshot.info().index) && snapshot.is_usable();
+        self.snapshots.preload(self.evidence.snapshots.iter().filter(is_own).collect(), &|_| rules.clone());
         for index in own {
             let snapshot = self.snapshots.get(self.evidence, *index, rules)?;
             let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
@@ -241,29 +212,23 @@ impl Inference<'_> {
         self.holdings.snapshots.iter().copied().find(|index| at < *index && *index <= last)
     }
 
-    /// `rules` only serve to decode.
-    fn start(&mut self, versions: &[Version], span: ProbeSpan, rules: &Rules) -> Result<StartedProbe, EvidenceError> {
+    /// Takes a probe from snapshot to snapshot, and on to the end of its span. `rules` only serve to decode.
+    fn run_probe(&mut self, versions: &[Version], span: ProbeSpan, rules: &Rules) -> Result<Probe, EvidenceError> {
         let ProbeSpan { base, first, last } = span;
         let mut probe = self.new_probe(versions, first);
         if base.index() < last {
             probe.go_on_from(self.snapshots.state(self.evidence, base, rules)?);
         }
-        let has_arrived = self.feed(&mut probe, base.index(), last, rules)?;
-        Ok(StartedProbe { probe, has_arrived })
-    }
-
-    /// Takes the probe from snapshot to snapshot, and on to the end of its span.
-    fn finish(&mut self, started: StartedProbe, span: ProbeSpan, rules: &Rules) -> Result<Probe, EvidenceError> {
-        let StartedProbe { mut probe, mut has_arrived } = started;
-        let mut at = span.base.index();
-        while let Some(index) = self.next_snapshot(at, span.last) {
+        let mut at = base.index();
+        let mut has_arrived = self.feed(&mut probe, at, last, rules)?;
+        while let Some(index) = self.next_snapshot(at, last) {
             let snapshot = self.snapshots.get(self.evidence, index, rules)?;
             if !has_arrived || self.survey.foreign_snapshots.contains(&index) {
                 probe.go_on_from(snapshot.state.clone());
             } else if snapshot.damage.is_none() {
                 probe.snapshot(index, &snapshot.state);
             }
-            has_arrived = self.feed(&mut probe, index, span.last, rules)?;
+            has_arrived = self.feed(&mut probe, index, last, rules)?;
             at = index;
         }
         Ok(probe)

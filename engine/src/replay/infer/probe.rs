@@ -146,6 +146,9 @@ impl Probe {
         let results = || self.branches.iter().map(|branch| branch.fsm.state()).zip(steps);
         let camp = |(ours, our_step): (&State, &FsmStep)| {
             results().position(|(theirs, their_step)| {
+                if std::ptr::eq(ours, theirs) {
+                    return true;
+                }
                 let mut changes = our_step.changes.iter().chain(&their_step.changes);
                 our_step.outcome.word() == their_step.outcome.word()
                     && changes.all(|change| agrees(ours, change, theirs))

@@ -8,7 +8,7 @@ use crate::entry::message_type::{MAX_NUMBER, MessageTypes};
 use crate::entry::split;
 use crate::entry::writer::WriterSigns;
 use crate::evidence::snapshot::Snapshot;
-use crate::evidence::{Evidence, EvidenceError, LogType};
+use crate::evidence::{Evidence, EvidenceError, LogType, Record};
 use crate::types::{Index, Term};
 
 /// How many entries of each type and term have their keys read. One would do, but parts of a request can be nil.
@@ -47,9 +47,15 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    pub fn of(evidence: &Evidence, types: &MessageTypes) -> Result<Self, EvidenceError> {
-        let mut survey = Survey { eras: vec![Era::default()], foreign_snapshots: Vec::new(), last_witness: Index(0) };
-        let mut terms = survey.read_log(evidence, types)?;
+    /// Reads the log, unless `log` has seen its entries already.
+    pub fn of(evidence: &Evidence, mut log: LogSurvey<'_>) -> Result<Self, EvidenceError> {
+        if let Some((first, last)) = evidence.log.bounds()
+            && log.terms.is_empty()
+        {
+            evidence.log.entries(first..=last, &mut |record| log.add(record))?;
+        }
+        let LogSurvey { mut terms, last_witness, .. } = log;
+        let mut survey = Survey { eras: vec![Era::default()], foreign_snapshots: Vec::new(), last_witness };
         // A restored backup can come from any older release.
         let is_own = |snapshot: &&Snapshot| snapshot.is_usable() && !evidence.restored_at(snapshot.info().index);
         for snapshot in evidence.snapshots.iter().filter(is_own) {
@@ -78,39 +84,48 @@ impl Survey {
         }
         Ok(survey)
     }
+}
 
-    fn read_log(&mut self, evidence: &Evidence, types: &MessageTypes) -> Result<Vec<TermSigns>, EvidenceError> {
-        let mut terms: Vec<TermSigns> = Vec::new();
-        let Some((first, last)) = evidence.log.bounds() else { return Ok(terms) };
-        let mut counts = [0; MAX_NUMBER as usize + 1];
-        evidence.log.entries(first..=last, &mut |record| {
-            if terms.last().is_none_or(|last| last.term != record.term) {
-                let signs = WriterSigns::default();
-                terms.push(TermSigns { term: record.term, first: record.index, signs, has_entries: true });
-                counts.fill(0);
+/// What the entries of a log show. It takes them one by one, so that it can share a scan with other work.
+pub(in crate::replay) struct LogSurvey<'t> {
+    pub(super) types: &'t MessageTypes,
+    terms: Vec<TermSigns>,
+    /// The number of entries of each type in the current term.
+    counts: [u64; MAX_NUMBER as usize + 1],
+    last_witness: Index,
+}
+
+impl<'t> LogSurvey<'t> {
+    pub fn new(types: &'t MessageTypes) -> Self {
+        LogSurvey { types, terms: Vec::new(), counts: [0; MAX_NUMBER as usize + 1], last_witness: Index(0) }
+    }
+
+    pub fn add(&mut self, record: Record<'_>) {
+        if self.terms.last().is_none_or(|last| last.term != record.term) {
+            let signs = WriterSigns::default();
+            self.terms.push(TermSigns { term: record.term, first: record.index, signs, has_entries: true });
+            self.counts.fill(0);
+        }
+        if record.kind == LogType::Command
+            && let Some(command) = split(record.data)
+            && let Some(since) = self.types.since(command.kind)
+            && let Some(term) = self.terms.last_mut()
+            && let Some(count) = self.counts.get_mut(usize::from(command.kind))
+        {
+            *count += 1;
+            if *count <= SAMPLES {
+                term.signs.read_keys(command, since);
             }
-            if record.kind == LogType::Command
-                && let Some(command) = split(record.data)
-                && let Some(since) = types.since(command.kind)
-                && let Some(term) = terms.last_mut()
-                && let Some(count) = counts.get_mut(usize::from(command.kind))
-            {
-                *count += 1;
-                if *count <= SAMPLES {
-                    term.signs.read_keys(command, since);
-                }
-                term.signs.read_values(command);
-                if super::witness::can_testify(command) {
-                    self.last_witness = record.index;
-                }
+            term.signs.read_values(command);
+            if super::witness::can_testify(command) {
+                self.last_witness = record.index;
             }
-        })?;
-        Ok(terms)
+        }
     }
 }
 
 /// Reads up to the first job, which follows the nodes and has the most telling keys.
-fn signs_of(snapshot: &Snapshot) -> Result<WriterSigns, EvidenceError> {
+pub(super) fn signs_of(snapshot: &Snapshot) -> Result<WriterSigns, EvidenceError> {
     let mut signs = WriterSigns::default();
     snapshot.records(&mut |record| {
         // The keys of a print or a bundle are those of the command that wrote it, and not those of the server.

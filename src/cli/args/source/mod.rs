@@ -293,6 +293,8 @@ impl EvidenceSource {
         let alterations = flags.alterations()?;
         let mut opened = match &self.paths[..] {
             [path] if flags.salvage => salvage::open(path, reporter)?,
+            [path] if alterations.is_empty() => ReplaySource::open_unverified(path, reporter)?,
+            // An alteration drops the later snapshots, which still prove that entries were committed.
             [path] => ReplaySource::open(path, reporter)?,
             _ if flags.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
             paths => commitment::most_up_to_date(paths, reporter)?,
@@ -310,7 +312,7 @@ impl EvidenceSource {
         Ok(opened)
     }
 
-    /// Opens the files as they are. Unlike [`EvidenceSource::open`], it does not read every snapshot in full.
+    /// Opens the files as they are.
     pub fn open_unaltered(&self, reporter: &Reporter) -> Result<Evidence, Error> {
         let evidence = replay::open(self.path())?;
         self.accept(&evidence, reporter)?;
