@@ -8,6 +8,7 @@ use crate::acts::senders::{self, Sender, Senders};
 use crate::acts::{Act, Action, Target, TargetKind, decode, job_key};
 use crate::coverage::of_unknown_name;
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::JOB_REGISTER;
 use crate::error::Error;
 use crate::evidence::Record;
 use crate::evidence::coverage::StateCoverage;
@@ -17,11 +18,9 @@ use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
-use crate::rows::{self, LogBodies};
+use crate::rows::{self, Bodies, LogBodies};
 use crate::types::{Index, JobKey, suggest};
 use crate::words::BACKUP_LACKS_THE_PAST;
-
-const JOB_REGISTER: u8 = 4;
 
 /// How well a subject fits the text, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,6 +38,7 @@ pub(crate) struct Search<'t> {
     /// `None` searches all namespaces.
     namespace: Option<&'t str>,
     found: BTreeMap<Fit, BTreeSet<Subject>>,
+    is_for_sender: bool,
     /// For the hint.
     names: BTreeSet<String>,
     /// True if the evidence has no entries, only a state.
@@ -46,7 +46,7 @@ pub(crate) struct Search<'t> {
     /// The log that was searched. The user may not know which it is, because PATH has a default.
     path: Option<String>,
     coverage: Option<StateCoverage>,
-    /// The jobs of a log. They are gathered on the way, which saves another pass through it.
+    /// The jobs of a log. If one has the whole name, others than its parent can be missing.
     pub roster: JobRoster,
 }
 
@@ -57,6 +57,7 @@ impl<'t> Search<'t> {
             text,
             namespace,
             found: BTreeMap::new(),
+            is_for_sender: false,
             names: BTreeSet::new(),
             is_backup: false,
             path: None,
@@ -66,12 +67,19 @@ impl<'t> Search<'t> {
     }
 
     pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
-        let mut search = Search::new(text, namespace);
+        Search::new(text, namespace).run(haystack)
+    }
+
+    pub fn for_sender(haystack: Haystack<'_>, text: &'t str) -> Result<Self, Error> {
+        Search { is_for_sender: true, ..Search::new(text, None) }.run(haystack)
+    }
+
+    fn run(mut self, haystack: Haystack<'_>) -> Result<Self, Error> {
         match haystack {
-            Haystack::Log(replay) => search.log(replay)?,
-            Haystack::Ledger(events) => events.iter().for_each(|event| search.act(&Act::of_event(event.clone()))),
+            Haystack::Log(replay) => self.log(replay)?,
+            Haystack::Ledger(events) => events.iter().for_each(|event| self.act(&Act::of_event(event.clone()))),
         }
-        Ok(search)
+        Ok(self)
     }
 
     /// Whether the act adds a match, or a name for the hint.
@@ -96,7 +104,13 @@ impl<'t> Search<'t> {
         for index in resumed.filter(|index| **index > replay.base.index()).collect::<BTreeSet<_>>() {
             self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
         }
-        replay.evidence.log.entries(Index(1)..=replay.range.1, &mut |record| self.entry(&record, &bodies))?;
+        // Whatever has the whole text for its name has this part of it, even if the text has a kind and a namespace.
+        let name = memchr::memmem::Finder::new(self.text.rsplit(['/', ':']).next().unwrap_or_default());
+        replay.evidence.log.entries(Index(1)..=replay.range.1, &mut |record| {
+            if !self.needs_only_namesakes() || name.find(record.data).is_some() {
+                self.entry(&record, &bodies);
+            }
+        })?;
         for index in holdings.snapshots.iter().filter(|index| **index < replay.base.index()) {
             if self.found.keys().all(|fit| *fit > Fit::WholeObject) {
                 self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
@@ -104,6 +118,12 @@ impl<'t> Search<'t> {
         }
         senders.owners().for_each(|owner| self.token(&owner.accessor, &owner.name));
         Ok(())
+    }
+
+    /// Returns true once a job has the whole name. Neither a lesser match nor a hint can matter then.
+    fn needs_only_namesakes(&self) -> bool {
+        let mut whole = self.found.get(&Fit::Whole).into_iter().flatten();
+        !self.is_for_sender && whole.any(|subject| matches!(subject, Subject::Job(_)))
     }
 
     fn state(&mut self, state: &State, bodies: &LogBodies<'_>) -> Result<(), Error> {
@@ -116,8 +136,10 @@ impl<'t> Search<'t> {
         state.allocs().for_each(|alloc| self.id(&alloc.id.to_string(), Subject::Alloc));
         state.evals().for_each(|eval| self.id(&eval.id.to_string(), Subject::Eval));
         state.deployments().for_each(|deployment| self.id(&deployment.id.to_string(), Subject::Deployment));
-        for (id, row) in rows::all(TableName::Nodes, state) {
-            self.node(&id.key.id, row.build(bodies)?.text("Name"));
+        for node in state.nodes() {
+            let body = bodies.body(node.origin)?;
+            let name = senders::text_at(&body.bytes, body.offset as u64, b"Name").unwrap_or_default();
+            self.node(&node.id.to_string(), &name);
         }
         for &kind in ObjectKind::ALL {
             for (id, row) in rows::all(kind.table(), state) {

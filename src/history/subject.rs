@@ -49,7 +49,7 @@ pub fn find(text: &str, namespace: Option<&str>, haystack: Haystack<'_>) -> Resu
 /// The sender that `text` names, for [`Wanted::by`](super::Wanted::by): the accessor of an ACL token, the name that
 /// several tokens share, or the workload identities of a job.
 pub fn find_token(text: &str, haystack: Haystack<'_>) -> Result<String, Error> {
-    Search::through(haystack, text, None)?.sender()
+    Search::for_sender(haystack, text)?.sender()
 }
 
 pub fn find_job(text: &str, namespace: Option<&str>, haystack: Haystack<'_>) -> Result<JobKey, Error> {

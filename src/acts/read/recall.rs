@@ -11,6 +11,8 @@ use super::outcomes::EarlierReport;
 use crate::acts::object::{self, ObjectId, ObjectKind, ObjectWrite};
 use crate::acts::{Effect, NodeLoss};
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::{CLIENT_UPDATE, PLAN};
+use crate::entry::split;
 use crate::evidence::Log;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Indexes, Job, Origin, Source};
@@ -110,6 +112,10 @@ impl Recall {
         let mut deletions = HashMap::new();
         // The replay reads the same entries, and reports any error.
         let _ = log.entries(entries.start..=entries.end.prev(), &mut |record| {
+            // Plans and client updates are most of a log, and they delete none of these objects.
+            if split(record.data).is_some_and(|command| [PLAN, CLIENT_UPDATE].contains(&command.kind)) {
+                return;
+            }
             let writes = decode(&record).map(|message| object::writes(&message, record.index)).unwrap_or_default();
             deletions.extend(writes.into_iter().filter(|w| w.value.is_none()).map(|w| (w.id, record.index)));
         });
