@@ -11,10 +11,12 @@
 //! supplies what earlier requests and the next snapshot show.
 
 mod act;
+pub(crate) mod cache;
 pub mod carried;
 mod facts;
 pub(crate) mod hidden_values;
 pub(crate) mod job_changes;
+pub(crate) mod job_secrets;
 pub(crate) mod job_settings;
 mod job_texts;
 pub(crate) mod mark;

@@ -9,7 +9,7 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::row::{Node, NodeEvent};
 use crate::rows::Bodies;
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeTurn {
     pub kind: NodeTurnKind,
     pub at: Mark,

@@ -4,10 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::job_secrets::JobSecrets;
 use crate::entry::body::task_events::{TaskEvent, TaskState};
-use crate::entry::redact::{Redactor, Secrecy, SecretCollector, secret_part_of_command};
 use crate::model::statuses::{HasStatus, TaskStatus};
-use crate::rows::Row;
 use crate::types::text::cut;
 
 /// The type of the event with which each restart of a running task begins.
@@ -120,37 +119,11 @@ impl ClientMessage {
     }
 
     /// One line. A short file name of a task's program stays, since most driver errors are about it.
-    pub fn without_secrets_of(&self, job: &Row) -> String {
+    pub fn without_secrets(&self, secrets: &JobSecrets) -> String {
         // The telling part of an error is its end, so only an error that is far longer than usual is cut.
         const LONGEST: usize = 1000;
-        let line = Vec::from_iter(hiding_secrets_of(job).without_credentials(&self.text).split_whitespace()).join(" ");
+        let line = Vec::from_iter(secrets.redactor().without_credentials(&self.text).split_whitespace()).join(" ");
         cut(&line, LONGEST).into_owned()
-    }
-}
-
-/// Returns a redactor for texts that a client or a task of this job has written.
-pub(crate) fn hiding_secrets_of(job: &Row) -> Redactor {
-    let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
-    collect_quotable(job, Secrecy::ROW, &mut secrets);
-    redactor.enter_record(secrets.finish());
-    redactor
-}
-
-/// Each line of each secret, since an error about a template quotes a line.
-fn collect_quotable(value: &Row, secrecy: Secrecy, secrets: &mut SecretCollector) {
-    match value {
-        Row::Text(text) => text.lines().for_each(|line| secrets.add_with_parts(secrecy, line.trim())),
-        Row::List(items) => items.iter().for_each(|item| collect_quotable(item, secrecy.item(), secrets)),
-        Row::Object(fields) => {
-            for (key, field) in fields.iter().filter(|(_, field)| !field.is_empty() && field.as_int().is_none()) {
-                let secrecy = secrecy.value(key.as_bytes()).0;
-                match field.as_text().filter(|text| key == "command" && !text.contains('\n')) {
-                    Some(command) => secrets.add(secrecy, secret_part_of_command(command).as_bytes()),
-                    None => collect_quotable(field, secrecy, secrets),
-                }
-            }
-        }
-        Row::Null | Row::Bool(_) | Row::Number(_) => {}
     }
 }
 
@@ -413,6 +386,7 @@ mod tests {
 
     use super::*;
     use crate::acts::trouble::Trouble;
+    use crate::rows::Row;
 
     /// Each event is `Type`, `Type:exit code` or `Type:restart reason`.
     fn task_with(events: &[&'static str]) -> TaskState<'static> {
@@ -433,7 +407,7 @@ mod tests {
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
         let words = |news: TaskNews| match news.step {
-            TaskStep::Failed(failure) => Some(Trouble::of_failure(&failure, || None::<Row>).words()),
+            TaskStep::Failed(failure) => Some(Trouble::of_failure(&failure, || None).words()),
             _ => None,
         };
         news.into_iter().filter_map(words).collect()
@@ -495,7 +469,7 @@ mod tests {
             redacted: None,
         };
         let hidden = "[Config#1]/serve [args#2]: '[EmbeddedTmpl#3]' https://[Credential#4]@host/a";
-        assert_eq!(message.without_secrets_of(&job), hidden);
+        assert_eq!(message.without_secrets(&JobSecrets::of(&job)), hidden);
     }
 
     #[test]
@@ -504,7 +478,7 @@ mod tests {
             "Env": {"DATABASE": "postgres://shop:opensesame@db.internal/shop"},
             "Templates": [{"EmbeddedTmpl": "API_PASSWORD=correcthorse\n"}],
         });
-        let mut redactor = hiding_secrets_of(&Row::from(json!({"TaskGroups": [{"Tasks": [task]}]})));
+        let mut redactor = JobSecrets::of(&Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}))).redactor();
         let shown = redactor.without_credentials("db.internal rejects opensesame and correcthorse");
         assert_eq!(shown, "db.internal rejects [Credential#1] and [Credential#2]");
     }

@@ -1,9 +1,8 @@
 //! What acts keep of task events. The secrets of the job are hidden in every message.
 
-use std::borrow::Borrow;
-
 use serde::{Deserialize, Serialize};
 
+use super::job_secrets::JobSecrets;
 use super::tasks::{ClientMessage, TaskFailure, TaskStep};
 use crate::entry::body::task_events::TaskEvent;
 use crate::rows::Row;
@@ -32,15 +31,15 @@ pub(crate) enum Trouble {
 }
 
 impl Trouble {
-    /// `job` is called only if there is a message to keep.
-    pub fn of_failure<R: Borrow<Row>>(failure: &TaskFailure, job: impl FnOnce() -> Option<R>) -> Self {
+    /// `secrets` is called only if there is a message to keep.
+    pub fn of_failure(failure: &TaskFailure, secrets: impl FnOnce() -> Option<JobSecrets>) -> Self {
         match failure {
             &TaskFailure::Exit { code, signal } => Trouble::Exit { code, signal },
             TaskFailure::OutOfMemory => Trouble::OutOfMemory,
             TaskFailure::NotRestored => Trouble::NotRestored,
-            TaskFailure::Killed(message) => Trouble::Killed { message: quoted(message, job()) },
+            TaskFailure::Killed(message) => Trouble::Killed { message: quoted(message, secrets()) },
             TaskFailure::Start { step, message } => {
-                Trouble::NotStarted { step: step.clone(), message: quoted(message, job()) }
+                Trouble::NotStarted { step: step.clone(), message: quoted(message, secrets()) }
             }
         }
     }
@@ -54,17 +53,17 @@ impl Trouble {
         }
     }
 
-    pub fn of_step(step: &TaskStep, job: impl FnOnce() -> Option<Row>) -> Option<Self> {
+    pub fn of_step(step: &TaskStep, secrets: impl FnOnce() -> Option<JobSecrets>) -> Option<Self> {
         match step {
-            TaskStep::Failed(failure) => Some(Trouble::of_failure(failure, job)),
-            TaskStep::Waiting(message) => Some(Trouble::WaitsForTemplate { message: quoted(message, job()) }),
+            TaskStep::Failed(failure) => Some(Trouble::of_failure(failure, secrets)),
+            TaskStep::Waiting(message) => Some(Trouble::WaitsForTemplate { message: quoted(message, secrets()) }),
             _ => None,
         }
     }
 }
 
-pub(super) fn quoted(message: &ClientMessage, job: Option<impl Borrow<Row>>) -> Option<String> {
-    job.map(|job| message.without_secrets_of(job.borrow()))
+pub(super) fn quoted(message: &ClientMessage, secrets: Option<JobSecrets>) -> Option<String> {
+    Some(message.without_secrets(&secrets?))
 }
 
 /// How a task ended, other than well.
@@ -98,7 +97,7 @@ pub(crate) struct TaskEventFacts {
 
 impl TaskEventFacts {
     pub fn of(event: &TaskEvent<'_>, job: Option<&Row>) -> Self {
-        let message = ClientMessage::of_trouble(event).and_then(|message| quoted(&message, job));
+        let message = ClientMessage::of_trouble(event).and_then(|message| quoted(&message, job.map(JobSecrets::of)));
         TaskEventFacts { kind: event.kind.to_string(), exit: BadExit::of(event), message }
     }
 }

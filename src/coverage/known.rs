@@ -183,6 +183,11 @@ impl<'s> KnownState<'s> {
         self.state.rows_of_job(job).evals_of()
     }
 
+    pub fn unfinished_evals(&self, job: &JobKey) -> impl Iterator<Item = &'s Arc<Eval>> + use<'s> {
+        self.depend_on_job(TableName::Evals, job);
+        self.state.rows_of_job(job).unfinished_evals()
+    }
+
     pub fn deployment(&self, id: &Id) -> Option<&'s Arc<Deployment>> {
         self.by_id(TableName::Deployments, id, self.state.deployment(id))
     }

@@ -330,6 +330,7 @@ impl<'b> Doctor<'b> {
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion, is_restored: bool) {
         self.stored.learn_variables(state);
+        self.stored.copies.clone_from(&state.job_copies);
         let heard = self.tracker.health.now();
         let snapshot = self.snapshots.iter().find(|snapshot| snapshot.index == index);
         let taken = snapshot.and_then(clock::taken_at).map(|at| at.time);
@@ -422,10 +423,12 @@ impl Subscriber for Doctor<'_> {
         self.reader.scope = scope_for(entry.message.and_then(|message| message.as_ref().ok()));
         self.reader.entry(entry);
         self.stored.variables.learn_entry(entry.record.data);
+        self.stored.copies.clone_from(&entry.state.job_copies);
         self.tracker.entry(&entry, self.now, &self.stored, &self.reader.senders);
         self.tracker.note_acts(self.reader.acts.drain(..), time.is_some());
         if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {
             self.reader.forget_unused(entry.state, self.now.index, |_| false);
+            self.stored.forget_unused_demands(entry.state);
             self.tracker.forget_old();
             self.episodes.forget_old(&self.tracker.health);
         }

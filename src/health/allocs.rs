@@ -119,7 +119,9 @@ impl TrackedAlloc {
             let probation = task.probation(self.version).or(task.check_window().filter(|_| self.healthy.is_none()))?;
             Some(task.running_since.unwrap_or(recovered).after(probation))
         };
-        self.tasks.iter().filter(|task| is_essential(&task.name)).filter_map(of_task).max_by_key(|steady| steady.time)
+        let on_probation = self.tasks.iter().filter_map(|task| Some((task, of_task(task)?)));
+        let essential = on_probation.filter(|(task, _)| is_essential(&task.name));
+        essential.map(|(_, steady)| steady).max_by_key(|steady| steady.time)
     }
 
     /// Since when the allocation, and those that it replaces, have not worked steadily.
@@ -211,7 +213,7 @@ impl TrackedAlloc {
     fn word_failures(&mut self, stored: &StoredValues<'_>) {
         for task in &mut self.tasks {
             if let Some(run) = task.run.as_mut().filter(|run| run.message().is_none()) {
-                run.trouble = Trouble::of_failure(&run.failure, || stored.job(self.job?));
+                run.trouble = Trouble::of_failure(&run.failure, || stored.secrets(self.job?));
                 if run.memory.is_none() {
                     run.note_memory(|| stored.task_memory(self.job?, &self.name, &task.name));
                 }

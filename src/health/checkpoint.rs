@@ -13,8 +13,8 @@ impl HealthRecord {
     /// Gives each message of a client the form without secrets, which is the only one that is serialized.
     pub fn redact_messages(&mut self, state: &State, stored: &StoredValues<'_>) {
         for (id, alloc) in &mut self.allocs {
-            let job = || stored.job(state.alloc(id)?.job.as_ref()?.origin);
-            alloc.tasks.iter_mut().for_each(|task| task.redact_messages(job));
+            let secrets = || stored.secrets(state.alloc(id)?.job.as_ref()?.origin);
+            alloc.tasks.iter_mut().for_each(|task| task.redact_messages(secrets));
         }
     }
 

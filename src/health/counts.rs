@@ -87,6 +87,15 @@ pub struct JobAllocs {
     pub working_on: HashMap<Id, usize>,
     /// Those on a node that the job excludes, and since when.
     pub misplaced: BTreeMap<Id, Mark>,
+    /// The unsettled allocations that have failed, have a task that has failed, or are disconnected.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub troubled: BTreeSet<Id>,
+    /// The allocations that run the current version of a service or a system job, and have no verdict on their health.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub without_verdict: BTreeSet<Id>,
+    /// The allocations of a batch job that have begun to run, by the entry that reported it. The first one still runs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub starts: BTreeSet<AllocStart>,
     /// Those that run an older version.
     pub outdated: HashSet<Id>,
     /// The first allocation with a failed task in the newest deployment that has one. If that task could not start,
@@ -120,6 +129,12 @@ pub struct JobAllocs {
     restarted: Index,
     is_on_every_node: bool,
     has_started: bool,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct AllocStart {
+    pub entry: Index,
+    pub alloc: Id,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -248,6 +263,10 @@ impl JobAllocs {
         let wanted = group.nodes.len() as i64;
         let working = wanted - group.lacking.len() as i64;
         let mut count = GroupAllocs { name: group.name.clone(), wanted, working, unknown: 0, running: working };
+        // While a job starts on thousands of nodes, none of those that lack it usually has anything to add.
+        if group.count.running == group.count.working && group.count.unknown == 0 {
+            return count;
+        }
         for slot in group.lacking.keys().filter_map(|node| self.slot_on(group, node)) {
             count.unknown += i64::from(slot.count.unknown > 0);
             count.running += i64::from(slot.count.running > 0);
@@ -285,7 +304,15 @@ impl JobAllocs {
             let kept = old.iter().position(|old| old.name == group.name).map(|at| old.swap_remove(at));
             GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
         }));
-        (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
+        (
+            self.slots,
+            self.unsettled,
+            self.working_on,
+            self.outdated,
+            self.troubled,
+            self.without_verdict,
+            self.starts,
+        ) = Default::default();
         self.is_on_every_node = job.job_type().is_on_every_node();
     }
 

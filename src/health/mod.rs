@@ -64,6 +64,7 @@ use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 use acts::RecentActs;
 use allocs::TrackedAlloc;
+use fit::differences::NodeDifferences;
 use graph::DependencyGraph;
 use jobs::TrackedJob;
 use live_checks::LiveChecks;
@@ -82,10 +83,16 @@ pub struct HealthRecord {
     jobs: HashMap<JobKey, Box<TrackedJob>>,
     /// The system jobs that are not stopped.
     system_jobs: HashSet<JobKey>,
+    /// The jobs with steps in their timeline that have yet to be settled, or with doubts.
+    timelines_to_settle: HashSet<JobKey>,
     /// The allocations of each job that were told to stop, and that their clients still call running.
     #[serde(with = "crate::acts::pairs")]
     stopping: HashMap<JobKey, BTreeSet<Id>>,
     pub nodes: HashMap<Id, TrackedNode>,
+    /// The IDs of the nodes with each name.
+    pub node_ids: HashMap<String, BTreeSet<Id>>,
+    /// The jobs that have lost an allocation with each node. Some of them may have recovered.
+    hurt_jobs: HashMap<Id, HashSet<JobKey>>,
     /// The nodes that were purged or collected a short time ago.
     pub removed_nodes: HashMap<Id, RemovedNode>,
     /// The allocations of each node that its client has not ended.
@@ -123,6 +130,7 @@ pub struct HealthRecord {
 pub struct HealthChanges {
     pub jobs: Vec<JobKey>,
     pub nodes: Vec<Id>,
+    pub node_differences: NodeDifferences,
 }
 
 /// A command in the log.
@@ -226,8 +234,10 @@ impl HealthRecord {
 
     /// Notes where an allocation runs, and whether it runs on after it was told to stop.
     fn locate(&mut self, before: Option<&Alloc>, after: Option<&Alloc>) {
-        if let Some(node) = after.or(before).and_then(|alloc| self.nodes.get_mut(&alloc.node_id)) {
-            node.usage.take();
+        if let Some(alloc) = after.or(before)
+            && let Some(node) = self.nodes.get_mut(&alloc.node_id)
+        {
+            node.usage.note_change(&alloc.id);
         }
         match [before, after].map(|alloc| alloc.filter(|alloc| !alloc.is_client_terminal())) {
             [None, Some(alloc)] => _ = self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone()),
@@ -253,6 +263,15 @@ impl HealthRecord {
 
     fn set_node(&mut self, id: &Id, mut node: Option<TrackedNode>) {
         let before = self.nodes.remove(id);
+        self.changes.node_differences.add(before.as_ref(), node.as_ref());
+        if let Some(TrackedNode { name, .. }) = &before
+            && self.node_ids.get_mut(name).is_some_and(|ids| ids.remove(id) && ids.is_empty())
+        {
+            self.node_ids.remove(name);
+        }
+        if let Some(node) = &node {
+            self.node_ids.entry(node.name.clone()).or_default().insert(id.clone());
+        }
         if let Some((before, node)) = before.as_ref().zip(node.as_mut()) {
             node.contact_regained =
                 if before.is_down && !node.is_down { Some(self.now) } else { before.contact_regained };
@@ -276,11 +295,16 @@ impl HealthRecord {
         self.nodes.extend(node.map(|node| (id.clone(), node)));
     }
 
-    /// Forgets the withdrawn services, removed nodes and exits that are too old to explain a new problem.
+    /// Forgets the withdrawn services, removed nodes and exits that are too old to explain a new problem, and the
+    /// losses that jobs have recovered from.
     pub fn forget_old(&mut self) {
         let now = self.now;
         self.graph.retain(|withdrawn| withdrawn.is_none_or(|at| now.is_within(WITHDRAWN_SERVICE_MEMORY, at)));
         self.removed_nodes.retain(|_, node| now.is_within(RECENT_CHANGE, node.at));
+        self.hurt_jobs.retain(|node, jobs| {
+            jobs.retain(|key| self.jobs.get(key).is_some_and(|job| job.allocs.lost_on.contains(node)));
+            !jobs.is_empty()
+        });
         self.joint_exits.retain(|_, exit| now.is_within(RECENT_CHANGE, exit.last));
     }
 
@@ -290,13 +314,13 @@ impl HealthRecord {
             self.start_over();
         }
         (self.now, self.replayed_from) = (now, now);
-        (self.nodes, self.traits, self.on_node, self.stopping) = Default::default();
+        (self.nodes, self.node_ids, self.traits, self.on_node, self.stopping) = Default::default();
         state.nodes().for_each(|node| self.set_node(&node.id, Some(TrackedNode::read(node, stored))));
         state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));
         self.load_allocs(state, stored);
         self.judge_live_checks(state, stored);
         self.load_jobs(state, stored);
-        self.changes = HealthChanges::default();
+        self.changes = HealthChanges { node_differences: NodeDifferences::ANY, ..HealthChanges::default() };
     }
 }
 

@@ -1,14 +1,14 @@
 //! A node's properties, and what its last ten events say.
 
 use std::borrow::Cow;
-use std::cell::OnceCell;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::Mark;
 use super::fit::equipment::NodeEquipment;
-use super::fit::usage::NodeUsage;
+use super::fit::usage::UsageCache;
 use super::stored::StoredValues;
 use crate::acts::node_changes::{is_version, shown_meta};
 pub use crate::acts::node_events::{NodeTurn, NodeTurnKind};
@@ -45,9 +45,8 @@ pub struct TrackedNode {
     /// The name and ID of each.
     pub host_volumes: Arc<[(Arc<str>, Arc<str>)]>,
     pub equipment: NodeEquipment,
-    /// Caches what the node's allocations hold, until one of them changes.
     #[serde(skip)]
-    pub usage: OnceCell<NodeUsage>,
+    pub usage: UsageCache,
     /// Oldest first.
     pub turns: Vec<NodeTurn>,
 }
@@ -55,9 +54,9 @@ pub struct TrackedNode {
 /// A node's properties by their names in constraints, such as `meta.rack`.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct NodeProperties {
-    /// The names are sorted. A value can be secret, and is then left out of a checkpoint.
+    /// A value can be secret, and is then left out of a checkpoint.
     #[serde(serialize_with = "serialize_without_secrets")]
-    values: Vec<(Box<str>, Box<str>)>,
+    values: HashMap<Box<str>, Box<str>>,
     is_node_removed: bool,
 }
 
@@ -67,8 +66,11 @@ impl NodeProperties {
     }
 }
 
-fn serialize_without_secrets<S: Serializer>(values: &[(Box<str>, Box<str>)], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(values.iter().filter(|(name, value)| shown_meta(name, value).is_some()))
+fn serialize_without_secrets<S: Serializer>(
+    values: &HashMap<Box<str>, Box<str>>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(values.iter().filter(|(name, value)| shown_meta(name, value).is_some()))
 }
 
 #[derive(Serialize, Deserialize)]
@@ -113,11 +115,10 @@ impl TrackedNode {
             ("pool", node.node_pool.to_string().into()),
         ];
         let own = own.into_iter().map(|(key, value)| (key.into(), value)).collect();
-        let mut properties = Vec::new();
+        let mut properties = HashMap::default();
         for (prefix, pairs) in [("node", own), ("attr", attributes.0), ("meta", meta.0)] {
             properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
         }
-        properties.sort();
         TrackedNode {
             name: if name.is_empty() { short(&node.id) } else { name.into() },
             datacenter: datacenter.into(),
@@ -136,18 +137,18 @@ impl TrackedNode {
             drivers,
             host_volumes: node.host_volumes.clone(),
             equipment,
-            usage: OnceCell::new(),
+            usage: UsageCache::default(),
             turns: node.events.iter().filter_map(|event| node_events::turn(node, event, stored)).collect(),
         }
     }
 
     pub fn property(&self, name: &str) -> Option<&str> {
-        let at = self.properties.values.binary_search_by(|(key, _)| (**key).cmp(name)).ok()?;
-        self.properties.values.get(at).map(|(_, value)| &**value)
+        self.properties.values.get(name).map(|value| &**value)
     }
 
+    /// Returns the names in no order.
     pub fn property_names(&self) -> impl Iterator<Item = &str> {
-        self.properties.values.iter().map(|(name, _)| &**name)
+        self.properties.values.keys().map(|name| &**name)
     }
 
     /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.

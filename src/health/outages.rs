@@ -46,6 +46,9 @@ impl HealthRecord {
         }
         let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
         let news = tracked.timeline.advance(step, &corrections);
+        if tracked.has_unsettled_past() {
+            self.timelines_to_settle.insert(job.key.clone());
+        }
         if job.job_type() == JobType::Service {
             self.announce(&job.key, news);
         }
@@ -87,13 +90,18 @@ impl HealthRecord {
     fn time_until_steady(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
         let allocs = &self.job(&job.key).allocs;
         let needs = self.job(&job.key).needs.as_deref();
+        let mut waits_of_groups = foldhash::HashMap::<&str, Vec<SignedDuration>>::default();
+        for row in allocs.unsettled.iter().filter_map(|id| state.alloc(id)) {
+            let alloc = self.alloc(&row.id);
+            let is_essential = |task: &str| needs.is_none_or(|needs| !needs.works_without(&row.task_group, task));
+            if alloc.phase == Some(AllocPhase::Working)
+                && let Some(wait) = alloc.steady_from(at, is_essential).and_then(|steady| steady.elapsed(at))
+            {
+                waits_of_groups.entry(&row.task_group).or_default().push(wait);
+            }
+        }
         let of_group = allocs.groups.iter().zip(job.groups.iter()).filter_map(|(group, spec)| {
-            let own =
-                allocs.unsettled.iter().filter(|id| state.alloc(id).is_some_and(|row| row.task_group == group.name));
-            let working = own.map(|id| self.alloc(id)).filter(|alloc| alloc.phase == Some(AllocPhase::Working));
-            let is_essential = |task: &str| needs.is_none_or(|needs| !needs.works_without(&group.name, task));
-            let mut waits =
-                Vec::from_iter(working.filter_map(|alloc| alloc.steady_from(at, is_essential)?.elapsed(at)));
+            let mut waits = waits_of_groups.remove(&*group.name)?;
             waits.sort_unstable();
             let spare = if job.job_type() == JobType::System { 0 } else { group.count.working - spec.count };
             waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0))
@@ -136,16 +144,18 @@ impl HealthRecord {
     pub(super) fn settle_timelines(&mut self, state: &State) {
         let now = self.now;
         let recent = Mark { time: now.time.and_then(|time| time.checked_sub(2 * UNRELATED_FAILURES).ok()), ..now };
-        for tracked in self.jobs.values_mut() {
+        self.timelines_to_settle.retain(|key| {
+            let Some(tracked) = self.jobs.get_mut(key) else { return false };
             let doubts = &mut tracked.allocs.doubts;
             doubts.retain(|id, doubt| state.alloc(id).is_some_and(|row| doubt.is_open(row, now)));
             let horizon = doubts.values().map(|doubt| doubt.since).chain([recent]).min_by_key(|at| at.time);
             tracked.timeline.settle_before(horizon.unwrap_or(recent));
-        }
+            tracked.has_unsettled_past()
+        });
     }
 
     /// The jobs that lost an allocation with this node, and still have fewer than they want.
     pub fn jobs_hurt_by<'r>(&'r self, node: &'r Id) -> impl Iterator<Item = &'r JobKey> {
-        self.jobs.iter().filter(|(_, job)| job.allocs.lost_on.contains(node)).map(|(key, _)| key)
+        self.hurt_jobs.get(node).into_iter().flatten().filter(|key| self.job(key).allocs.lost_on.contains(node))
     }
 }

@@ -2,10 +2,11 @@
 
 mod coverage;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use super::allocs::TrackedAlloc;
-use super::counts::{AllocPhase, JobAllocs};
+use super::counts::{AllocPhase, AllocStart, JobAllocs};
 use super::hindsight::AllocUpdate;
 use super::live_checks::CheckVerdict;
 use super::losses::{Loss, Recurrence};
@@ -19,7 +20,7 @@ use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::model::TaskStage;
 use crate::model::needs::JobNeeds;
-use crate::model::statuses::{HasJobType, HasStatus, JobStatus, JobType};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::JobKey;
 
 /// Finished runs are most of a large state, and only those that found no node are examined.
@@ -65,6 +66,14 @@ fn note_loss(allocs: &mut JobAllocs, row: &Alloc, tracked: &TrackedAlloc, job: &
         && let Some(recurrence) = Recurrence::with(allocs.recurrence.as_deref(), row, tracked, job, now)
     {
         allocs.recurrence = Some(Box::new(recurrence));
+    }
+}
+
+fn set_member(set: &mut BTreeSet<Id>, id: &Id, is_member: bool) {
+    if is_member {
+        set.insert(id.clone());
+    } else {
+        set.remove(id);
     }
 }
 
@@ -156,6 +165,9 @@ impl HealthRecord {
             of_job.allocs.preemptors.push(winner.job_key.clone());
         }
         of_job.allocs.count(row, tracked, old, new);
+        if row.client_status().is_out_of_contact() {
+            self.hurt_jobs.entry(row.node_id.clone()).or_default().insert(row.job_key.clone());
+        }
         if of_job.allocs.is_settled(row, tracked, now) {
             of_job.allocs.unsettled.remove(&row.id);
         }
@@ -164,7 +176,32 @@ impl HealthRecord {
         } else {
             of_job.allocs.outdated.remove(&row.id);
         }
+        self.update_lists(row, job, state);
         self.check_place(row, job, exists);
+    }
+
+    /// Keeps the lists by which the standing of a job is found without a look at all of its allocations.
+    fn update_lists(&mut self, row: &Alloc, job: &Job, state: &State) {
+        let (Some(of_job), Some(tracked)) = (self.jobs.get_mut(&job.key), self.allocs.get(&row.id)) else { return };
+        let lists = &mut of_job.allocs;
+        let is_troubled = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
+            || tracked.tasks.iter().any(|task| task.run.is_some());
+        set_member(&mut lists.troubled, &row.id, is_troubled && lists.unsettled.contains(&row.id));
+        let start_of = |id: &Id| {
+            let is_running = state.alloc(id)?.client_status() == ClientStatus::Running;
+            is_running.then_some(self.allocs.get(id)?.changed.index)
+        };
+        let start = start_of(&row.id);
+        if of_job.needs.is_some() {
+            let is_current = row.job.as_ref().map_or(0, |own| own.version) == job.version;
+            let has_verdict = row.health.is_some_and(|health| health.healthy.is_some());
+            set_member(&mut lists.without_verdict, &row.id, start.is_some() && is_current && !has_verdict);
+            return;
+        }
+        lists.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));
+        while lists.starts.first().is_some_and(|first| start_of(&first.alloc) != Some(first.entry)) {
+            lists.starts.pop_first();
+        }
     }
 
     /// Notes whether the job excludes the allocation's node. Returns whether that has changed.
@@ -207,6 +244,7 @@ impl HealthRecord {
         });
         // Each pass over the set takes as long as the set ever was.
         unsettled.shrink_to(4 * unsettled.len());
+        job.allocs.troubled.retain(|id| unsettled.contains(id));
         job.allocs.unsettled = unsettled;
     }
 }

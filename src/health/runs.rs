@@ -168,18 +168,22 @@ impl HealthRecord {
         let allocs = Vec::from_iter(state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)));
         let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
         let newest_version = allocs.iter().map(|alloc| version(alloc)).max()?;
+        // All allocations of a sysbatch job have one name, so each node is a place of its own.
+        let place_of = |alloc: &Alloc| {
+            (&self.alloc(&alloc.id).name, (job.job_type() != JobType::Batch).then(|| alloc.node_id.clone()))
+        };
+        let mut last_placed = foldhash::HashMap::<_, Index>::default();
+        for alloc in &allocs {
+            let last = last_placed.entry(place_of(alloc)).or_default();
+            *last = alloc.indexes.create.max(*last);
+        }
         let is_superseded = |alloc: &Alloc| {
             let tracked = self.alloc(&alloc.id);
-            let takes_its_place = |other: &Alloc| {
-                other.indexes.create > alloc.indexes.create
-                    && self.alloc(&other.id).name == tracked.name
-                    && (job.job_type() == JobType::Batch || other.node_id == alloc.node_id)
-            };
             let count = job.groups.iter().find(|group| group.name == alloc.task_group).map_or(0, |group| group.count);
             !alloc.next.is_empty()
                 || (alloc.is_server_terminal() && version(alloc) < newest_version)
                 || tracked.number().is_some_and(|number| number >= count.max(1))
-                || allocs.iter().any(|other| takes_its_place(other))
+                || last_placed.get(&place_of(alloc)).is_some_and(|last| *last > alloc.indexes.create)
         };
         let mut ends = Vec::new();
         for alloc in &allocs {

@@ -1,16 +1,19 @@
 //! Reads the parts of rows that the state leaves in the log or the snapshot.
 
-use std::cell::{Cell, RefCell};
-use std::collections::HashMap;
-use std::hash::Hash;
+use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use foldhash::HashSet;
+
 use super::node_pool;
+use crate::acts::cache::Cache;
+use crate::acts::job_secrets::{JobSecrets, JobSecretsCache};
 use crate::acts::revealed_values::SecretValues;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
+use crate::fsm::job_copies::JobCopies;
 use crate::fsm::row::{Job, Origin};
 use crate::fsm::state::State;
 use crate::model::JobModel;
@@ -31,9 +34,14 @@ pub struct StoredValues<'b> {
     pub secret_values: SecretValues,
     /// This must be set before the first demand is read.
     pub scheduler: SchedulerRules,
+    /// These must be the copies of the current state, which changes its snapshot while a log is followed.
+    pub copies: JobCopies,
+    secrets: JobSecretsCache,
+    needs: Cache<Origin, Rc<JobNeeds>, 256>,
     jobs: Cache<Origin, Option<Rc<Row>>, 256>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>, 256>,
-    demands: Cache<(Origin, Arc<str>), Option<ResourceAmounts>>,
+    /// A comparison with all nodes asks for the demands of all allocations, so this cache has no fixed capacity.
+    demands: Cache<(Origin, Arc<str>), Option<ResourceAmounts>, { usize::MAX }>,
     settings: Cache<(Origin, Arc<str>), Option<Rc<GroupSettings>>>,
     /// For each job, the groups whose reschedule policy is unlimited.
     unlimited_groups: Cache<Origin, Rc<[String]>>,
@@ -41,25 +49,6 @@ pub struct StoredValues<'b> {
     named_services: Cache<Origin, Rc<[FacilityNeed]>>,
     unknown_pool_settings: Cache<Origin, bool>,
     has_failed: Cell<bool>,
-}
-
-/// A cache that forgets everything when it is full.
-pub struct Cache<K, V, const CAPACITY: usize = 4096>(RefCell<HashMap<K, V>>);
-
-impl<K, V, const CAPACITY: usize> Default for Cache<K, V, CAPACITY> {
-    fn default() -> Self {
-        Cache(RefCell::default())
-    }
-}
-
-impl<K: Eq + Hash, V: Clone, const CAPACITY: usize> Cache<K, V, CAPACITY> {
-    pub fn get(&self, key: K, read: impl FnOnce() -> V) -> V {
-        let mut values = self.0.borrow_mut();
-        if values.len() >= CAPACITY && !values.contains_key(&key) {
-            values.clear();
-        }
-        values.entry(key).or_insert_with(read).clone()
-    }
 }
 
 /// Empty if it cannot be read.
@@ -86,6 +75,9 @@ impl<'b> StoredValues<'b> {
             variables: CredentialVariables::default(),
             secret_values: SecretValues::Hidden,
             scheduler: SchedulerRules::default(),
+            copies: JobCopies::default(),
+            secrets: JobSecretsCache::default(),
+            needs: Cache::default(),
             jobs: Cache::default(),
             versions: Cache::default(),
             demands: Cache::default(),
@@ -104,6 +96,7 @@ impl<'b> StoredValues<'b> {
 
     /// A job as it was submitted.
     pub fn job(&self, origin: Origin) -> Option<Rc<Row>> {
+        let origin = self.copies.first(origin);
         self.jobs.get(origin, || self.with_variables(canonical::job_of(origin, None, self)))
     }
 
@@ -121,9 +114,20 @@ impl<'b> StoredValues<'b> {
         self.variables.follow_state(state, self.bodies);
     }
 
+    pub fn forget_unused_demands(&mut self, state: &State) {
+        let jobs = state.allocs().filter_map(|alloc| alloc.job.as_ref());
+        let in_use = HashSet::from_iter(jobs.map(|job| self.copies.first(job.origin)));
+        self.demands.retain(|(job, _)| in_use.contains(job));
+    }
+
+    /// Returns `None` if the job cannot be read.
+    pub fn secrets(&self, job: Origin) -> Option<JobSecrets> {
+        self.secrets.get(self.copies.first(job), &self.variables, self)
+    }
+
     /// Returns what one allocation of a group asks for, or `None` if the job cannot be read.
     pub fn demand(&self, job: Origin, group: &Arc<str>) -> Option<ResourceAmounts> {
-        self.demands.get((job, group.clone()), || Some(self.demand_in(&*self.job(job)?, group)))
+        self.demands.get((self.copies.first(job), group.clone()), || Some(self.demand_in(&*self.job(job)?, group)))
     }
 
     /// Returns what one allocation of a group asks for. A version that lacks the group asks for nothing.
@@ -133,14 +137,15 @@ impl<'b> StoredValues<'b> {
 
     /// Returns `None` if the job cannot be read, or lacks the group.
     pub fn settings(&self, job: Origin, group: &Arc<str>) -> Option<Rc<GroupSettings>> {
-        self.settings
-            .get((job, group.clone()), || GroupSettings::of(JobModel::of(&*self.job(job)?).group(group)?).map(Rc::new))
+        self.settings.get((self.copies.first(job), group.clone()), || {
+            GroupSettings::of(JobModel::of(&*self.job(job)?).group(group)?).map(Rc::new)
+        })
     }
 
     /// Returns `None` if the group is rescheduled without limit, or if the job cannot be read.
     pub fn reschedule_limit(&self, job: Origin, group: &Arc<str>) -> Option<RescheduleLimit> {
         let read = || self.value(job).reader().into_iter().flat_map(groups_without_reschedule_limit).collect();
-        if self.unlimited_groups.get(job, read).iter().any(|name| **name == **group) {
+        if self.unlimited_groups.get(self.copies.first(job), read).iter().any(|name| **name == **group) {
             return None;
         }
         self.settings(job, group)?.reschedule_limit()
@@ -152,19 +157,21 @@ impl<'b> StoredValues<'b> {
     }
 
     pub fn needs(&self, job: impl Into<Option<Origin>>) -> Rc<JobNeeds> {
-        Rc::new(self.value(job).reader().map_or(JobNeeds::UNKNOWN, JobNeeds::decode))
+        let Some(job) = job.into() else { return Rc::new(JobNeeds::UNKNOWN) };
+        let read = || Rc::new(self.value(job).reader().map_or(JobNeeds::UNKNOWN, JobNeeds::decode));
+        self.needs.get(self.copies.first(job), read)
     }
 
     /// The row does not enter the cache of jobs, because the credentials of its variables may not be known yet.
     pub fn offers(&self, job: Origin) -> Rc<[JobOffer]> {
         let read = || canonical::job_of(job, None, self).map(|row| JobModel::of(&row).offers());
-        self.offers.get(job, || read().unwrap_or_default().into())
+        self.offers.get(self.copies.first(job), || read().unwrap_or_default().into())
     }
 
     /// Returns the services that any task of a job names.
     pub fn named_services(&self, job: Origin) -> Rc<[FacilityNeed]> {
         let read = || self.job(job).map(|row| services_needed(JobModel::of(&row).tasks()));
-        self.named_services.get(job, || read().unwrap_or_default().into())
+        self.named_services.get(self.copies.first(job), || read().unwrap_or_default().into())
     }
 
     pub fn has_unknown_pool_setting(&self, pool: Origin) -> bool {
@@ -181,5 +188,67 @@ impl<'b> StoredValues<'b> {
 impl Bodies for StoredValues<'_> {
     fn body(&self, origin: Origin) -> Result<Body, RowError> {
         self.bodies.body(origin).inspect_err(|_| self.has_failed.set(true))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::evidence::json::encode::encode;
+    use crate::fsm::restore::Restore;
+    use crate::fsm::rules::Rules;
+    use crate::types::Version;
+
+    fn encoded(value: &serde_json::Value) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        encode(value.to_string().as_bytes(), false, &mut bytes).unwrap();
+        bytes
+    }
+
+    /// Answers every request with the same job, and counts the requests.
+    #[derive(Default)]
+    struct CountedReads(Cell<usize>);
+
+    impl Bodies for CountedReads {
+        fn body(&self, _: Origin) -> Result<Body, RowError> {
+            self.0.set(self.0.get() + 1);
+            Ok(Body { bytes: encoded(&json!({"ID": "web"})).into(), offset: 0 })
+        }
+    }
+
+    /// Restores a snapshot with an allocation for each of these versions, and asks twice about the job of each.
+    fn reads_for(versions: impl Iterator<Item = u64>, ask: impl Fn(&StoredValues<'_>, Origin)) -> usize {
+        const ALLOC_RECORD: u8 = 4;
+        let mut restore = Restore::new(&Rules::for_version(Version::NEWEST), Index(1));
+        for (version, number) in versions.zip(0_u64..) {
+            let alloc = json!({"ID": number.to_string(), "JobID": "web", "Job": {"JobModifyIndex": version}});
+            restore.record(ALLOC_RECORD, 1000 * number, &encoded(&alloc));
+        }
+        let reads = CountedReads::default();
+        let mut stored = StoredValues::new(&reads);
+        let state = restore.finish().state;
+        stored.copies = state.job_copies.clone();
+        for _ in 0..2 {
+            stored.forget_unused_demands(&state);
+            state.allocs().for_each(|alloc| ask(&stored, alloc.job.as_ref().unwrap().origin));
+        }
+        reads.0.get()
+    }
+
+    #[test]
+    fn each_version_is_read_once_for_its_demand() {
+        let ask = |stored: &StoredValues<'_>, job| assert!(stored.demand(job, &"main".into()).is_some());
+        assert_eq!(reads_for((0..100).map(|number| number % 2), ask), 2);
+        assert_eq!(reads_for(0..5000, ask), 5000);
+    }
+
+    #[test]
+    fn each_version_is_searched_once_for_its_secrets() {
+        assert_eq!(
+            reads_for((0..100).map(|number| number % 2), |stored, job| assert!(stored.secrets(job).is_some())),
+            2
+        );
     }
 }

@@ -1,6 +1,5 @@
 //! How one task has fared. The task of a replacement takes over the record of the task before it.
 
-use std::rc::Rc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -14,6 +13,7 @@ use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts
 use super::runs::FailedTaskFacts;
 use super::stored::StoredValues;
 use super::thresholds::{FIRST_ATTEMPT, SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, TIME_TO_START, UNRELATED_FAILURES};
+use crate::acts::job_secrets::JobSecrets;
 use crate::acts::tasks::{
     ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
 };
@@ -22,7 +22,6 @@ use crate::entry::body::task_events::TaskState;
 use crate::fsm::row::Origin;
 use crate::model::memory::TaskMemory;
 use crate::model::statuses::{HasStatus, TaskStatus};
-use crate::rows::Row;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -262,11 +261,11 @@ impl TrackedTask {
     }
 
     /// Gives each message the form without the secrets of the job.
-    pub(super) fn redact_messages(&mut self, job: impl Fn() -> Option<Rc<Row>>) {
+    pub(super) fn redact_messages(&mut self, secrets: impl Fn() -> Option<JobSecrets>) {
         let step = if let Some(TaskWait::Step(message)) = &mut self.pending { Some(message) } else { None };
         let template = self.waiting.as_mut().map(|wait| &mut wait.message);
         for message in [step, template, self.killed.as_mut(), self.unhealthy.as_mut()].into_iter().flatten() {
-            message.redact(|message| Some(message.without_secrets_of(&*job()?)));
+            message.redact(|message| Some(message.without_secrets(&secrets()?)));
         }
         // The failure can be that of an earlier version of the job, whose secrets its trouble already hides.
         if let Some(FailureRun { failure, trouble, .. }) = self.run.as_deref_mut()
@@ -419,7 +418,7 @@ impl TrackedTask {
             None => FailureRun {
                 first: context.at,
                 count: 1,
-                trouble: Trouble::of_failure(&failure, || None::<Row>),
+                trouble: Trouble::of_failure(&failure, || None),
                 failure,
                 version,
                 latest,
@@ -432,7 +431,7 @@ impl TrackedTask {
             },
         };
         if is_reworded {
-            run.trouble = Trouble::of_failure(&run.failure, || context.stored.job(context.job?));
+            run.trouble = Trouble::of_failure(&run.failure, || context.stored.secrets(context.job?));
         }
         run.note_memory(|| context.stored.task_memory(context.job?, context.alloc_name, &self.name));
         run.judge_check(attempt, || context.stored.needs(context.job?).restart_window(context.alloc_name));

@@ -54,7 +54,7 @@ impl Resource {
 }
 
 /// Memory and disk are in MB, and CPU is in MHz.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourceAmounts {
     pub memory: i64,
     pub cpu: i64,

@@ -34,6 +34,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::hidden_values::RecentValues;
+use super::job_secrets::JobSecretsCache;
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
 use super::{Act, ActStanding, Action, ClusterAction, Effect, Scope, Stamp};
@@ -43,6 +44,7 @@ use crate::entry::redact::CredentialVariables;
 use crate::evidence::configuration::Server;
 use crate::evidence::{Evidence, LogType, NoLog, Record};
 use crate::fsm::id::Id;
+use crate::fsm::job_copies::JobCopies;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::TableRow;
@@ -78,6 +80,8 @@ pub(crate) struct ActReader<'b> {
     bodies: &'b dyn Bodies,
     pub variables: CredentialVariables,
     pub secret_values: SecretValues,
+    job_copies: JobCopies,
+    job_secrets: JobSecretsCache,
     /// Without it, only replayed entries count.
     evidence: Option<Arc<Evidence>>,
     /// The state machine, not the leader, checks the index that a register enforces.
@@ -126,6 +130,8 @@ impl<'b> ActReader<'b> {
             bodies,
             variables: CredentialVariables::default(),
             secret_values: SecretValues::Hidden,
+            job_copies: JobCopies::default(),
+            job_secrets: JobSecretsCache::default(),
             evidence: None,
             checks_job_index: false,
             first_entry: Index(0),
@@ -171,6 +177,7 @@ impl<'b> ActReader<'b> {
             reader.senders.up_to_base(replay);
         }
         reader.variables.follow_state(replay.state(), bodies);
+        reader.job_copies = replay.state().job_copies.clone();
         reader.learn_names(replay.state());
         reader.learn_links(replay.state());
         reader.first_servers(&replay.evidence);
@@ -333,6 +340,7 @@ impl Subscriber for ActReader<'_> {
     fn entry(&mut self, entry: Replayed<'_>) {
         self.advance(entry.record, EntryTime::of(&entry));
         self.senders.entry(&entry);
+        self.job_copies.clone_from(&entry.state.job_copies);
         if let Some(Ok(message)) = entry.message {
             self.variables.learn_entry(entry.record.data);
             self.request(&Request { record: entry.record, message, replayed: Some(&entry) });

@@ -4,6 +4,7 @@ use super::ActReader;
 use super::context::StopOrder;
 use super::requests::Request;
 use super::task_steps::{self, ReportedTask};
+use crate::acts::job_secrets::JobSecrets;
 use crate::acts::senders::Sender;
 use crate::acts::tasks::{Interruption, TaskNews, TaskReader, TaskStep};
 use crate::acts::trouble::Trouble;
@@ -173,6 +174,10 @@ impl ActReader<'_> {
         Some(self.variables.attach(canonical::job_of(job?, None, self.bodies).ok()?))
     }
 
+    pub(super) fn secrets_of(&self, job: Option<Origin>) -> Option<JobSecrets> {
+        self.job_secrets.get(self.job_copies.first(job?), &self.variables, self.bodies)
+    }
+
     /// A task that fails the same way again and again gets one line.
     fn new_trouble(
         &self,
@@ -204,7 +209,7 @@ impl ActReader<'_> {
     pub(super) fn trouble(&self, task: &str, step: &TaskStep, job: Option<Origin>) -> Option<TaskTrouble> {
         Some(TaskTrouble {
             task: task.to_owned(),
-            what: Trouble::of_step(step, || self.job_row(job))?,
+            what: Trouble::of_step(step, || self.secrets_of(job))?,
             is_last_repeat: false,
         })
     }

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 
 use super::ActReader;
 use super::context::AllocContext;
+use crate::acts::job_secrets::JobSecrets;
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::tasks::{Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep};
 use crate::acts::trouble::{Trouble, quoted};
@@ -14,7 +15,6 @@ use crate::entry::body::task_events::{self, TaskState};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::model::JobModel;
-use crate::rows::Row;
 use crate::types::JobKey;
 
 /// The type of the event with which a client decides to start a task again.
@@ -103,7 +103,10 @@ impl ActReader<'_> {
             }
         }
         for news in news.iter().filter(|news| is_new(news.time)) {
-            let said = |message| TaskMessage { task: task.name.to_owned(), message: quoted(message, self.spec(task)) };
+            let said = |message| TaskMessage {
+                task: task.name.to_owned(),
+                message: quoted(message, self.secrets_of_task(task)),
+            };
             let action = match &news.step {
                 TaskStep::Unhealthy(message) => AllocAction::Unhealthy(said(message)),
                 TaskStep::Interrupted(Interruption::Kill(message)) if self.scope == Scope::Object => {
@@ -129,7 +132,7 @@ impl ActReader<'_> {
                 // The other kills by a client fail the task for good.
                 let is_check = matches!(failure, TaskFailure::Killed(_));
                 restart.reason = Some(if is_check { RestartReason::Check } else { RestartReason::Crash });
-                restart.trouble = Some(Trouble::of_failure(failure, || self.spec(task)));
+                restart.trouble = Some(Trouble::of_failure(failure, || self.secrets_of_task(task)));
             }
             TaskStep::Interrupted(Interruption::Restart(reason)) => {
                 restart.reason = Some(*reason);
@@ -148,14 +151,14 @@ impl ActReader<'_> {
     /// The last write of a variable that can restart the task, if it is recent and later than `since`.
     fn write_before(&self, task: ReportedTask<'_>, since: Option<i64>) -> Option<VariableWrite> {
         let earliest = (self.time?.time.as_nanosecond() - SHORTLY).max(since.unwrap_or(0).into());
-        let spec = self.spec(task)?;
+        let spec = self.job_row(task.context?.job)?;
         let variables = JobModel::of(&spec).task(&task.context?.group, task.name)?.variables_that_restart(task.job?);
         let writes = variables.iter().filter_map(|key| self.variable_writes.0.get(key));
         let recent = writes.filter(|(time, _)| *time >= earliest).map(|(_, write)| write);
         recent.max_by_key(|write| write.index).cloned()
     }
 
-    fn spec(&self, task: ReportedTask<'_>) -> Option<Row> {
-        self.job_row(task.context?.job)
+    fn secrets_of_task(&self, task: ReportedTask<'_>) -> Option<JobSecrets> {
+        self.secrets_of(task.context?.job)
     }
 }

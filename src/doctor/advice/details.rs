@@ -68,7 +68,7 @@ pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSo
     let is_about_health = problem.stage_facts().any(|stage| {
         matches!(stage.symptom.check(), CheckId::DeploymentFailed | CheckId::DeploymentStalled | CheckId::CheckFailing)
     });
-    let others = job.unsettled.iter().copied().filter(|_| is_about_health);
+    let others = job.unsettled().iter().copied().filter(|_| is_about_health);
     let alloc = named.chain(others).filter(is_unwell).min_by_key(|alloc| unsound(*alloc).is_none())?;
     let running =
         alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some()).map(|task| task.name.to_string());
@@ -122,7 +122,7 @@ fn crashed_task<'e>(problem: &Problem, job: &CheckedJob<'e>) -> Option<(CheckedA
         return named.find_map(|alloc| Some((alloc, alloc.tracked.tasks.iter().find(|task| keeps_crashing(task))?)));
     }
     let name = &symptom.failure()?.task;
-    named.chain(job.unsettled.iter().copied()).find_map(|alloc| {
+    named.chain(job.unsettled().iter().copied()).find_map(|alloc| {
         let (alloc, task) = last_attempt(job, alloc, name)?;
         let has_output = !task.run.as_ref()?.failure.is_at_start();
         let is_reachable = !alloc.row.client_status().is_out_of_contact();

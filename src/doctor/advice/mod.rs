@@ -58,7 +58,7 @@ pub(super) struct AdviceInputs {
     /// True if the advice depends on the nodes, and on how full they are.
     pub reads_nodes: bool,
     /// The time at which the advice can change without any entry.
-    expires: Option<Timestamp>,
+    pub expires: Option<Timestamp>,
 }
 
 impl AdviceInputs {

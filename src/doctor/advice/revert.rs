@@ -173,7 +173,7 @@ fn has_failed_placement(job: &CheckedJob<'_>, versions: &VersionRecord<'_>) -> b
 fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &VersionRecord<'_>, symptoms: &JobSymptoms<'_>) -> bool {
     let deployed = versions.deployed;
     symptoms.is_collected()
-        || job.unsettled.iter().any(|alloc| versions.shows_failure(*alloc))
+        || job.unsettled().iter().any(|alloc| versions.shows_failure(*alloc))
         || symptoms.current().any(|symptom| match symptom {
             Symptom::Unplaceable(symptom) => symptom.runs_nowhere || has_failed_placement(job, versions),
             Symptom::DeploymentFailed(_) | Symptom::DeploymentStalled(_) => {

@@ -142,7 +142,7 @@ impl DeploymentState {
 }
 
 fn has_had_failed_deployment(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
-    job.unsettled.iter().any(|alloc| job.is_in_collected_deployment(*alloc))
+    job.unsettled().iter().any(|alloc| job.is_in_collected_deployment(*alloc))
         || symptoms.stages().any(|stage| stage.symptom.is_failed_deployment_of(job.row.version))
 }
 

@@ -22,7 +22,7 @@ impl Check for AllocsLost {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         // A system job belongs only on the nodes that are there.
         let is_lost = |status: ClientStatus| status.is_out_of_contact() && !job.is_on_every_node();
-        let lost = job.unsettled.iter().copied().filter(|alloc| is_lost(alloc.row.client_status()));
+        let lost = job.unsettled().iter().copied().filter(|alloc| is_lost(alloc.row.client_status()));
         let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;
         found(move || {

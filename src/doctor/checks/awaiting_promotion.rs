@@ -31,7 +31,7 @@ impl Check for AwaitingPromotion {
         let last = job.deployments().pop().filter(|last| awaits_promotion(last))?;
         found(move || {
             let own =
-                job.unsettled.iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());
+                job.unsettled().iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());
             let canaries: Vec<_> = own.filter(|alloc| alloc.row.health.is_some_and(|health| health.canary)).collect();
             let since = canaries.iter().filter_map(|alloc| alloc.tracked.healthy).max_by_key(|at| at.index);
             let symptom = AwaitingPromotion { version: last.job_version, canaries: canaries.len() };

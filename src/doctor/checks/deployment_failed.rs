@@ -149,12 +149,12 @@ impl FailedDeployment {
         // Nomad stops the canaries of a failed deployment.
         let canaries = failed.groups.iter().flat_map(|(_, group)| group.placed_canaries.iter().flatten());
         let allocs = job
-            .unsettled
+            .unsettled()
             .iter()
             .copied()
             .chain(canaries.filter_map(|id| job.cluster.state.as_far_as_known(|| job.cluster.alloc(id))));
         let unhealthy = allocs.filter(|alloc| failure.is_none() && is_unhealthy(alloc, failed)).find_map(|alloc| {
-            let message = alloc.tracked.unhealthy_message()?.without_secrets_of(&*job.spec_of(alloc)?);
+            let message = job.quote(alloc, alloc.tracked.unhealthy_message()?)?;
             Some(UnhealthyAlloc { alloc: short(&alloc.row.id), message })
         });
         FailedDeployment { version: failed.job_version, reason, failure, unhealthy }
@@ -215,7 +215,7 @@ fn deciding_setting<'e>(
     if rollback_target(failed).is_some() {
         return explain(NomadReaction::RollsBack);
     }
-    let mut live = job.unsettled.iter().filter(|alloc| !alloc.row.is_terminal() && is_unhealthy(alloc, failed));
+    let mut live = job.unsettled().iter().filter(|alloc| !alloc.row.is_terminal() && is_unhealthy(alloc, failed));
     let is_too_slow = live.any(|alloc| alloc.tracked.unhealthy_message().is_some());
     let reaction = match failing {
         Some(failing) if failing.run.failure == TaskFailure::CLEAN_EXIT => NomadReaction::RestartsAfterExitZero,

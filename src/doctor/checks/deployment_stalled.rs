@@ -119,7 +119,7 @@ impl<'e> Stall<'e> {
         let joined = |alloc: &CheckedAlloc<'_>| {
             alloc.tracked.updated.unwrap_or(alloc.tracked.placed).max_by_entry(rollout.started)
         };
-        let waiting = Vec::from_iter(job.unsettled.iter().copied().filter(is_unhealthy));
+        let waiting = Vec::from_iter(job.unsettled().iter().copied().filter(is_unhealthy));
         let oldest = waiting.iter().copied().min_by_key(|alloc| joined(alloc).index);
         let earlier = oldest.as_ref().map(joined).filter(|joined| joined.index <= rollout.progressed.index);
         let group = oldest.and_then(|alloc| needs.group(&alloc.row.task_group));

@@ -45,7 +45,7 @@ impl Check for DuplicateName {
                 .filter(|other| counts(other) && other.version() == alloc.version());
             live.next().zip(live.next())
         };
-        let (older, newer) = job.unsettled.iter().copied().filter(counts).find_map(namesake)?;
+        let (older, newer) = job.unsettled().iter().copied().filter(counts).find_map(namesake)?;
         found(move || {
             let count = job.group(&newer.row.task_group).map_or(0, |group| group.count);
             let live = job.rows().filter(|row| row.task_group == newer.row.task_group && !row.is_terminal());

@@ -33,12 +33,9 @@ impl Check for NodeDown {
         found(move || {
             let act = nodes::silence(node, node.cluster.now.index);
             let since = down_since(node, act.as_ref());
-            let is_successor = |other: CheckedNode<'_>| {
-                other.tracked.name == node.tracked.name
-                    && !other.is_down()
-                    && other.row.indexes.create > node.row.indexes.create
-            };
-            let has_successor = node.cluster.nodes().any(is_successor);
+            let mut namesakes = node.cluster.nodes_named(&node.tracked.name);
+            let has_successor =
+                namesakes.any(|other| !other.is_down() && other.row.indexes.create > node.row.indexes.create);
             let is_harmful = node.cluster.state.known(|| !is_harmless(node));
             let is_harmless =
                 !has_successor && is_harmful == Some(false) && node.cluster.state.has_all(TableName::Evals);
@@ -100,6 +97,6 @@ fn is_work_replaced(node: CheckedNode<'_>) -> bool {
         && hurt.all(|row| {
             let job = CheckedJob::new(cluster, row);
             job.unplaced_group().is_none()
-                && !job.unsettled.iter().any(|alloc| alloc.row.node_id == node.row.id && job.is_missed(*alloc))
+                && !job.unsettled().iter().any(|alloc| alloc.row.node_id == node.row.id && job.is_missed(*alloc))
         })
 }

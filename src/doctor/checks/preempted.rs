@@ -19,7 +19,7 @@ impl Check for Preempted {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let evicted = job.unsettled.iter().copied().filter(|alloc| !alloc.row.preempted_by.is_empty());
+        let evicted = job.unsettled().iter().copied().filter(|alloc| !alloc.row.preempted_by.is_empty());
         let evicted: Vec<_> = evicted.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *evicted.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
         found(move || {

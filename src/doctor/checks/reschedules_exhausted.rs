@@ -19,7 +19,7 @@ impl Check for ReschedulesExhausted {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let (alloc, attempts) = job.unsettled.iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
+        let (alloc, attempts) = job.unsettled().iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
         found(move || {
             let failing = alloc.failures().next();
             Diagnosis::new(

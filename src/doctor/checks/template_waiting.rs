@@ -46,12 +46,12 @@ impl Check for TemplateWaiting {
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let live = job.unsettled.iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);
+        let live = job.unsettled().iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);
         let tasks = live.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (*alloc, task)));
         let waits: Vec<_> = tasks.filter_map(|(alloc, task)| Some((alloc, task, task.waiting.as_deref()?))).collect();
         let (alloc, task, wait) = *waits.iter().min_by_key(|(.., wait)| wait.since.index)?;
         found(move || {
-            let message = job.spec_of(alloc).map(|spec| wait.message.without_secrets_of(&spec));
+            let message = job.quote(alloc, &wait.message);
             let missing = message.as_deref().map_or("a value", |text| text.trim_start_matches("Missing: "));
             let missing =
                 NameList::of(missing.split(", ").map(|value| match job.cluster.error(value).variables.first() {

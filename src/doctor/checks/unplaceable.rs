@@ -157,8 +157,8 @@ fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
     }
     let Some(demand) = cluster.stored.demand(job.row.origin, &group.into()) else { return false };
     !cluster.known_nodes().any(|node| {
-        needs.may_fit(node.tracked)
-            && Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.tracked.capacity.of(*kind))
+        Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.tracked.capacity.of(*kind))
+            && needs.may_fit(node.tracked)
     })
 }
 

@@ -87,8 +87,8 @@ impl<'e> CheckedJob<'e> {
                 }
                 None => failing.task.waiting.is_none(),
             };
-            let allocs = self.unsettled.iter().filter(|_| !self.row.stop);
-            let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
+            let allocs = if self.row.stop { Vec::new() } else { self.troubled() };
+            let mut tasks: Vec<_> = allocs.iter().flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
             // In a snapshot, the entry of a failure is only the last that changed its allocation.
             if tasks.iter().all(|failing| failing.run.first.or_earlier) {
                 tasks.sort_by_key(|failing| failing.run.first.time);

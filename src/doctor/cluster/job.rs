@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::failures::FailingTask;
 use super::view::ClusterView;
-use crate::acts::tasks::TaskWait;
+use crate::acts::job_secrets::JobSecrets;
+use crate::acts::tasks::{ClientMessage, TaskWait};
 use crate::coverage::topics;
+use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
@@ -33,11 +35,10 @@ pub(crate) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,
     pub row: &'e Job,
     pub tracked: &'e TrackedJob,
-    /// Those that may not work, and those that ended badly and have no replacement that runs. Oldest first.
-    pub unsettled: Vec<CheckedAlloc<'e>>,
     /// An earlier check has said why the job lacks allocations.
     pub is_explained: Cell<bool>,
     pub open: OpenProblems,
+    pub(crate) unsettled: OnceCell<Vec<CheckedAlloc<'e>>>,
     pub(crate) failing: OnceCell<Vec<FailingTask<'e>>>,
     pub(crate) spec: OnceCell<Option<Rc<Row>>>,
 }
@@ -70,6 +71,12 @@ impl CheckedAlloc<'_> {
         })
     }
 
+    /// Returns true if the allocation has yet to start, and none of its tasks waits for a template.
+    pub fn is_starting(&self) -> bool {
+        self.tracked.phase.is_some_and(AllocPhase::is_starting)
+            && self.tracked.tasks.iter().all(|task| task.waiting.is_none())
+    }
+
     /// Whether it waits for the next run of a task that exits with 0 by design.
     pub fn is_between_runs(&self) -> bool {
         let mut tasks = self.tracked.tasks.iter();
@@ -80,27 +87,42 @@ impl CheckedAlloc<'_> {
     }
 }
 
-fn oldest_first<'e>(rows: impl Iterator<Item = &'e Alloc>, cluster: &'e ClusterView<'e>) -> Vec<CheckedAlloc<'e>> {
-    let mut allocs: Vec<_> = rows.map(|row| CheckedAlloc { row, tracked: cluster.health.alloc(&row.id) }).collect();
+fn oldest_first(mut allocs: Vec<CheckedAlloc<'_>>) -> Vec<CheckedAlloc<'_>> {
     allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.tracked.name, &alloc.row.id));
     allocs
 }
 
 impl<'e> CheckedJob<'e> {
     pub fn new(cluster: &'e ClusterView<'e>, row: &'e Job) -> Self {
-        let tracked = cluster.health.job(&row.key);
-        let unsettled = tracked.allocs.unsettled.iter().filter_map(|id| cluster.state.alloc(id)).map(|alloc| &**alloc);
-        let unsettled = oldest_first(unsettled, cluster);
         CheckedJob {
             cluster,
             row,
-            tracked,
-            unsettled,
+            tracked: cluster.health.job(&row.key),
+            unsettled: OnceCell::new(),
             is_explained: Cell::new(false),
             open: OpenProblems::default(),
             failing: OnceCell::new(),
             spec: OnceCell::new(),
         }
+    }
+
+    /// Returns the allocations that may not work, and those that ended badly and have no replacement that runs. The
+    /// oldest is first.
+    pub fn unsettled(&self) -> &[CheckedAlloc<'e>] {
+        self.unsettled.get_or_init(|| oldest_first(self.allocs_in(&self.tracked.allocs.unsettled).collect()))
+    }
+
+    /// Returns the unsettled allocations that have had a failure or are disconnected, oldest first. They are few even
+    /// while thousands start.
+    pub fn troubled(&self) -> Vec<CheckedAlloc<'e>> {
+        oldest_first(self.allocs_in(&self.tracked.allocs.troubled).collect())
+    }
+
+    /// Looks up allocations that the record of health lists.
+    pub fn allocs_in(&self, ids: impl IntoIterator<Item = &'e Id>) -> impl Iterator<Item = CheckedAlloc<'e>> {
+        let ClusterView { state, health, .. } = self.cluster;
+        ids.into_iter()
+            .filter_map(|id| Some(CheckedAlloc { row: state.untraced().alloc(id)?, tracked: health.alloc(id) }))
     }
 
     /// In no order, without those of a purged job of the same name.
@@ -117,7 +139,7 @@ impl<'e> CheckedJob<'e> {
 
     /// All of a group, oldest first. This takes time in a large job, so it is for the search for a cause.
     pub fn all_allocs(&self, group: &str) -> Vec<CheckedAlloc<'e>> {
-        oldest_first(self.rows().filter(|alloc| *alloc.task_group == *group), self.cluster)
+        oldest_first(self.allocs().filter(|alloc| *alloc.row.task_group == *group).collect())
     }
 
     pub fn is_child(&self) -> bool {
@@ -148,6 +170,15 @@ impl<'e> CheckedJob<'e> {
     /// The job as the allocation runs it.
     pub fn spec_of(&self, alloc: CheckedAlloc<'_>) -> Option<Rc<Row>> {
         self.cluster.stored.job(alloc.row.job.as_ref()?.origin)
+    }
+
+    pub fn secrets_of(&self, alloc: CheckedAlloc<'_>) -> Option<JobSecrets> {
+        self.cluster.stored.secrets(alloc.row.job.as_ref()?.origin)
+    }
+
+    /// Returns a message about the allocation without secrets, or `None` if its job cannot be read.
+    pub fn quote(&self, alloc: CheckedAlloc<'_>, message: &ClientMessage) -> Option<String> {
+        Some(message.without_secrets(&self.secrets_of(alloc)?))
     }
 
     pub fn needs(&self) -> Rc<JobNeeds> {
@@ -188,13 +219,18 @@ impl<'e> CheckedJob<'e> {
 
     /// What the client said when it began to stop the allocation, without secrets.
     pub fn kill_message(&self, alloc: CheckedAlloc<'_>) -> Option<String> {
-        let message = alloc.tracked.kill_message()?.without_secrets_of(&*self.spec_of(alloc)?);
+        let message = self.quote(alloc, alloc.tracked.kill_message()?)?;
         Some(message).filter(|message| !message.is_empty())
     }
 
     /// Whether the job lacks an allocation that it asks for, or one has failed and has no replacement.
     pub fn is_short(&self) -> bool {
-        self.short_since().is_some() || self.unsettled.iter().any(|alloc| self.is_left_failed(*alloc))
+        self.short_since().is_some() || self.has_failed_alloc()
+    }
+
+    /// Returns true if an allocation has failed and has no replacement.
+    pub fn has_failed_alloc(&self) -> bool {
+        self.allocs_in(&self.tracked.allocs.troubled).any(|alloc| self.is_left_failed(alloc))
     }
 
     /// A group that has fewer allocations, started or not, than it should.
@@ -253,12 +289,12 @@ impl<'e> CheckedJob<'e> {
 
     /// The allocations that run, but that had not passed their health checks by the deadline.
     pub fn unhealthy(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
-        self.unsettled.iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Unhealthy))
+        self.unsettled().iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Unhealthy))
     }
 
     /// The allocations that run, and that fail a health check now.
     pub fn failing_checks(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
-        self.unsettled.iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Failing))
+        self.unsettled().iter().copied().filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Failing))
     }
 
     /// Returns `None` unless a running cluster was asked for the checks of the allocation.
@@ -306,16 +342,12 @@ impl<'e> CheckedJob<'e> {
     /// Those that have yet to start, although none of their tasks has failed or waits for a template.
     pub fn starting(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
         let failing: foldhash::HashSet<_> = self.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
-        self.unsettled.iter().copied().filter(move |alloc| {
-            alloc.tracked.phase.is_some_and(AllocPhase::is_starting)
-                && !failing.contains(&alloc.row.id)
-                && alloc.tracked.tasks.iter().all(|task| task.waiting.is_none())
-        })
+        self.unsettled().iter().copied().filter(move |alloc| alloc.is_starting() && !failing.contains(&alloc.row.id))
     }
 
     /// Pending or blocked.
     pub fn unfinished_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
-        self.cluster.state.evals_of(&self.row.key).map(|eval| &**eval).filter(|eval| !eval.is_terminal())
+        self.cluster.state.unfinished_evals(&self.row.key).map(|eval| &**eval)
     }
 
     pub fn pending_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {

@@ -11,6 +11,7 @@ use super::volumes;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Origin};
 use crate::fsm::table::TableName;
+use crate::health::fit::differences::NodeDifferences;
 use crate::health::fit::nearest::{ComparedNodes, NearestNodes};
 use crate::health::fit::request::{NodeFit, PlacedPeer, PlacementContext, PlacementRequest};
 use crate::health::fit::usage::{NodeUsage, Occupant};
@@ -88,6 +89,18 @@ impl CheckedJob<'_> {
         Some(())
     }
 
+    /// Returns false if an entry with these differences certainly leaves the comparison of every group as it was.
+    pub fn is_affected_by_nodes(&self, differences: &NodeDifferences) -> bool {
+        // The comparison can be about an older version, whose needs differ.
+        if self.tracked.unplaced.as_ref().is_none_or(|unplaced| unplaced.last.index < self.row.job_modify_index) {
+            return true;
+        }
+        let needs = self.needs();
+        let Some(groups) = needs.groups() else { return true };
+        // The state of a volume is not part of any node.
+        groups.iter().any(|own| differences.affect(own) || !own.csi_volumes.is_empty() || !own.host_volumes.is_empty())
+    }
+
     /// Returns true if one of the changes makes a difference to the comparison of a group with its node.
     pub fn is_affected_by(&self, changes: &[UsageChange<'_>]) -> bool {
         let (needs, version) = (self.needs(), self.row.origin);
@@ -100,7 +113,12 @@ impl CheckedJob<'_> {
             };
             let mut crowded = changes
                 .iter()
-                .filter(|one| needs.may_be_crowded(demand, rules, one.node.tracked, &one.most))
+                .filter(|one| {
+                    // The job's own allocation can make room for its successor.
+                    let has_own = one.most.occupants.iter().any(|occupant| occupant.job == self.row.key);
+                    let least = if has_own { &NodeUsage::default() } else { &*one.least };
+                    needs.may_be_crowded_out(demand, rules, one.node.tracked, least, &one.most)
+                })
                 .peekable();
             crowded.peek().is_some()
                 && self.with_next_alloc(version, &group.name, |next| crowded.any(|one| next.is_affected_by(one)))

@@ -1,6 +1,7 @@
 //! Counts the room on a node as the scheduler does. Checks, causes and repairs all take their figures from here.
 
 use std::borrow::Cow;
+use std::rc::Rc;
 
 use super::view::{CheckedNode, ClusterView};
 use crate::fsm::row::Alloc;
@@ -8,10 +9,10 @@ use crate::fsm::table::TableName;
 use crate::health::fit::usage::{NodeUsage, Occupant};
 
 impl ClusterView<'_> {
-    pub(super) fn occupant(&self, alloc: &Alloc) -> Occupant {
+    pub(super) fn occupant(&self, alloc: &Alloc) -> Rc<Occupant> {
         let tracked = self.health.alloc(&alloc.id);
         let demand = alloc.job.as_ref().and_then(|job| self.stored.demand(job.origin, &alloc.task_group));
-        Occupant {
+        Rc::new(Occupant {
             id: alloc.id.clone(),
             job: alloc.job_key.clone(),
             group: alloc.task_group.clone(),
@@ -19,7 +20,7 @@ impl ClusterView<'_> {
             ports: tracked.ports.clone(),
             devices: tracked.devices.clone(),
             is_stopping: alloc.is_terminal(),
-        }
+        })
     }
 }
 
@@ -36,12 +37,12 @@ impl<'e> CheckedNode<'e> {
 
     /// The scheduler counts every allocation until its client reports that it has ended.
     pub fn usage(self) -> &'e NodeUsage {
-        self.cluster.state.depend_on(TableName::Allocs);
-        self.tracked.usage.get_or_init(|| {
-            NodeUsage::new(
-                self.tracked,
-                self.cluster.allocs_on(&self.row.id).map(|alloc| self.cluster.occupant(alloc.row)).collect(),
-            )
+        let cluster = self.cluster;
+        cluster.state.depend_on(TableName::Allocs);
+        let allocs = || cluster.health.allocs_on(&self.row.id);
+        self.tracked.usage.get(self.tracked, allocs, |id| {
+            let alloc = cluster.state.untraced().alloc(id)?;
+            (!alloc.is_client_terminal()).then(|| cluster.occupant(alloc))
         })
     }
 }

@@ -156,7 +156,14 @@ impl<'e> ClusterView<'e> {
     }
 
     pub fn nodes(&'e self) -> impl Iterator<Item = CheckedNode<'e>> {
-        self.state.nodes().filter_map(|node| self.node(&node.id))
+        self.state
+            .nodes()
+            .filter_map(|row| Some(CheckedNode { cluster: self, row, tracked: self.health.nodes.get(&row.id)? }))
+    }
+
+    pub fn nodes_named(&'e self, name: &str) -> impl Iterator<Item = CheckedNode<'e>> {
+        self.state.depend_on(TableName::Nodes);
+        self.health.node_ids.get(name).into_iter().flatten().filter_map(|id| self.node(id))
     }
 
     /// Returns the allocations that have not ended on a node, from all namespaces.

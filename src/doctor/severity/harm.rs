@@ -66,7 +66,7 @@ impl MeasuredHarm {
         }
         let outages = MeasuredHarm::of_outages(job, job.tracked.timeline.current_group_outages());
         let is_long_running = job.tracked.needs.is_some();
-        let has_unplanned_loss = is_long_running && job.unsettled.iter().any(|alloc| is_unplanned_loss(job, *alloc));
+        let has_unplanned_loss = is_long_running && job.unsettled().iter().any(|alloc| is_unplanned_loss(job, *alloc));
         let is_known_to_lack = job.tracked.timeline.capacity().is_none_or(|capacity| capacity.missing() > 0);
         let lacking_since = if is_known_to_lack { short_without_progress(job) } else { None };
         MeasuredHarm {
@@ -109,7 +109,7 @@ fn yielding(job: &CheckedJob<'_>) -> Option<Yielding> {
     if preemptors.is_empty() || !job.is_service() || !job.model()?.has_low_priority() {
         return None;
     }
-    if job.unsettled.iter().any(|alloc| alloc.row.preempted_by.is_empty() && is_unplanned_loss(job, *alloc)) {
+    if job.unsettled().iter().any(|alloc| alloc.row.preempted_by.is_empty() && is_unplanned_loss(job, *alloc)) {
         return None;
     }
     let (cluster, mut ends) = (job.cluster, Vec::new());
@@ -146,6 +146,6 @@ fn short_without_progress(job: &CheckedJob<'_>) -> Option<Mark> {
     let of_drain = migrating.map(|alloc| alloc.tracked.placed).next();
     let progress = of_deployment.into_iter().chain(of_drain).chain([since]).max_by_key(|at| at.time);
     // The progress of a rollout does not restart the clock for an allocation that was lost unplanned.
-    let lost = job.unsettled.iter().filter(|alloc| is_unplanned_loss(job, **alloc));
+    let lost = job.unsettled().iter().filter(|alloc| is_unplanned_loss(job, **alloc));
     lost.map(|alloc| alloc.tracked.changed.max_by_entry(since)).chain(progress).min_by_key(|at| at.time)
 }

@@ -81,7 +81,7 @@ fn property<'n>(constraint: &Constraint, is_derived: bool, node: &'n TrackedNode
 }
 
 /// Returns true if `asked` may be a mistake for `own`, as `meta.rakc` and `attr.rack` are for `meta.rack`.
-fn may_be_meant(own: &str, asked: &str) -> bool {
+pub(super) fn may_be_meant(own: &str, asked: &str) -> bool {
     let [own, asked] = [own, asked].map(|name| {
         let key = name.split_once('.').map_or(name, |(_, key)| key);
         key.strip_prefix("unique.").unwrap_or(key)

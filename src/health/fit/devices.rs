@@ -35,7 +35,7 @@ pub(super) fn answer<'n>(
         let counts = models.iter().map(|model| count(model));
         counts.clone().any(|own| own >= need.count) && counts.sum::<usize>() >= total_count(need, group)
     };
-    let is_free = |id: &&String| usage.occupants.iter().all(|one| !one.devices.contains(id));
+    let is_free = |id: &&String| usage.occupants().all(|one| !one.devices.contains(id));
     if selected(need, node).next().is_none() {
         return NeedAnswer::unmet(Lack::Missing, node.equipment.devices.iter().map(DeviceModel::name));
     }
@@ -48,7 +48,7 @@ pub(super) fn answer<'n>(
     if !has_enough(&|model| model.healthy.iter().filter(is_free).count()) {
         let holds =
             |one: &&Occupant| models.iter().any(|model| model.healthy.iter().any(|id| one.devices.contains(id)));
-        return NeedAnswer::unmet(Lack::InUse, usage.occupants.iter().filter(holds).map(|one| job_name(&one.job)));
+        return NeedAnswer::unmet(Lack::InUse, usage.occupants().filter(holds).map(|one| job_name(&one.job)));
     }
     // If two different blocks can take the same devices, the result depends on the scheduler's choice for the first.
     let mut others = group.devices.iter().filter(|other| !is_alike(need, other));

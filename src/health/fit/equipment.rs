@@ -10,7 +10,7 @@ use crate::acts::node_changes::shown_property;
 use crate::entry::body::details::NodeDetails;
 use crate::entry::body::equipment::{DeviceAttribute, OfferedDevice, TopologyDetails};
 
-#[derive(Serialize, Deserialize)]
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeEquipment {
     pub read_only_volumes: Vec<String>,
     /// Such as `bridge` and `cni/blue`.
@@ -28,7 +28,7 @@ pub struct NodeEquipment {
     pub max_allocs: i64,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostAddress {
     pub network: String,
     pub address: String,
@@ -36,7 +36,7 @@ pub struct HostAddress {
 }
 
 /// The devices of one model on a node.
-#[derive(Serialize, Deserialize)]
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviceModel {
     pub vendor: String,
     pub kind: String,
@@ -50,7 +50,7 @@ pub struct DeviceModel {
     pub attributes: BTreeMap<String, Option<String>>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoragePlugin {
     pub id: String,
     pub is_healthy: bool,

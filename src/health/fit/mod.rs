@@ -8,6 +8,7 @@
 mod changes;
 mod description;
 mod devices;
+pub mod differences;
 pub mod equipment;
 pub mod nearest;
 pub mod need;

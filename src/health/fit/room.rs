@@ -48,7 +48,7 @@ impl PlacementRequest<'_> {
                     && (rule == DistinctHosts::OfJob || *one.group == *needs.name)
             };
             self.require(Need::DistinctHosts, move |_, usage| {
-                if usage.occupants.iter().any(is_peer) { NeedAnswer::lacking(Lack::InUse) } else { NeedAnswer::Met }
+                if usage.occupants().any(is_peer) { NeedAnswer::lacking(Lack::InUse) } else { NeedAnswer::Met }
             });
         }
         for rule in &needs.distinct {
@@ -99,20 +99,23 @@ impl PlacementRequest<'_> {
 }
 
 impl GroupNeeds {
-    /// Returns false if the allocations of other jobs certainly leave room on the node. That is far cheaper than a request.
-    pub fn may_be_crowded(
+    /// Returns false if it certainly makes no difference to the group whether the node has the usage `least` or `most`.
+    /// That is far cheaper than a request.
+    pub fn may_be_crowded_out(
         &self,
         demand: ResourceAmounts,
         rules: SchedulerRules,
         node: &TrackedNode,
-        usage: &NodeUsage,
+        least: &NodeUsage,
+        most: &NodeUsage,
     ) -> bool {
         let equipment = &node.equipment;
-        let resources = Resource::ALL.into_iter().map(|name| resource(name, demand, node, usage));
-        let ports = self.ports.fixed.iter().map(|port| static_port(port, rules, node, usage));
-        let mut answers = resources.chain(ports).chain([dynamic_ports(self.ports.dynamic, node, usage)]);
+        let is_at_stake = |name: &Resource| !matches!(resource(*name, demand, node, least), NeedAnswer::Unmet(_));
+        let resources = Resource::ALL.into_iter().filter(is_at_stake).map(|name| resource(name, demand, node, most));
+        let ports = self.ports.fixed.iter().map(|port| static_port(port, rules, node, most));
+        let mut answers = resources.chain(ports).chain([dynamic_ports(self.ports.dynamic, node, most)]);
         answers.any(|answer| matches!(answer, NeedAnswer::Unmet(_)))
-            || usage.collision.is_some()
+            || most.collision.is_some()
             || equipment.max_allocs > 0
             || (!self.devices.is_empty() && !equipment.devices.is_empty())
             || self.has_dynamic_volume(node)
@@ -146,7 +149,7 @@ fn resource(name: Resource, demand: ResourceAmounts, node: &TrackedNode, usage: 
 
 fn holders(number: i64, address: &str, node: &TrackedNode, usage: &NodeUsage) -> Vec<String> {
     let holds = |one: &&Occupant| one.ports.iter().any(|port| port.number == number && *port.address == *address);
-    let mut holders = Vec::from_iter(usage.occupants.iter().filter(holds).map(|one| job_name(&one.job)));
+    let mut holders = Vec::from_iter(usage.occupants().filter(holds).map(|one| job_name(&one.job)));
     holders.sort();
     if node.equipment.reserves(number, address) {
         holders.push("the node's reservation".to_owned());
@@ -187,7 +190,7 @@ fn dynamic_ports(count: usize, node: &TrackedNode, usage: &NodeUsage) -> NeedAns
     if node.equipment.addresses.iter().any(|address| address.network != "default") {
         return NeedAnswer::Unknown;
     }
-    let held = usage.occupants.iter().flat_map(|one| &one.ports).filter(|port| range.contains(&port.number));
+    let held = usage.occupants().flat_map(|one| &one.ports).filter(|port| range.contains(&port.number));
     // Each address has the range once more.
     let capacity = size.saturating_mul(node.equipment.addresses.len().max(1) as i64);
     NeedAnswer::if_enough(count as i64, capacity, held.count() as i64)

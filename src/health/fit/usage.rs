@@ -1,7 +1,11 @@
 //! What the allocations on a node hold.
 
 use std::borrow::Cow;
+use std::cell::{Cell, OnceCell};
+use std::rc::Rc;
 use std::sync::Arc;
+
+use foldhash::HashSet;
 
 use crate::fsm::id::Id;
 use crate::health::allocs::HeldPort;
@@ -10,7 +14,6 @@ use crate::model::resources::{Resource, ResourceAmounts};
 use crate::types::JobKey;
 
 /// An allocation that takes up room.
-#[derive(Clone)]
 pub struct Occupant {
     pub id: Id,
     pub job: JobKey,
@@ -23,7 +26,7 @@ pub struct Occupant {
 
 #[derive(Clone, Default)]
 pub struct NodeUsage {
-    pub occupants: Vec<Occupant>,
+    pub occupants: Vec<Rc<Occupant>>,
     held: ResourceAmounts,
     pub(super) port_count: usize,
     /// A port that two allocations hold, or that one holds although the node reserves it.
@@ -31,7 +34,7 @@ pub struct NodeUsage {
 }
 
 impl NodeUsage {
-    pub fn new(node: &TrackedNode, occupants: Vec<Occupant>) -> Self {
+    pub fn new(node: &TrackedNode, occupants: Vec<Rc<Occupant>>) -> Self {
         let [memory, cpu, cores, disk] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk]
             .map(|resource| occupants.iter().map(|one| one.demand.of(resource)).fold(0, i64::saturating_add));
         let mut ports = Vec::from_iter(occupants.iter().flat_map(|one| &one.ports));
@@ -45,10 +48,14 @@ impl NodeUsage {
     }
 
     pub fn without(&self, node: &TrackedNode, is_left_out: impl Fn(&Occupant) -> bool) -> Cow<'_, Self> {
-        if !self.occupants.iter().any(&is_left_out) {
+        if !self.occupants.iter().any(|one| is_left_out(one)) {
             return Cow::Borrowed(self);
         }
         Cow::Owned(NodeUsage::new(node, self.occupants.iter().filter(|one| !is_left_out(one)).cloned().collect()))
+    }
+
+    pub fn occupants(&self) -> impl Iterator<Item = &Occupant> {
+        self.occupants.iter().map(|one| &**one)
     }
 
     pub fn held(&self, resource: Resource) -> i64 {
@@ -57,5 +64,47 @@ impl NodeUsage {
 
     pub(super) fn has(&self, alloc: &Id) -> bool {
         self.occupants.iter().any(|one| one.id == *alloc)
+    }
+}
+
+/// Keeps the usage of a node. After a few of its allocations have changed, only those are read again.
+#[derive(Default)]
+pub struct UsageCache {
+    current: OnceCell<NodeUsage>,
+    outdated: Cell<Option<OutdatedUsage>>,
+}
+
+struct OutdatedUsage {
+    occupants: Vec<Rc<Occupant>>,
+    changed: HashSet<Id>,
+}
+
+impl UsageCache {
+    pub fn note_change(&mut self, alloc: &Id) {
+        let outdated = self.outdated.get_mut();
+        if let Some(NodeUsage { occupants, .. }) = self.current.take() {
+            *outdated = Some(OutdatedUsage { occupants, changed: HashSet::default() });
+        }
+        if let Some(usage) = outdated {
+            usage.changed.insert(alloc.clone());
+        }
+        outdated.take_if(|usage| usage.changed.len() > usage.occupants.len());
+    }
+
+    /// Returns the usage of `node`, which has these allocations. `read` returns `None` for one that holds no room there.
+    pub fn get<'i, I: Iterator<Item = &'i Id>>(
+        &self,
+        node: &TrackedNode,
+        allocs: impl FnOnce() -> I,
+        read: impl Fn(&Id) -> Option<Rc<Occupant>>,
+    ) -> &NodeUsage {
+        self.current.get_or_init(|| {
+            let Some(OutdatedUsage { mut occupants, changed }) = self.outdated.take() else {
+                return NodeUsage::new(node, allocs().filter_map(read).collect());
+            };
+            occupants.retain(|one| !changed.contains(&one.id));
+            occupants.extend(changed.iter().filter_map(read));
+            NodeUsage::new(node, occupants)
+        })
     }
 }

@@ -173,18 +173,19 @@ impl Course {
     }
 
     fn follow_groups(&mut self, Step { at, groups, .. }: &Step) {
-        let is_removed = |known: &mut GroupCourse| groups.iter().all(|group| group.name != known.name);
-        let removed = Vec::from_iter(self.groups.extract_if(.., is_removed));
-        let wanted = || groups.iter().filter(|group| group.wanted > 0);
-        self.groups.retain(|known| wanted().any(|group| group.name == known.name));
-        for group in wanted() {
-            if let Some(known) = self.groups.iter_mut().find(|known| known.name == group.name) {
-                known.follow(group, *at);
-            } else if group.working > 0 {
+        let mut new = foldhash::HashMap::from_iter(groups.iter().map(|group| (&*group.name, group)));
+        let removed = Vec::from_iter(self.groups.extract_if(.., |known| !new.contains_key(&*known.name)));
+        self.groups.retain_mut(|known| {
+            let Some(group) = new.remove(&*known.name).filter(|group| group.wanted > 0) else { return false };
+            known.follow(group, *at);
+            true
+        });
+        let is_nothing_left = groups.iter().all(|group| group.working == 0);
+        for group in groups.iter().filter(|group| group.wanted > 0 && new.contains_key(&*group.name)) {
+            if group.working > 0 {
                 self.groups.push(GroupCourse { name: group.name.clone(), wanted: group.wanted, outage: None });
             } else {
                 // A new group takes the place of a removed one if it has the same count, or if nothing else is left.
-                let is_nothing_left = groups.iter().all(|group| group.working == 0);
                 let old = removed.iter().find(|old| is_nothing_left || old.wanted == group.wanted);
                 self.groups.extend(old.map(|old| GroupCourse::in_outage(group, *at, Some(old.name.clone()))));
             }

@@ -340,6 +340,10 @@ impl Timeline {
         self.settle(older.count().saturating_sub(1));
     }
 
+    pub fn has_unsettled_steps(&self) -> bool {
+        self.steps.len() > 1
+    }
+
     fn settle(&mut self, count: usize) {
         if count > 0 {
             for step in self.steps.iter().skip(1).take(count) {

@@ -63,7 +63,7 @@ impl AllocWait {
                     return AllocWait::Restart { task, due, is_routine: *is_routine };
                 }
                 Some(TaskWait::Step(message)) => {
-                    let message = job.spec_of(alloc).map(|spec| message.without_secrets_of(&spec));
+                    let message = job.quote(alloc, message);
                     if let Some(message) = message.filter(|message| !message.is_empty()) {
                         return AllocWait::Step { task, message };
                     }

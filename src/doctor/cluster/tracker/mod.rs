@@ -186,9 +186,9 @@ impl Tracker {
             self.compare_registrations(alloc, now, None, state, stored);
         }
         self.scheduler.count(entry.net, now);
-        let changes = std::mem::take(&mut self.health.changes);
-        self.touched.extend(changes.jobs.into_iter().map(CheckTarget::Job));
-        self.touched.extend(changes.nodes.into_iter().map(CheckTarget::Node));
+        let changes = &mut self.health.changes;
+        self.touched.extend(changes.jobs.drain(..).map(CheckTarget::Job));
+        self.touched.extend(changes.nodes.drain(..).map(CheckTarget::Node));
         let ended = entry.net.allocs.iter().filter(|row| row.after.is_none_or(|alloc| alloc.is_client_terminal()));
         for alloc in ended.filter_map(|row| row.before).filter(|alloc| !alloc.is_client_terminal()) {
             self.holder_ended(&alloc.id, state);

@@ -1,6 +1,7 @@
 //! Which tasks of an allocation run, and which have ended or wait.
 
 use super::{PlainFact, PlainFactKind, alloc_words, timed};
+use crate::acts::job_secrets::JobSecrets;
 use crate::acts::tasks::{ClientMessage, TaskFailure};
 use crate::acts::trouble::Trouble;
 use crate::doctor::checks::support::excerpt::excerpt;
@@ -10,7 +11,6 @@ use crate::health::Mark;
 use crate::model::memory::TaskMemory;
 use crate::model::statuses::{HasJobType, HasStatus, TaskStatus};
 use crate::model::{JobModel, TaskModel, TaskStage};
-use crate::rows::Row;
 use crate::types::Index;
 use crate::words::counted;
 
@@ -47,6 +47,7 @@ enum TaskCourse {
 /// Returns `None` if the tasks' states add nothing to the allocation's status.
 pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFact> {
     let spec = job.spec_of(alloc)?;
+    let secrets = job.secrets_of(alloc)?;
     let group = JobModel::of(&spec).group(&alloc.row.task_group)?;
     let value = job.cluster.stored.value(alloc.row.task_states?);
     let states = value.read::<AllocTasks<'_>>().tasks.0;
@@ -54,7 +55,7 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
     let should_run_on = !is_batch && !alloc.row.is_terminal();
     let mut tasks = Vec::from_iter(group.tasks().filter_map(|task| {
         let (_, state) = states.iter().find(|(name, _)| **name == *task.name())?;
-        Some(TaskFact::of(task, state, &spec, should_run_on))
+        Some(TaskFact::of(task, state, &secrets, should_run_on))
     }));
     let has_main = |course| tasks.iter().any(|task| task.is_main && task.course == course);
     let is_held_open = is_batch
@@ -85,8 +86,8 @@ pub fn overview(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Option<PlainFa
 
 impl TaskFact {
     /// `should_run_on` is true in a live allocation of a service or a system job.
-    fn of(task: TaskModel<'_>, state: &TaskState<'_>, spec: &Row, should_run_on: bool) -> Self {
-        let course = TaskCourse::of(state, spec);
+    fn of(task: TaskModel<'_>, state: &TaskState<'_>, secrets: &JobSecrets, should_run_on: bool) -> Self {
+        let course = TaskCourse::of(state, secrets);
         let is_usual = match course {
             TaskCourse::Running => task.is_sidecar() || (should_run_on && task.stage() == TaskStage::Main),
             TaskCourse::Pending { .. } => task.stage() == TaskStage::Poststop,
@@ -126,10 +127,10 @@ impl TaskFact {
 }
 
 impl TaskCourse {
-    fn of(state: &TaskState<'_>, spec: &Row) -> Self {
+    fn of(state: &TaskState<'_>, secrets: &JobSecrets) -> Self {
         let last_event = || {
             let event = state.events.last().filter(|event| event.kind != "Received" && !event.message.is_empty())?;
-            Some(excerpt(&ClientMessage::of(event).without_secrets_of(spec)).into_owned())
+            Some(excerpt(&ClientMessage::of(event).without_secrets(secrets)).into_owned())
         };
         match state.status() {
             TaskStatus::Running => return TaskCourse::Running,
@@ -142,7 +143,7 @@ impl TaskCourse {
             if event.kind != "Template"
                 && let Some(error) = ClientMessage::of_trouble(event)
             {
-                return TaskCourse::Ended { last_event: Some(excerpt(&error.without_secrets_of(spec)).into_owned()) };
+                return TaskCourse::Ended { last_event: Some(excerpt(&error.without_secrets(secrets)).into_owned()) };
             }
             return match &*event.kind {
                 "Leader Task Dead" => TaskCourse::Stopped { reason: " because the leader task had ended" },
@@ -150,7 +151,7 @@ impl TaskCourse {
                 "Main Tasks Dead" => TaskCourse::Stopped { reason: " because the main tasks had ended" },
                 "Killing" => TaskCourse::Stopped { reason: "" },
                 "Terminated" if TaskFailure::of_exit(event) == TaskFailure::CLEAN_EXIT => TaskCourse::Succeeded,
-                "Terminated" => TaskCourse::Failed(Trouble::of_failure(&TaskFailure::of_exit(event), || Some(spec))),
+                "Terminated" => TaskCourse::Failed(Trouble::of_failure(&TaskFailure::of_exit(event), || None)),
                 _ => continue,
             };
         }

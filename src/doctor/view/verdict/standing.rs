@@ -17,9 +17,10 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::versions::VersionHistory;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
-use crate::doctor::settings::{DecidingSetting, NomadReaction};
+use crate::doctor::settings::NomadReaction;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
+use crate::fsm::table::TableName;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::live_checks::CheckVerdict;
 use crate::health::timeline::Capacity;
@@ -162,21 +163,21 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         || is_staggered
     {
         let reaction = if is_staggered { NomadReaction::DelaysNextNodes } else { NomadReaction::WatchesNewAllocation };
-        let setting = setting_of_rollout(&job, reaction);
+        cluster.state.depend_on_job(TableName::Allocs, &row.key);
+        let watched = job.allocs_in(&tracked.allocs.without_verdict).next();
+        let setting = watched.and_then(|alloc| job.setting_of(alloc, reaction));
         return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply, setting };
     }
     if let Some(outage) = outage.filter(|_| capacity.is_short()) {
         let is_placed = job.unplaced_group().is_none();
         let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
-        let mut starting = job.starting().peekable();
-        let is_routine = is_placed && starting.peek().is_some() && starting.all(|alloc| alloc.is_between_runs());
-        return match is_untroubled {
-            true if is_routine => HealthStanding::BetweenRuns(supply),
-            true if !outage.began_with_loss && !job.unsettled.iter().any(|alloc| job.is_left_failed(*alloc)) => {
-                HealthStanding::Starting(supply)
-            }
-            _ => HealthStanding::Degraded { since: outage.since, supply },
-        };
+        if is_untroubled && is_placed && is_between_runs(&job) {
+            return HealthStanding::BetweenRuns(supply);
+        }
+        if is_untroubled && !outage.began_with_loss && !job.has_failed_alloc() {
+            return HealthStanding::Starting(supply);
+        }
+        return HealthStanding::Degraded { since: outage.since, supply };
     }
     // A system job wants no node that is ineligible, but it can still run there.
     if capacity.wanted == 0 && tracked.allocs.groups.iter().all(|group| group.count.running == 0) {
@@ -203,20 +204,17 @@ fn awaits_next_nodes(job: &CheckedJob<'_>) -> bool {
         && job.allocs().any(|alloc| !alloc.row.is_terminal() && alloc.version() < job.row.version)
 }
 
-fn setting_of_rollout(job: &CheckedJob<'_>, reaction: NomadReaction) -> Option<DecidingSetting> {
-    let watched = job.allocs().find(|alloc| {
-        alloc.version() == job.row.version
-            && alloc.row.client_status() == ClientStatus::Running
-            && alloc.is_healthy().is_none()
-    })?;
-    job.setting_of(watched, reaction)
+/// Returns true if the job has allocations that are starting, and all of them only wait for the next run of a task.
+fn is_between_runs(job: &CheckedJob<'_>) -> bool {
+    let mut starting = job.allocs_in(&job.tracked.allocs.unsettled).filter(CheckedAlloc::is_starting).peekable();
+    starting.peek().is_some() && starting.all(|alloc| alloc.is_between_runs())
 }
 
 fn disconnected_copies<'e>(job: &CheckedJob<'e>) -> Option<DisconnectedCopies> {
     let is_copy = |alloc: &CheckedAlloc<'e>| {
         alloc.row.client_status() == ClientStatus::Disconnected && !alloc.row.is_terminal() && job.is_replaced(*alloc)
     };
-    let copies = Vec::from_iter(job.unsettled.iter().copied().filter(is_copy));
+    let copies = Vec::from_iter(job.troubled().into_iter().filter(is_copy));
     Some(DisconnectedCopies {
         setting: job.setting_of(*copies.first()?, NomadReaction::AwaitsClient),
         count: copies.len(),
@@ -288,25 +286,21 @@ fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         return HealthStanding::Ended(end);
     }
     let job = CheckedJob::new(cluster, row);
-    let groups = &job.tracked.allocs.groups;
-    let failed = job
-        .failing_tasks()
-        .iter()
-        .find(|failing| failing.task.running_since.is_none())
-        .map(|failing| failing.run.first);
-    let last_change = || job.rows().map(|alloc| cluster.health.alloc(&alloc.id).changed).max_by_key(|at| at.index);
-    if failed.is_none() && groups.iter().any(|group| group.count.running > 0) {
-        let running = job.rows().filter(|alloc| alloc.client_status() == ClientStatus::Running);
-        let since = running.map(|alloc| cluster.health.alloc(&alloc.id).changed).min_by_key(|at| at.index);
+    cluster.state.depend_on_job(TableName::Allocs, &row.key);
+    if let Some(failing) = job.failing_tasks().iter().find(|failing| failing.task.running_since.is_none()) {
+        return HealthStanding::Degraded { since: failing.run.first, supply: None };
+    }
+    if job.tracked.allocs.groups.iter().any(|group| group.count.running > 0) {
+        let since = job.tracked.allocs.starts.first().map(|start| cluster.health.alloc(&start.alloc).changed);
         return HealthStanding::Running { since: since.unwrap_or(cluster.now) };
     }
     let has_lost_one = job.rows().any(|alloc| {
         alloc.is_terminal() && (alloc.client_status() != ClientStatus::Complete || alloc.is_server_terminal())
     });
-    match failed.or_else(|| last_change().filter(|_| has_lost_one)) {
-        Some(since) => HealthStanding::Degraded { since, supply: None },
-        None => HealthStanding::Starting(None),
+    if has_lost_one && let Some(since) = job.allocs().map(|alloc| alloc.tracked.changed).max_by_key(|at| at.index) {
+        return HealthStanding::Degraded { since, supply: None };
     }
+    HealthStanding::Starting(None)
 }
 
 pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
