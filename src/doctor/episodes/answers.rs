@@ -8,7 +8,6 @@ use super::results::run_checks;
 use super::revisions::Revisions;
 use super::{EpisodeKey, Episodes};
 use crate::doctor::advice::advise;
-use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
@@ -68,7 +67,7 @@ impl Episodes {
         let mut open = BTreeMap::new();
         for target in BTreeSet::from_iter(current.open.values().filter_map(Episode::described_target)) {
             let (mut episodes, mut problems) = (Vec::new(), Vec::new());
-            let mut needs_advice = revisions.is_some_and(|revisions| revisions.has_advice_expired(target, cluster.now));
+            let mut needs_advice = revisions.is_some_and(|revisions| revisions.advice.has_expired(target, cluster.now));
             for (key, episode) in current.describing(target) {
                 let revised = revisions.filter(|_| is_unchanged(key)).and_then(|revisions| revisions.current(key));
                 needs_advice |= revised.is_none();
@@ -124,20 +123,16 @@ impl Episodes {
         let Some(mut revisions) = self.revisions.take() else { return };
         revisions.review_repairs(cluster);
         let mut quoting = revisions.take_dependents(targets);
-        quoting.extend(self.affected_by(std::mem::take(&mut revisions.moved_allocs), cluster));
-        if targets
-            .iter()
-            .any(|target| matches!(target.kind(), ProblemObject::Node | ProblemObject::Volume | ProblemObject::Plugin))
-        {
-            let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
-            let is_affected = |(_, episode): &(&EpisodeKey, &Episode)| {
-                episode.checks().any(|check| check.info().quotes_nodes)
-                    || (have_traits_changed
-                        && (matches!(episode.example, Some(CheckTarget::Node(_))) || episode.counts_nodes()))
-            };
-            quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
+        quoting.extend(self.with_changed_comparison(&mut revisions, targets, cluster));
+        if cluster.health.traits_changed == cluster.now.index {
+            let counting = self
+                .open
+                .iter()
+                .filter(|(_, episode)| matches!(episode.example, Some(CheckTarget::Node(_))) || episode.counts_nodes());
+            quoting.extend(counting.map(|(key, _)| key.clone()));
         }
-        let unadvised = revisions.take_outdated_advice(targets, cluster.now);
+        let unadvised =
+            revisions.advice.outdated(targets, std::mem::take(&mut revisions.has_room_changed), cluster.now);
         let mut to_revise = BTreeSet::new();
         for key in std::mem::take(&mut revisions.examined).union(&quoting) {
             let Some(episode) = self.open.get(key) else { continue };
@@ -195,7 +190,7 @@ impl Episodes {
                 problems.push(problem);
             }
         }
-        revisions.note_advice_inputs(target, advise(target, &mut problems, cluster));
+        revisions.advice.note(target, advise(target, &mut problems, cluster));
         for (key, problem) in keys.into_iter().zip(problems) {
             revisions.note(key, cluster.now.index, problem);
         }

@@ -4,6 +4,7 @@
 //! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
 
 mod adoption;
+mod advice_watch;
 mod answers;
 mod description;
 mod ended;
@@ -19,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
 use crate::doctor::causes::candidate::Candidate;
@@ -411,14 +412,15 @@ impl Episodes {
 
     /// A dead node that was collected stays a problem only while a job suffers from it.
     pub fn release_nodes(&mut self, cluster: &ClusterView<'_>) {
+        if self.collected_nodes.is_empty() {
+            return;
+        }
+        let jobs = self.open.values().filter(|episode| matches!(episode.example, Some(CheckTarget::Job(_))));
+        let of_jobs = HashSet::from_iter(jobs.flat_map(Episode::causes).map(|cause| cause.identity()));
         for node in std::mem::take(&mut self.collected_nodes) {
             let keys = self.of_target.get(&node).into_iter().flatten();
             let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
-            let shares_cause = |own: &&Episode| {
-                let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(CheckTarget::Job(_))));
-                jobs.any(|other| other.causes().any(|cause| own.causes().any(|own| own.identity() == cause.identity())))
-            };
-            if held.iter().any(shares_cause) {
+            if held.iter().flat_map(|own| own.causes()).any(|cause| of_jobs.contains(&cause.identity())) {
                 self.collected_nodes.insert(node);
             } else if !held.is_empty() {
                 self.of_target

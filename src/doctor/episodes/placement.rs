@@ -1,17 +1,21 @@
 //! Finds the problems of placement that an entry has changed without touching their jobs.
 
-use std::sync::Arc;
-
+use super::revisions::Revisions;
 use super::{Episode, EpisodeKey, Episodes};
 use crate::doctor::checks::CheckId;
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::placement::UsageChange;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
-use crate::fsm::row::Alloc;
 use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::Replayed;
+
+fn described_job<'e>(episode: &Episode, cluster: &'e ClusterView<'e>) -> Option<CheckedJob<'e>> {
+    let CheckTarget::Job(job) = episode.described_target()? else { return None };
+    Some(CheckedJob::new(cluster, cluster.state.job(job)?))
+}
 
 impl Episodes {
     /// Returns the sysbatch runs that found no node, if another run of their job has ended on some node.
@@ -27,24 +31,38 @@ impl Episodes {
         episodes.flat_map(|episode| episode.targets.iter().cloned()).collect()
     }
 
-    /// Returns the problems whose reasons depend on these allocations, which an entry has placed or ended.
-    pub(super) fn affected_by(&self, mut allocs: Vec<Arc<Alloc>>, cluster: &ClusterView<'_>) -> Vec<EpisodeKey> {
-        let is_unplaced = |episode: &Episode| episode.checks().any(|check| check == CheckId::Unplaceable);
-        if allocs.is_empty() || !self.open.values().any(is_unplaced) {
+    /// Returns the problems whose comparison with the nodes an entry can have changed. `targets` are what it has touched.
+    pub(super) fn with_changed_comparison(
+        &self,
+        revisions: &mut Revisions,
+        targets: &[CheckTarget],
+        cluster: &ClusterView<'_>,
+    ) -> Vec<EpisodeKey> {
+        for key in &revisions.examined {
+            if self.open.get(key).is_some_and(|episode| episode.checks().any(|check| check.info().quotes_nodes)) {
+                revisions.quoting_nodes.insert(key.clone());
+            } else {
+                revisions.quoting_nodes.remove(key);
+            }
+        }
+        let mut allocs = std::mem::take(&mut revisions.moved_allocs);
+        let differences = &cluster.health.changes.node_differences;
+        let is_about_nodes = !differences.is_empty()
+            || targets.iter().any(|target| matches!(target.kind(), ProblemObject::Volume | ProblemObject::Plugin));
+        if revisions.quoting_nodes.is_empty() || (allocs.is_empty() && !is_about_nodes) {
             return Vec::new();
         }
         allocs.sort_by(|a, b| a.node_id.cmp(&b.node_id));
         let by_node = allocs.chunk_by(|a, b| a.node_id == b.node_id);
         let changes =
             Vec::from_iter(by_node.filter_map(|own| Some(UsageChange::new(cluster.node(&own.first()?.node_id)?, own))));
-        let mut affected = Vec::new();
-        for (key, episode) in self.open.iter().filter(|(_, episode)| is_unplaced(episode)) {
-            let Some(CheckTarget::Job(job)) = episode.described_target() else { continue };
-            let Some(job) = cluster.state.job(job).map(|row| CheckedJob::new(cluster, row)) else { continue };
-            if job.is_affected_by(&changes) {
-                affected.push(key.clone());
-            }
-        }
-        affected
+        let affected = revisions.quoting_nodes.iter().filter(|key| {
+            let Some(job) = self.open.get(key).and_then(|episode| described_job(episode, cluster)) else {
+                return is_about_nodes;
+            };
+            (is_about_nodes && job.is_affected_by_nodes(differences))
+                || (!changes.is_empty() && job.is_affected_by(&changes))
+        });
+        affected.cloned().collect()
     }
 }

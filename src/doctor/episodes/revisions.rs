@@ -6,14 +6,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::EpisodeKey;
+use super::advice_watch::AdviceWatch;
 use super::episode::Episode;
-use crate::doctor::advice::AdviceInputs;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::fsm::row::Alloc;
-use crate::health::Mark;
 use crate::types::Index;
 
 /// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
@@ -65,9 +64,9 @@ pub(crate) struct Revisions {
     /// The episodes that quote other objects which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
     is_scheduler_paused: bool,
-    /// What the advice for a target depends on, if that is more than the target itself.
-    #[serde(with = "crate::acts::pairs")]
-    advice_inputs: BTreeMap<CheckTarget, AdviceInputs>,
+    pub(super) advice: AdviceWatch,
+    /// The open episodes that quote a comparison with the nodes.
+    pub quoting_nodes: BTreeSet<EpisodeKey>,
     /// The current entry has placed or ended an allocation.
     #[serde(skip)]
     pub has_room_changed: bool,
@@ -91,33 +90,6 @@ impl Revisions {
         if std::mem::replace(&mut self.is_scheduler_paused, is_paused) != is_paused {
             self.examined.extend(self.latest.keys().cloned());
         }
-    }
-
-    /// Returns the targets whose advice may have changed, although the entry did not touch them.
-    pub fn take_outdated_advice(&mut self, changed: &[CheckTarget], now: Mark) -> Vec<CheckTarget> {
-        let have_nodes_changed = std::mem::take(&mut self.has_room_changed)
-            || changed.iter().any(|target| matches!(target, CheckTarget::Node(_)));
-        let mut outdated = Vec::new();
-        self.advice_inputs.retain(|target, inputs| {
-            let is_outdated = inputs.has_expired(now)
-                || (inputs.reads_nodes && have_nodes_changed)
-                || inputs.dependencies.iter().any(|dependency| changed.contains(dependency));
-            outdated.extend(is_outdated.then(|| target.clone()));
-            !is_outdated
-        });
-        outdated
-    }
-
-    pub fn note_advice_inputs(&mut self, target: &CheckTarget, inputs: AdviceInputs) {
-        if inputs == AdviceInputs::default() {
-            self.advice_inputs.remove(target);
-        } else {
-            self.advice_inputs.insert(target.clone(), inputs);
-        }
-    }
-
-    pub fn has_advice_expired(&self, target: &CheckTarget, now: Mark) -> bool {
-        self.advice_inputs.get(target).is_some_and(|inputs| inputs.has_expired(now))
     }
 
     pub fn note_dependencies(&mut self, key: &EpisodeKey, dependencies: impl IntoIterator<Item = CheckTarget>) {
@@ -162,11 +134,13 @@ impl Revisions {
     /// Forgets the last revision of an episode that has turned out to be a stage of another.
     pub fn forget(&mut self, key: &EpisodeKey) {
         self.latest.remove(key);
+        self.quoting_nodes.remove(key);
     }
 
     pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
         self.latest.remove(key);
         self.outdated.remove(key);
+        self.quoting_nodes.remove(key);
         self.dependents.retain(|_, keys| {
             keys.remove(key);
             !keys.is_empty()

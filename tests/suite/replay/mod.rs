@@ -5,6 +5,7 @@ mod corners;
 mod costs;
 mod equals_nomad;
 mod every_table;
+mod growth;
 mod outcomes;
 mod properties;
 mod recorded_answers;
