@@ -23,8 +23,10 @@ use support::synth::cluster::{ClusterSize, write_cluster};
 
 const GROWTH: usize = 10;
 const MAX_RATIO: f64 = 12.0;
-/// The kernel counts CPU time in hundredths of a second, so the ratio to a shorter run than this is only rough.
-const MIN_PRECISE_SECONDS: f64 = 0.1;
+/// The kernel counts CPU time in steps of this length.
+const TICK_SECONDS: f64 = 0.01;
+/// The ratio to a shorter run than this is only rough.
+const MIN_PRECISE_SECONDS: f64 = 10.0 * TICK_SECONDS;
 
 const COMMANDS: [&[&str]; 4] =
     [&["audit", "--db", "ledger.db"], &["state"], &["doctor"], &["report", "-o", "report.html"]];
@@ -69,7 +71,7 @@ fn compare_sizes(dimension: &Dimension) {
     for arguments in COMMANDS {
         let small = fastest_seconds(arguments, &small_log);
         let large = fastest_seconds(arguments, &large_log);
-        let ratio = large / small;
+        let ratio = large / small.max(TICK_SECONDS);
         print!("  {:<34} {small:>8.2} {large:>8.2} {ratio:>7.1}", arguments.join(" "));
         if ratio > MAX_RATIO {
             print!("  ABOVE {MAX_RATIO}");

@@ -93,7 +93,8 @@ pub struct JobAllocs {
     /// The allocations that run the current version of a service or a system job, and have no verdict on their health.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub without_verdict: BTreeSet<Id>,
-    /// The allocations of a batch job that have begun to run, by the entry that reported it. The first one still runs.
+    /// The allocations of a batch job that have begun to run, by the entry that reported it. One that has ended is
+    /// dropped when it reaches the front, so the first one still runs.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub starts: BTreeSet<AllocStart>,
     /// Those that run an older version.
@@ -263,7 +264,7 @@ impl JobAllocs {
         let wanted = group.nodes.len() as i64;
         let working = wanted - group.lacking.len() as i64;
         let mut count = GroupAllocs { name: group.name.clone(), wanted, working, unknown: 0, running: working };
-        // While a job starts on thousands of nodes, none of those that lack it usually has anything to add.
+        // If every running allocation works and none is unknown, the nodes that lack the job have none to count.
         if group.count.running == group.count.working && group.count.unknown == 0 {
             return count;
         }
@@ -304,15 +305,10 @@ impl JobAllocs {
             let kept = old.iter().position(|old| old.name == group.name).map(|at| old.swap_remove(at));
             GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
         }));
-        (
-            self.slots,
-            self.unsettled,
-            self.working_on,
-            self.outdated,
-            self.troubled,
-            self.without_verdict,
-            self.starts,
-        ) = Default::default();
+        (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
+        self.troubled.clear();
+        self.without_verdict.clear();
+        self.starts.clear();
         self.is_on_every_node = job.job_type().is_on_every_node();
     }
 

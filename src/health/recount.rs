@@ -176,17 +176,17 @@ impl HealthRecord {
         } else {
             of_job.allocs.outdated.remove(&row.id);
         }
-        self.update_lists(row, job, state);
+        self.update_indexes(row, job, state);
         self.check_place(row, job, exists);
     }
 
-    /// Keeps the lists by which the standing of a job is found without a look at all of its allocations.
-    fn update_lists(&mut self, row: &Alloc, job: &Job, state: &State) {
+    /// Keeps the indexes by which the standing of a job is found without a look at all of its allocations.
+    fn update_indexes(&mut self, row: &Alloc, job: &Job, state: &State) {
         let (Some(of_job), Some(tracked)) = (self.jobs.get_mut(&job.key), self.allocs.get(&row.id)) else { return };
-        let lists = &mut of_job.allocs;
+        let indexes = &mut of_job.allocs;
         let is_troubled = matches!(row.client_status(), ClientStatus::Failed | ClientStatus::Disconnected)
             || tracked.tasks.iter().any(|task| task.run.is_some());
-        set_member(&mut lists.troubled, &row.id, is_troubled && lists.unsettled.contains(&row.id));
+        set_member(&mut indexes.troubled, &row.id, is_troubled && indexes.unsettled.contains(&row.id));
         let start_of = |id: &Id| {
             let is_running = state.alloc(id)?.client_status() == ClientStatus::Running;
             is_running.then_some(self.allocs.get(id)?.changed.index)
@@ -195,12 +195,12 @@ impl HealthRecord {
         if of_job.needs.is_some() {
             let is_current = row.job.as_ref().map_or(0, |own| own.version) == job.version;
             let has_verdict = row.health.is_some_and(|health| health.healthy.is_some());
-            set_member(&mut lists.without_verdict, &row.id, start.is_some() && is_current && !has_verdict);
+            set_member(&mut indexes.without_verdict, &row.id, start.is_some() && is_current && !has_verdict);
             return;
         }
-        lists.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));
-        while lists.starts.first().is_some_and(|first| start_of(&first.alloc) != Some(first.entry)) {
-            lists.starts.pop_first();
+        indexes.starts.extend(start.map(|entry| AllocStart { entry, alloc: row.id.clone() }));
+        while indexes.starts.first().is_some_and(|first| start_of(&first.alloc) != Some(first.entry)) {
+            indexes.starts.pop_first();
         }
     }
 

@@ -34,7 +34,7 @@ pub struct StoredValues<'b> {
     pub secret_values: SecretValues,
     /// This must be set before the first demand is read.
     pub scheduler: SchedulerRules,
-    /// These must be the copies of the current state, which changes its snapshot while a log is followed.
+    /// The copies of jobs in the current state's snapshot. Without them, each copy is read by itself.
     pub copies: JobCopies,
     secrets: JobSecretsCache,
     needs: Cache<Origin, Rc<JobNeeds>, 256>,

@@ -46,7 +46,7 @@ pub(crate) struct Search<'t> {
     /// The log that was searched. The user may not know which it is, because PATH has a default.
     path: Option<String>,
     coverage: Option<StateCoverage>,
-    /// The jobs of a log. If one has the whole name, others than its parent can be missing.
+    /// The jobs of a log. Once a job matches the whole name, unrelated jobs can be missing.
     pub roster: JobRoster,
 }
 
@@ -104,7 +104,7 @@ impl<'t> Search<'t> {
         for index in resumed.filter(|index| **index > replay.base.index()).collect::<BTreeSet<_>>() {
             self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
         }
-        // Whatever has the whole text for its name has this part of it, even if the text has a kind and a namespace.
+        // Every exact match contains the text's last part, which follows any kind or namespace.
         let name = memchr::memmem::Finder::new(self.text.rsplit(['/', ':']).next().unwrap_or_default());
         replay.evidence.log.entries(Index(1)..=replay.range.1, &mut |record| {
             if !self.needs_only_namesakes() || name.find(record.data).is_some() {

@@ -173,7 +173,7 @@ pub struct Summary {
 
 impl Summary {
     pub fn group(&self, name: &str) -> Option<&GroupSummary> {
-        // The state machine keeps the groups sorted, but a user of the library may not have.
+        // The state machine keeps the groups sorted, but a user of the library can give them any order.
         let sorted = self.groups.binary_search_by(|(own, _)| (**own).cmp(name)).ok();
         let position = sorted.or_else(|| self.groups.iter().position(|(own, _)| **own == *name))?;
         self.groups.get(position).map(|(_, group)| group)

@@ -137,7 +137,7 @@ pub fn has_no_room<'e>(job: &'e CheckedJob<'e>, group: &RefusedGroup) -> bool {
 /// Returns the jobs on these nodes, the largest first.
 fn holders(cluster: &ClusterView<'_>, usages: &[Cow<'_, NodeUsage>], resource: Resource) -> Vec<RoomHolder> {
     let mut amounts = BTreeMap::<JobKey, i64>::new();
-    for one in usages.iter().flat_map(|usage| &usage.occupants) {
+    for one in usages.iter().flat_map(|usage| usage.occupants()) {
         let parent = cluster.state.job(&one.job).and_then(|job| job.parent());
         let amount = amounts.entry(parent.unwrap_or_else(|| one.job.clone())).or_default();
         *amount = amount.saturating_add(one.demand.of(resource));

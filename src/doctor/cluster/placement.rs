@@ -115,9 +115,9 @@ impl CheckedJob<'_> {
                 .iter()
                 .filter(|one| {
                     // The job's own allocation can make room for its successor.
-                    let has_own = one.most.occupants.iter().any(|occupant| occupant.job == self.row.key);
+                    let has_own = one.most.occupants().any(|occupant| occupant.job == self.row.key);
                     let least = if has_own { &NodeUsage::default() } else { &*one.least };
-                    needs.may_be_crowded_out(demand, rules, one.node.tracked, least, &one.most)
+                    needs.may_depend_on_usage(demand, rules, one.node.tracked, least, &one.most)
                 })
                 .peekable();
             crowded.peek().is_some()
@@ -215,8 +215,7 @@ pub struct UsageChange<'e> {
 impl<'e> UsageChange<'e> {
     pub fn new(node: CheckedNode<'e>, changed: &[Arc<Alloc>]) -> Self {
         let least = node.usage().without(node.tracked, |one| changed.iter().any(|alloc| alloc.id == one.id));
-        let all = least.occupants.iter().cloned().chain(changed.iter().map(|alloc| node.cluster.occupant(alloc)));
-        let most = NodeUsage::new(node.tracked, all.collect());
+        let most = least.with(node.tracked, changed.iter().map(|alloc| node.cluster.occupant(alloc)));
         UsageChange { node, least, most }
     }
 }

@@ -123,7 +123,9 @@ impl Episodes {
         let Some(mut revisions) = self.revisions.take() else { return };
         revisions.review_repairs(cluster);
         let mut quoting = revisions.take_dependents(targets);
-        quoting.extend(self.with_changed_comparison(&mut revisions, targets, cluster));
+        self.note_comparisons(&mut revisions);
+        let moved = std::mem::take(&mut revisions.moved_allocs);
+        quoting.extend(self.with_changed_comparison(&revisions.quoting_nodes, targets, moved, cluster));
         if cluster.health.traits_changed == cluster.now.index {
             let counting = self
                 .open

@@ -412,24 +412,36 @@ impl Episodes {
 
     /// A dead node that was collected stays a problem only while a job suffers from it.
     pub fn release_nodes(&mut self, cluster: &ClusterView<'_>) {
-        if self.collected_nodes.is_empty() {
-            return;
+        let mut unshared = HashSet::default();
+        for episode in self.collected_nodes.iter().flat_map(|node| self.held_episodes(node)) {
+            unshared.extend(episode.causes().map(|cause| cause.identity()));
         }
-        let jobs = self.open.values().filter(|episode| matches!(episode.example, Some(CheckTarget::Job(_))));
-        let of_jobs = HashSet::from_iter(jobs.flat_map(Episode::causes).map(|cause| cause.identity()));
-        for node in std::mem::take(&mut self.collected_nodes) {
-            let keys = self.of_target.get(&node).into_iter().flatten();
-            let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
-            if held.iter().flat_map(|own| own.causes()).any(|cause| of_jobs.contains(&cause.identity())) {
-                self.collected_nodes.insert(node);
-            } else if !held.is_empty() {
-                self.of_target
-                    .remove(&node)
-                    .iter()
-                    .flatten()
-                    .for_each(|key| self.close(key, &node, cluster.now, cluster));
+        for episode in self.open.values() {
+            if unshared.is_empty() {
+                break;
+            }
+            if matches!(episode.example, Some(CheckTarget::Job(_))) {
+                for cause in episode.causes() {
+                    unshared.remove(&cause.identity());
+                }
             }
         }
+        for node in std::mem::take(&mut self.collected_nodes) {
+            let held = Vec::from_iter(self.held_episodes(&node));
+            if held.iter().flat_map(|own| own.causes()).any(|cause| !unshared.contains(&cause.identity())) {
+                self.collected_nodes.insert(node);
+            } else if !held.is_empty() {
+                for key in self.of_target.remove(&node).unwrap_or_default() {
+                    self.close(&key, &node, cluster.now, cluster);
+                }
+            }
+        }
+    }
+
+    /// Returns the episodes of a target that stay open although garbage collection has removed their symptoms.
+    fn held_episodes(&self, target: &CheckTarget) -> impl Iterator<Item = &Episode> + use<'_> {
+        let keys = self.of_target.get(target).into_iter().flatten();
+        keys.filter_map(|key| self.open.get(key)).filter(|episode| episode.collected.is_some())
     }
 
     fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark, cluster: &ClusterView<'_>) {

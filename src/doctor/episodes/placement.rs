@@ -1,5 +1,8 @@
 //! Finds the problems of placement that an entry has changed without touching their jobs.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use super::revisions::Revisions;
 use super::{Episode, EpisodeKey, Episodes};
 use crate::doctor::checks::CheckId;
@@ -9,6 +12,7 @@ use crate::doctor::cluster::placement::UsageChange;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
+use crate::fsm::row::Alloc;
 use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::Replayed;
 
@@ -31,13 +35,8 @@ impl Episodes {
         episodes.flat_map(|episode| episode.targets.iter().cloned()).collect()
     }
 
-    /// Returns the problems whose comparison with the nodes an entry can have changed. `targets` are what it has touched.
-    pub(super) fn with_changed_comparison(
-        &self,
-        revisions: &mut Revisions,
-        targets: &[CheckTarget],
-        cluster: &ClusterView<'_>,
-    ) -> Vec<EpisodeKey> {
+    /// Notes which of the episodes that were just examined quote a comparison with the nodes.
+    pub(super) fn note_comparisons(&self, revisions: &mut Revisions) {
         for key in &revisions.examined {
             if self.open.get(key).is_some_and(|episode| episode.checks().any(|check| check.info().quotes_nodes)) {
                 revisions.quoting_nodes.insert(key.clone());
@@ -45,22 +44,35 @@ impl Episodes {
                 revisions.quoting_nodes.remove(key);
             }
         }
-        let mut allocs = std::mem::take(&mut revisions.moved_allocs);
+    }
+
+    /// Returns the problems among `quoting` whose comparison with the nodes an entry can have changed. The entry has
+    /// touched the `targets`, and placed or ended the `allocs`.
+    pub(super) fn with_changed_comparison(
+        &self,
+        quoting: &BTreeSet<EpisodeKey>,
+        targets: &[CheckTarget],
+        mut allocs: Vec<Arc<Alloc>>,
+        cluster: &ClusterView<'_>,
+    ) -> Vec<EpisodeKey> {
+        let touches = |kind| targets.iter().any(|target| target.kind() == kind);
         let differences = &cluster.health.changes.node_differences;
-        let is_about_nodes = !differences.is_empty()
-            || targets.iter().any(|target| matches!(target.kind(), ProblemObject::Volume | ProblemObject::Plugin));
-        if revisions.quoting_nodes.is_empty() || (allocs.is_empty() && !is_about_nodes) {
+        let has_news = !differences.is_empty() || touches(ProblemObject::Volume) || touches(ProblemObject::Plugin);
+        let is_about_nodes = has_news || touches(ProblemObject::Node);
+        if quoting.is_empty() || (allocs.is_empty() && !is_about_nodes) {
             return Vec::new();
         }
         allocs.sort_by(|a, b| a.node_id.cmp(&b.node_id));
         let by_node = allocs.chunk_by(|a, b| a.node_id == b.node_id);
         let changes =
             Vec::from_iter(by_node.filter_map(|own| Some(UsageChange::new(cluster.node(&own.first()?.node_id)?, own))));
-        let affected = revisions.quoting_nodes.iter().filter(|key| {
+        let affected = quoting.iter().filter(|key| {
             let Some(job) = self.open.get(key).and_then(|episode| described_job(episode, cluster)) else {
                 return is_about_nodes;
             };
-            (is_about_nodes && job.is_affected_by_nodes(differences))
+            // The description of a run also depends on its siblings, and all runs of a parent share one problem.
+            (is_about_nodes && job.is_child())
+                || (has_news && job.is_affected_by_nodes(differences))
                 || (!changes.is_empty() && job.is_affected_by(&changes))
         });
         affected.cloned().collect()

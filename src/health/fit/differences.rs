@@ -63,3 +63,23 @@ fn may_read(needs: &GroupNeeds, property: &str) -> bool {
         || texts.any(|text| text.contains(property))
         || asked.any(|asked| may_be_meant(property, asked))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::evidence::json::encode::encode;
+    use crate::evidence::msgpack::Reader;
+    use crate::model::needs::JobNeeds;
+
+    #[test]
+    fn a_group_reads_the_properties_of_its_constraints_and_those_with_similar_names() {
+        let constraint = serde_json::json!({"LTarget": "${meta.rack}", "Operand": "=", "RTarget": "r1"});
+        let job = serde_json::json!({"TaskGroups": [{"Name": "web", "Constraints": [constraint]}]});
+        let mut bytes = Vec::new();
+        encode(job.to_string().as_bytes(), false, &mut bytes).unwrap();
+        let needs = JobNeeds::decode(Reader::new(&bytes));
+        let group = needs.group("web").unwrap();
+        assert!(["meta.rack", "meta.rakc", "attr.driver.exec"].iter().all(|name| may_read(group, name)));
+        assert!(!may_read(group, "attr.unique.storage.bytesfree"));
+    }
+}

@@ -4,6 +4,7 @@
 //! - [`request::PlacementRequest`] adds the needs that depend on volumes and on other allocations, and says what a node
 //!   has instead. `description.rs`, `volumes.rs`, `devices.rs` and `room.rs` have its tests.
 //! - `nearest.rs` chooses the nodes that take the least to make fit, and `reason.rs` sums up what several nodes have.
+//! - `differences.rs` decides whether a change of a node calls for a new comparison. It must know all that one reads.
 
 mod changes;
 mod description;

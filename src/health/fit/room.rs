@@ -32,7 +32,7 @@ impl PlacementRequest<'_> {
             self.require(need, move |node, usage| resource(name, demand, node, usage));
         }
         self.require(Need::AllocationSlot, |node, usage| match node.equipment.max_allocs {
-            limit @ 1.. => NeedAnswer::if_enough(1, limit, usage.occupants.len() as i64),
+            limit @ 1.. => NeedAnswer::if_enough(1, limit, usage.occupants().len() as i64),
             _ => NeedAnswer::Met,
         });
     }
@@ -101,7 +101,7 @@ impl PlacementRequest<'_> {
 impl GroupNeeds {
     /// Returns false if it certainly makes no difference to the group whether the node has the usage `least` or `most`.
     /// That is far cheaper than a request.
-    pub fn may_be_crowded_out(
+    pub fn may_depend_on_usage(
         &self,
         demand: ResourceAmounts,
         rules: SchedulerRules,

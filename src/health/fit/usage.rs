@@ -26,7 +26,7 @@ pub struct Occupant {
 
 #[derive(Clone, Default)]
 pub struct NodeUsage {
-    pub occupants: Vec<Rc<Occupant>>,
+    occupants: Vec<Rc<Occupant>>,
     held: ResourceAmounts,
     pub(super) port_count: usize,
     /// A port that two allocations hold, or that one holds although the node reserves it.
@@ -47,6 +47,10 @@ impl NodeUsage {
         NodeUsage { occupants, held: ResourceAmounts { memory, cpu, cores, disk }, port_count, collision }
     }
 
+    pub fn with(&self, node: &TrackedNode, added: impl Iterator<Item = Rc<Occupant>>) -> Self {
+        NodeUsage::new(node, self.occupants.iter().cloned().chain(added).collect())
+    }
+
     pub fn without(&self, node: &TrackedNode, is_left_out: impl Fn(&Occupant) -> bool) -> Cow<'_, Self> {
         if !self.occupants.iter().any(|one| is_left_out(one)) {
             return Cow::Borrowed(self);
@@ -54,7 +58,7 @@ impl NodeUsage {
         Cow::Owned(NodeUsage::new(node, self.occupants.iter().filter(|one| !is_left_out(one)).cloned().collect()))
     }
 
-    pub fn occupants(&self) -> impl Iterator<Item = &Occupant> {
+    pub fn occupants(&self) -> impl ExactSizeIterator<Item = &Occupant> {
         self.occupants.iter().map(|one| &**one)
     }
 

@@ -293,7 +293,9 @@ impl EvidenceSource {
         let alterations = flags.alterations()?;
         let mut opened = match &self.paths[..] {
             [path] if flags.salvage => salvage::open(path, reporter)?,
-            [path] if alterations.is_empty() => ReplaySource::open_unverified(path, reporter)?,
+            [path] if alterations.is_empty() && flags.appended.append.is_empty() => {
+                ReplaySource::open_unverified(path, reporter)?
+            }
             // An alteration drops the later snapshots, which still prove that entries were committed.
             [path] => ReplaySource::open(path, reporter)?,
             _ if flags.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
