@@ -156,10 +156,9 @@ struct Example {
     is_complete: bool,
 }
 
-/// Leaves out `docs/commands.md`, which has the examples of the help. `cli::help_examples` runs those.
 fn examples() -> Vec<Example> {
     let mut examples = Vec::new();
-    for page in manual().into_iter().filter(|page| !page.ends_with("commands.md")) {
+    for page in manual() {
         let text = fs::read_to_string(&page).unwrap();
         let mut is_in_block = false;
         for event in events(&text) {
