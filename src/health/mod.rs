@@ -64,6 +64,7 @@ use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 use acts::RecentActs;
 use allocs::TrackedAlloc;
+use fit::classes::NodeClasses;
 use fit::differences::NodeDifferences;
 use graph::DependencyGraph;
 use jobs::TrackedJob;
@@ -109,6 +110,8 @@ pub struct HealthRecord {
     pub replayed_from: Mark,
     #[serde(skip)]
     pub changes: HealthChanges,
+    #[serde(skip)]
+    pub node_classes: NodeClasses,
     /// Gets each shortfall whenever it begins, deepens or ends.
     #[serde(skip)]
     pub listener: Option<ShortfallQueue>,
@@ -238,6 +241,7 @@ impl HealthRecord {
             && let Some(node) = self.nodes.get_mut(&alloc.node_id)
         {
             node.usage.note_change(&alloc.id);
+            self.node_classes.note_change(&alloc.node_id, self.nodes.len());
         }
         match [before, after].map(|alloc| alloc.filter(|alloc| !alloc.is_client_terminal())) {
             [None, Some(alloc)] => _ = self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone()),
@@ -262,6 +266,7 @@ impl HealthRecord {
     }
 
     fn set_node(&mut self, id: &Id, mut node: Option<TrackedNode>) {
+        self.node_classes.note_change(id, self.nodes.len());
         let before = self.nodes.remove(id);
         self.changes.node_differences.add(before.as_ref(), node.as_ref());
         if let Some(TrackedNode { name, .. }) = &before
@@ -314,6 +319,7 @@ impl HealthRecord {
             self.start_over();
         }
         (self.now, self.replayed_from) = (now, now);
+        self.node_classes = NodeClasses::default();
         (self.nodes, self.node_ids, self.traits, self.on_node, self.stopping) = Default::default();
         state.nodes().for_each(|node| self.set_node(&node.id, Some(TrackedNode::read(node, stored))));
         state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));

@@ -10,6 +10,7 @@ use super::node_pool;
 use crate::acts::cache::Cache;
 use crate::acts::job_secrets::{JobSecrets, JobSecretsCache};
 use crate::acts::revealed_values::SecretValues;
+use crate::entry::body::details::AllocDetails;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
@@ -48,6 +49,7 @@ pub struct StoredValues<'b> {
     offers: Cache<Origin, Rc<[JobOffer]>>,
     named_services: Cache<Origin, Rc<[FacilityNeed]>>,
     unknown_pool_settings: Cache<Origin, bool>,
+    reschedule_times: Cache<Origin, Rc<[i64]>>,
     has_failed: Cell<bool>,
 }
 
@@ -86,6 +88,7 @@ impl<'b> StoredValues<'b> {
             offers: Cache::default(),
             named_services: Cache::default(),
             unknown_pool_settings: Cache::default(),
+            reschedule_times: Cache::default(),
             has_failed: Cell::new(false),
         }
     }
@@ -174,6 +177,13 @@ impl<'b> StoredValues<'b> {
         self.named_services.get(self.copies.first(job), || read().unwrap_or_default().into())
     }
 
+    /// Returns when the predecessors of an allocation were rescheduled, in unix nanoseconds.
+    pub fn reschedule_times(&self, alloc: Origin) -> Rc<[i64]> {
+        self.reschedule_times.get(alloc, || {
+            self.value(alloc).read::<AllocDetails<'_>>().reschedules.events.iter().map(|event| event.time).collect()
+        })
+    }
+
     pub fn has_unknown_pool_setting(&self, pool: Origin) -> bool {
         let read =
             || bodies::object(self, "NodePool", Some(pool)).is_ok_and(|row| node_pool::has_unknown_setting(&row));
@@ -196,15 +206,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::evidence::json::encode::encode;
     use crate::fsm::restore::Restore;
     use crate::fsm::rules::Rules;
     use crate::types::Version;
 
     fn encoded(value: &serde_json::Value) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        encode(value.to_string().as_bytes(), false, &mut bytes).unwrap();
-        bytes
+        rmp_serde::to_vec(value).unwrap()
     }
 
     /// Answers every request with the same job, and counts the requests.

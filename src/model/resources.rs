@@ -6,7 +6,7 @@ use super::scheduler::SchedulerRules;
 use super::{GroupModel, TaskModel};
 use crate::rows::Row;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Resource {
     Memory,

@@ -11,6 +11,7 @@ use super::volumes;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Origin};
 use crate::fsm::table::TableName;
+use crate::health::fit::classes::ComparisonKey;
 use crate::health::fit::differences::NodeDifferences;
 use crate::health::fit::nearest::{ComparedNodes, NearestNodes};
 use crate::health::fit::request::{NodeFit, PlacedPeer, PlacementContext, PlacementRequest};
@@ -21,7 +22,9 @@ use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 /// The next allocation of a group, in one version of its job.
 pub struct NextAlloc<'p, 'e> {
     job: &'p CheckedJob<'e>,
+    version: Origin,
     group: &'p str,
+    is_canary: bool,
     request: PlacementRequest<'p>,
     /// For each node, an allocation of the group that would make room for the next one.
     replaced: HashMap<&'p Id, &'p Id>,
@@ -76,7 +79,9 @@ impl CheckedJob<'_> {
         };
         let next = NextAlloc {
             job: self,
+            version,
             group,
+            is_canary,
             request: PlacementRequest::new(JobModel::of(&spec).group(group)?, needs, &context),
             replaced: leaving.iter().map(|alloc| (&alloc.node_id, &alloc.id)).collect(),
             served: if is_on_every_node {
@@ -161,6 +166,23 @@ impl NextAlloc<'_, '_> {
                 .map(|node| self.compare(node))
                 .collect()
         })
+    }
+
+    /// Returns a weighted sample of the comparisons, which gives the same nearest nodes and reasons as all of them. It
+    /// cannot be used to count nodes or their free room.
+    pub fn compare_sample(&self) -> Vec<NodeFit<'_>> {
+        if !self.request.depends_only_on_node() {
+            return self.compare_all();
+        }
+        let cluster = self.job.cluster;
+        let key = ComparisonKey {
+            version: self.version,
+            group: self.group.to_owned(),
+            job_modify_index: self.job.row.job_modify_index,
+            is_canary: self.is_canary,
+        };
+        let compare = |id: &Id| Some(self.compare(cluster.node(id).filter(|node| self.may_be_wanted_on(*node))?));
+        cluster.state.as_far_as_known(|| cluster.health.node_classes.sample(key, &cluster.health.nodes, &compare))
     }
 
     /// Returns `None` if a node may fit, or if the evidence may lack a node.

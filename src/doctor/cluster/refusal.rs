@@ -67,7 +67,7 @@ impl RefusedGroup {
         if group.lacks_room() {
             blockers.truncate(1);
         } else if let Some(Some(nearest)) =
-            job.with_next_alloc(job.row.origin, &group.name, |next| next.nearest(&next.compare_all()))
+            job.with_next_alloc(job.row.origin, &group.name, |next| next.nearest(&next.compare_sample()))
         {
             blockers = nearest.reasons().into_iter().map(Blocker::of).collect();
         } else {

@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use super::failures::FailingTask;
 use super::job::{CheckedAlloc, CheckedJob};
 use crate::acts::tasks::TaskWait;
-use crate::entry::body::details::AllocDetails;
 use crate::health::Mark;
 use crate::health::thresholds::LONG_RETRY_DELAY;
 use crate::model::statuses::{DeploymentStatus, EvalStatus, HasJobType, HasStatus, JobType};
@@ -210,8 +209,7 @@ impl<'e> CheckedJob<'e> {
 
     /// Returns when the scheduler replaced the failed allocations that came before this one.
     pub fn reschedule_times(&self, alloc: CheckedAlloc<'_>) -> Vec<Mark> {
-        let value = self.cluster.stored.value(alloc.row.origin);
-        let events = value.read::<AllocDetails<'_>>().reschedules.events;
-        events.iter().map(|event| Mark::at(alloc.row.indexes.create, event.time).at_the_latest()).collect()
+        let times = self.cluster.stored.reschedule_times(alloc.row.origin);
+        times.iter().map(|time| Mark::at(alloc.row.indexes.create, *time).at_the_latest()).collect()
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::revisions::Revisions;
-use super::{Episode, EpisodeKey, Episodes};
+use super::{EpisodeKey, Episodes};
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::job::CheckedJob;
@@ -16,12 +16,18 @@ use crate::fsm::row::Alloc;
 use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::Replayed;
 
-fn described_job<'e>(episode: &Episode, cluster: &'e ClusterView<'e>) -> Option<CheckedJob<'e>> {
-    let CheckTarget::Job(job) = episode.described_target()? else { return None };
-    Some(CheckedJob::new(cluster, cluster.state.job(job)?))
-}
-
 impl Episodes {
+    fn described_job<'e>(&self, key: &EpisodeKey, cluster: &'e ClusterView<'e>) -> Option<CheckedJob<'e>> {
+        // An outage is listed under its own job, which saves a search among all open problems.
+        let job = if key.topic == ProblemTopic::Outage {
+            &key.object
+        } else {
+            let CheckTarget::Job(job) = self.open.get(key)?.described_target()? else { return None };
+            job
+        };
+        Some(CheckedJob::new(cluster, cluster.state.job(job)?))
+    }
+
     /// Returns the sysbatch runs that found no node, if another run of their job has ended on some node.
     pub fn outdated_runs(&self, entry: &Replayed<'_>) -> Vec<CheckTarget> {
         let ended = entry.net.jobs.iter().filter_map(|row| row.after).filter(|job| {
@@ -67,7 +73,7 @@ impl Episodes {
         let changes =
             Vec::from_iter(by_node.filter_map(|own| Some(UsageChange::new(cluster.node(&own.first()?.node_id)?, own))));
         let affected = quoting.iter().filter(|key| {
-            let Some(job) = self.open.get(key).and_then(|episode| described_job(episode, cluster)) else {
+            let Some(job) = self.described_job(key, cluster) else {
                 return is_about_nodes;
             };
             // The description of a run also depends on its siblings, and all runs of a parent share one problem.

@@ -67,7 +67,6 @@ fn may_read(needs: &GroupNeeds, property: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::evidence::json::encode::encode;
     use crate::evidence::msgpack::Reader;
     use crate::model::needs::JobNeeds;
 
@@ -75,8 +74,7 @@ mod tests {
     fn a_group_reads_the_properties_of_its_constraints_and_those_with_similar_names() {
         let constraint = serde_json::json!({"LTarget": "${meta.rack}", "Operand": "=", "RTarget": "r1"});
         let job = serde_json::json!({"TaskGroups": [{"Name": "web", "Constraints": [constraint]}]});
-        let mut bytes = Vec::new();
-        encode(job.to_string().as_bytes(), false, &mut bytes).unwrap();
+        let bytes = rmp_serde::to_vec(&job).unwrap();
         let needs = JobNeeds::decode(Reader::new(&bytes));
         let group = needs.group("web").unwrap();
         assert!(["meta.rack", "meta.rakc", "attr.driver.exec"].iter().all(|name| may_read(group, name)));

@@ -1,12 +1,15 @@
-//! Compares what a group needs with what a node has. The module is pure, and `docs/nomad/scheduler.md` has its rules.
+//! Compares what a group needs with what a node has. `docs/nomad/scheduler.md` has the rules.
 //!
 //! - This file judges the needs that a node's own description decides. That is cheap enough for every entry of a log.
 //! - [`request::PlacementRequest`] adds the needs that depend on volumes and on other allocations, and says what a node
 //!   has instead. `description.rs`, `volumes.rs`, `devices.rs` and `room.rs` have its tests.
 //! - `nearest.rs` chooses the nodes that take the least to make fit, and `reason.rs` sums up what several nodes have.
-//! - `differences.rs` decides whether a change of a node calls for a new comparison. It must know all that one reads.
+//! - `differences.rs` decides whether a change of a node calls for a new comparison. It must know every field that a
+//!   comparison reads.
+//! - `classes.rs` keeps a new comparison from visiting every node.
 
 mod changes;
+pub mod classes;
 mod description;
 mod devices;
 pub mod differences;

@@ -55,6 +55,12 @@ pub struct EqualNodes<'f> {
     pub all: Vec<&'f NodeFit<'f>>,
 }
 
+impl EqualNodes<'_> {
+    fn count(&self) -> usize {
+        self.all.iter().map(|fit| fit.weight).sum()
+    }
+}
+
 impl NodeFit<'_> {
     fn distance(&self) -> Distance {
         let count = |hurdle| self.unmet.iter().filter(|unmet| unmet.hurdle() == hurdle).count();
@@ -90,7 +96,7 @@ fn fold<'f>(
     }
     sets.sort_by_cached_key(|set| {
         let needs = Vec::from_iter(set.example.unmet.iter().map(UnmetNeed::identity));
-        (set.example.distance(), Reverse(set.all.len()), Reverse(needs), set.all.iter().map(|fit| &fit.node.name).min())
+        (set.example.distance(), Reverse(set.count()), Reverse(needs), set.all.iter().map(|fit| &fit.node.name).min())
     });
     Some(sets)
 }
@@ -224,7 +230,7 @@ fn elsewhere(unmet: &UnmetNeed<'_>, sets: &[EqualNodes<'_>]) -> Option<NeedReaso
 fn other_nodes(sets: &[EqualNodes<'_>]) -> Option<OtherNodes> {
     let others = sets.iter().filter(|set| set.example.is_reached() && !set.example.is_right_kind());
     let count = |unmet: &UnmetNeed<'_>| -> usize {
-        others.clone().filter(|set| set.example.find(unmet).is_some()).map(|set| set.all.len()).sum()
+        others.clone().filter(|set| set.example.find(unmet).is_some()).map(EqualNodes::count).sum()
     };
     let needs = others.clone().filter_map(|set| set.example.unmet.first());
     let commonest = needs.max_by_key(|own| (count(own), Reverse(own.identity())))?;

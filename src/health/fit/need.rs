@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::model::derived::JobFeature;
 use crate::model::resources::Resource;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Need {
     Pool {
@@ -81,7 +81,7 @@ pub enum Need {
 }
 
 /// How a node falls short of a need. It also decides what the node's values are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lack {
     /// The values are the names of the other things of that kind.

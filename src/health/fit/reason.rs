@@ -10,7 +10,7 @@ use super::request::{NodeFit, UnmetNeed};
 use crate::acts::node_changes::shown_property;
 
 /// A reason has at most this many values, and this many names of nodes.
-const SHOWN: usize = 3;
+pub(super) const SHOWN: usize = 3;
 /// Only this many characters count for the similarity of two texts, which bounds the time.
 pub(super) const LONGEST_COMPARED: usize = 100;
 
@@ -66,7 +66,7 @@ impl NodeSample {
             names.truncate(SHOWN);
         }
         names.sort();
-        NodeSample { count: fits.len(), names: names.into_iter().cloned().collect() }
+        NodeSample { count: fits.iter().map(|fit| fit.weight).sum(), names: names.into_iter().cloned().collect() }
     }
 }
 
@@ -82,11 +82,17 @@ impl NeedReason {
             fits.into_iter().filter_map(|fit| Some((fit, &fit.find(example)?.has))).unzip();
         let lack =
             if shortcomings.iter().any(|own| own.lack == Lack::Different) { Lack::Different } else { example.has.lack };
-        let unset = shortcomings.iter().filter(|own| own.lack != lack).count();
         let capacity = shortcomings.iter().filter_map(|own| own.supply).map(|supply| supply.capacity).max();
         let mut counts = BTreeMap::<&str, usize>::new();
-        for value in shortcomings.iter().filter(|own| own.lack == lack).flat_map(|own| &own.values) {
-            *counts.entry(value).or_default() += 1;
+        let mut unset = 0;
+        for (fit, own) in nodes.iter().zip(&shortcomings) {
+            if own.lack != lack {
+                unset += fit.weight;
+                continue;
+            }
+            for value in &own.values {
+                *counts.entry(value).or_default() += fit.weight;
+            }
         }
         let mut has = without_secrets(counts, need, lack);
         has.sort_by_cached_key(|one| {

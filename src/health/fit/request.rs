@@ -82,6 +82,8 @@ pub struct NodeFit<'n> {
     /// The needs that could not be judged.
     pub unknown: Vec<&'n Need>,
     pub is_certain: bool,
+    /// The number of nodes that this comparison stands for. It is more than 1 only in a sample.
+    pub(super) weight: usize,
 }
 
 impl<'n> NeedAnswer<'n> {
@@ -127,6 +129,11 @@ impl<'r> PlacementRequest<'r> {
         self.requirements.push(Requirement { need, test: Box::new(test) });
     }
 
+    /// Returns true if only a change of a node or of its allocations can change the comparison with that node.
+    pub fn depends_only_on_node(&self) -> bool {
+        self.needs.distinct.is_empty() && self.needs.csi_volumes.is_empty() && self.needs.host_volumes.is_empty()
+    }
+
     pub fn compare<'n>(&'n self, node: &'n TrackedNode, usage: &NodeUsage) -> NodeFit<'n> {
         let mut unknown = Vec::new();
         let mut unmet = Vec::<UnmetNeed<'n>>::new();
@@ -147,7 +154,7 @@ impl<'r> PlacementRequest<'r> {
         }
         unmet.sort_by_key(UnmetNeed::hurdle);
         let is_certain = unknown.is_empty() && self.context.knows_all_allocs && self.needs.has_borrowed_networks(node);
-        NodeFit { node, unmet, unknown, is_certain }
+        NodeFit { node, unmet, unknown, is_certain, weight: 1 }
     }
 }
 

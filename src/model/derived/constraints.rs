@@ -10,7 +10,7 @@ use crate::rows::Row;
 const BRIDGE_PLUGINS: [&str; 5] = ["bridge", "firewall", "host-local", "loopback", "portmap"];
 
 /// The part of a job file for which Nomad adds a constraint. Ledgers store this type, and JSON shows it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum JobFeature {
     TransparentProxy,

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use allocation_counter::{AllocationInfo, measure};
+use allocation_counter::measure;
 use tempfile::{TempDir, tempdir};
 
 use crate::support::run::raftscope;
@@ -56,7 +56,7 @@ impl Log for CountingLog {
 struct MeasuredRecorder<'b> {
     recorder: Recorder<'b>,
     entry_type: u8,
-    costs: Vec<AllocationInfo>,
+    costs: Vec<u64>,
 }
 
 impl Subscriber for MeasuredRecorder<'_> {
@@ -67,13 +67,18 @@ impl Subscriber for MeasuredRecorder<'_> {
     fn entry(&mut self, entry: Replayed<'_>) {
         let cost = measure(|| self.recorder.entry(entry));
         if entry.record.data.first() == Some(&self.entry_type) {
-            self.costs.push(cost);
+            self.costs.push(cost.bytes_total);
         }
     }
 }
 
-/// Returns the median of the bytes that the recorder allocates for an entry of this type.
-fn usual_bytes(entries: &[Entry], entry_type: u8) -> u64 {
+fn median(mut values: Vec<u64>) -> u64 {
+    values.sort_unstable();
+    values[values.len() / 2]
+}
+
+/// Returns the bytes that the recorder allocates for each entry of this type.
+fn recorder_bytes(entries: &[Entry], entry_type: u8) -> Vec<u64> {
     let dir = tempdir().unwrap();
     let mut replay = open(entries, &dir).replay(&ReplayPlan::default(), ()).unwrap().unwrap();
     let evidence = replay.evidence.clone();
@@ -82,8 +87,7 @@ fn usual_bytes(entries: &[Entry], entry_type: u8) -> u64 {
     let recorder = Recorder::new(ledger, &replay, &bodies, &MessageTypes::default(), LedgerOptions::default()).unwrap();
     let mut measured = MeasuredRecorder { recorder, entry_type, costs: Vec::new() };
     replay.run(&mut [&mut measured]).unwrap();
-    measured.costs.sort_by_key(|cost| cost.bytes_total);
-    measured.costs[measured.costs.len() / 2].bytes_total
+    measured.costs
 }
 
 #[test]
@@ -112,7 +116,7 @@ fn the_rows_of_a_large_plan_read_it_once() {
 fn a_report_during_a_deployment_does_not_visit_the_other_allocations() {
     let [small, large] = [150, 600].map(|allocs_of_job| {
         let entries = cluster_entries(ClusterSize { allocs_of_job, ..ClusterSize::IDLE });
-        usual_bytes(&entries[..50], CLIENT_UPDATE)
+        median(recorder_bytes(&entries[..50], CLIENT_UPDATE))
     });
     assert!(large < small + 1000, "a report takes {small} bytes with 150 allocations, and {large} with 600");
 }
@@ -120,14 +124,14 @@ fn a_report_during_a_deployment_does_not_visit_the_other_allocations() {
 #[test]
 fn a_node_without_news_does_not_describe_the_blocked_jobs_again() {
     let [few, many] = [3, 30].map(|blocked_jobs| {
-        usual_bytes(&cluster_entries(ClusterSize { blocked_jobs, ..ClusterSize::IDLE }), NODE_REGISTER)
+        median(recorder_bytes(&cluster_entries(ClusterSize { blocked_jobs, ..ClusterSize::IDLE }), NODE_REGISTER))
     });
     assert!(many < few * 3 / 2, "a registration takes {few} bytes with 3 blocked jobs, and {many} with 30");
 }
 
 #[test]
 fn a_ledger_describes_a_blocked_job_again_when_a_node_goes_down() {
-    let entries = cluster_entries(ClusterSize { blocked_jobs: 1, dead_nodes: 3, ..ClusterSize::IDLE });
+    let entries = cluster_entries(ClusterSize { blocked_jobs: 1, nodes: 5, dead_nodes: 5, ..ClusterSize::IDLE });
     let dir = tempdir().unwrap();
     let [log, ledger] = ["raft.db", "ledger.db"].map(|name| dir.path().join(name).display().to_string());
     write_entries(log.as_ref(), Layout::default(), &entries, 1).unwrap();
@@ -137,6 +141,17 @@ fn a_ledger_describes_a_blocked_job_again_when_a_node_goes_down() {
         answer["problems"][0]["placement"].clone()
     };
     let down = entries.iter().rfind(|entry| entry.data.first() == Some(&NODE_STATUS)).unwrap().index;
-    assert_ne!(placement(&log, down - 1), placement(&log, down));
+    let nearest = [down - 1, down].map(|index| placement(&ledger, index)[0]["nearest"][0]["nodes"]["count"].clone());
+    assert_eq!(nearest, [6, 5]);
     assert_eq!(placement(&ledger, down), placement(&log, down));
+}
+
+#[test]
+fn a_lost_node_does_not_compare_a_blocked_job_with_all_nodes() {
+    let [few, many] = [10, 100].map(|nodes| {
+        let entries = cluster_entries(ClusterSize { nodes, blocked_jobs: 2, dead_nodes: 9, ..ClusterSize::IDLE });
+        let mut costs = recorder_bytes(&entries, NODE_STATUS);
+        median(costs.split_off(costs.len() - 9))
+    });
+    assert!(many < few * 5 / 4, "a lost node takes {few} bytes among 10 others, and {many} among 100");
 }

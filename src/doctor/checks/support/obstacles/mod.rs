@@ -104,10 +104,10 @@ impl Obstacles {
                 pool: needs.map(|needs| needs.pool.clone()).unwrap_or_default(),
             };
             job.with_next_alloc(origin, &group.name, |next| {
-                let fits = next.compare_all();
+                let fits = next.compare_sample();
                 own.compared = next.nearest(&fits).map(|nodes| ComparedGroup { group: group.name.clone(), nodes });
                 if let (None, Some(needs)) = (&own.compared, needs) {
-                    own.absent = absent_nodes(&fits);
+                    own.absent = absent_nodes(&next.compare_all());
                     later_acts.extend(later_acts::since(evaluated.index, job, needs, next));
                 }
                 if needed.is_none() {
