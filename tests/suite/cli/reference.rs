@@ -15,7 +15,7 @@ This page lists the commands of `raftscope`, and the options that many of them s
 `raftscope COMMAND --help` lists the main options of a command, and `raftscope help COMMAND` describes them all. \
 Both have examples. `raftscope man COMMAND` prints a manual page.
 
-The older commands `watch` and `blame` still work, and `raftscope help` describes them too if you name them.
+The older commands `watch` and `blame` still work, and `raftscope help COMMAND` describes them too.
 ";
 
 /// An option is described under "Shared options" if this many commands describe it in the same words.
