@@ -41,7 +41,9 @@ pub(super) fn holdings_with(
     held.snapshots.sort();
     held.snapshots.dedup();
     // Without snapshots there is only one place to start from, and the replay finds the hole itself.
-    if let Some((first, last)) = held.bounds.filter(|_| !held.snapshots.is_empty()) {
+    if let Some((first, last)) = held.bounds
+        && !held.snapshots.is_empty()
+    {
         evidence.log.scan(first..=Index(u64::MAX), &mut |scanned| {
             match scanned {
                 Scanned::Entry(record) if record.index <= last => observe(record),

@@ -7,6 +7,7 @@ use foldhash::fast::FixedState;
 
 use super::{Bodies, Row};
 use crate::entry::message::Message;
+use crate::entry::message_type::numbers::JOB_REGISTER;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::split;
 use crate::evidence::Log;
@@ -15,8 +16,6 @@ use crate::fsm::row::Origin;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::Index;
-
-const JOB_REGISTER: u8 = 4;
 
 /// Returns the places of the submissions that a state keeps.
 pub(crate) fn submissions_in(state: &State) -> impl Iterator<Item = Origin> {

@@ -68,8 +68,8 @@ pub fn output_source(problem: &Problem, job: &CheckedJob<'_>) -> Option<OutputSo
     let is_about_health = problem.stage_facts().any(|stage| {
         matches!(stage.symptom.check(), CheckId::DeploymentFailed | CheckId::DeploymentStalled | CheckId::CheckFailing)
     });
-    let others = job.unsettled().iter().copied().filter(|_| is_about_health);
-    let alloc = named.chain(others).filter(is_unwell).min_by_key(|alloc| unsound(*alloc).is_none())?;
+    let others = if is_about_health { job.unsettled() } else { &[] };
+    let alloc = named.chain(others.iter().copied()).filter(is_unwell).min_by_key(|alloc| unsound(*alloc).is_none())?;
     let running =
         alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some()).map(|task| task.name.to_string());
     let tasks = match unsound(alloc).filter(|check| !check.task.is_empty()) {
