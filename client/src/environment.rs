@@ -14,8 +14,9 @@ impl Client {
 
     pub fn of_consul() -> Result<Client, Error> {
         let mut address = variable("CONSUL_HTTP_ADDR").ok_or_else(|| Error::Other("set CONSUL_HTTP_ADDR".into()))?;
-        if switch("CONSUL_HTTP_SSL") == Some(true) && !address.contains("://") {
-            address.insert_str(0, "https://");
+        if switch("CONSUL_HTTP_SSL") == Some(true) && !address.starts_with("unix://") {
+            let host = address.split_once("://").map_or(&*address, |(_, host)| host);
+            address = format!("https://{host}");
         }
         let tls = Tls::from_variables("CONSUL", switch("CONSUL_HTTP_SSL_VERIFY") == Some(false));
         let read = |file: String| fs::read_to_string(&file).map_err(|e| Error::Other(format!("{file}: {e}")));
