@@ -22,6 +22,12 @@ variable "image" {
   default     = "raftscope:0.8.0"
 }
 
+variable "hide_from" {
+  type        = string
+  description = "Who may not read the ledger, in chmod's letters: go for its group and others, or o for others only."
+  default     = "go"
+}
+
 job "raftscope-record" {
   datacenters = ["*"]
   type        = "system"
@@ -65,6 +71,17 @@ job "raftscope-record" {
         readonly_rootfs = true
         cap_drop        = ["all"]
         cap_add         = ["dac_override"]
+
+        # Docker has no setting for the umask, which protects new files. chmod protects the existing ones, and fails
+        # unless the task's user owns them. exec lets signals reach the recorder.
+        entrypoint = ["/bin/sh", "-ec", <<-SCRIPT
+          umask ${var.hide_from}=
+          for file in /var/lib/raftscope/ledger.db* /var/lib/raftscope/.raftscope-*.partial; do
+            if [ -f "$file" ]; then chmod ${var.hide_from}= "$file"; fi
+          done
+          exec raftscope "$@"
+          SCRIPT
+        , "sh"]
       }
 
       # For copies of entries that the server compacts away.

@@ -1,6 +1,7 @@
 //! The files in `deploy/` are what their tools accept, and the commands in them do what the files promise.
 
 use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -186,6 +187,91 @@ fn both_recorders_follow_into_the_one_folder_that_they_can_write() {
     assert_eq!(Vec::from_iter(writable.map(|mount| &mount["destination"])), ["/var/lib/raftscope"]);
     let unit = read("systemd/raftscope-record.service");
     assert!([line, "\nProtectSystem=strict\n", "\nStateDirectory=raftscope\n"].iter().all(|part| unit.contains(part)));
+}
+
+#[test]
+fn both_units_keep_their_ledgers_private() {
+    for unit in ["audit", "record"].map(|name| read(&format!("systemd/raftscope-{name}.service"))) {
+        assert!(unit.contains("\nStateDirectoryMode=0700\n") && unit.contains("\nUMask=0077\n"), "{unit}");
+    }
+}
+
+/// Starts a recorder, calls `action` once it has read the log, and checks that a signal then reaches it.
+fn while_recording<T>(command: &mut Command, action: impl FnOnce() -> T) -> T {
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let result = lines.any(|line| line.unwrap().contains("waiting for new entries")).then(action);
+    interrupt(&child);
+    assert_eq!(child.wait().unwrap().code(), Some(130));
+    result.unwrap()
+}
+
+#[test]
+fn the_audit_unit_runs_beside_the_recorder() {
+    let scratch = tempfile::tempdir().unwrap();
+    let [mut audit, mut recorder] =
+        ["systemd/raftscope-audit.service", "systemd/raftscope-record.service"].map(|file| {
+            // systemd does not restart a unit that it has stopped for a conflict.
+            assert!(!read(file).contains("Conflicts="), "{file}");
+            let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+            command.args(Deployment::unit(file).args_for(&fixture("oracles/real-2.0.5/s1"), scratch.path()));
+            command
+        });
+    let output = while_recording(&mut recorder, || audit.output()).unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+fn mode(file: &Path) -> Option<u32> {
+    file.metadata().ok().map(|found| found.permissions().mode() & 0o777)
+}
+
+/// Runs a program with the usual umask, and with raftscope on its `PATH`.
+fn with_usual_umask() -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", r#"umask 022; PATH="${0%/*}:$PATH"; exec "$@""#, env!("CARGO_BIN_EXE_raftscope")]);
+    command
+}
+
+#[test]
+fn the_nomad_job_protects_new_and_existing_ledgers() {
+    let file = "nomad/raftscope-record.nomad.hcl";
+    let job: Value = hcl::from_str(&read(file)).unwrap();
+    let config = &job["job"]["raftscope-record"]["group"]["record"]["task"]["record"]["config"];
+    for (hide_from, expected) in [(job["variable"]["hide_from"]["default"].as_str().unwrap(), 0o600), ("o", 0o640)] {
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path().to_str().unwrap();
+        let mut command = with_usual_umask();
+        for word in texts(&config["entrypoint"]) {
+            command.arg(word.replace("${var.hide_from}", hide_from).replace("/var/lib/raftscope", folder));
+        }
+        command.args(Deployment::nomad(file, "record").args_for(&fixture("oracles/real-2.0.5/s1"), scratch.path()));
+        let files = ["", "-wal", "-shm", "-lock"].map(|ending| scratch.path().join(format!("ledger.db{ending}")));
+        for ledger in ["new", "existing"] {
+            let modes = while_recording(&mut command, || files.each_ref().map(|file| mode(file)));
+            assert_eq!(modes, [Some(expected); 4], "{ledger} ledger, hidden from {hide_from}");
+            validate(Command::new("chmod").arg("644").arg(&files[0]));
+        }
+    }
+}
+
+#[test]
+fn the_audit_script_protects_its_ledger_even_if_it_fails() {
+    let reports = tempfile::tempdir().unwrap();
+    let ledger = reports.path().join("ledger.db");
+    for (log, code) in [(fixture("oracles/real-2.0.5/s1"), 0), ("./missing".to_owned(), 2)] {
+        let output =
+            with_usual_umask().arg("sh").arg(deploy("../docs/ci/audit.sh")).arg(log).arg(reports.path()).output();
+        assert_eq!(output.unwrap().status.code(), Some(code));
+        assert_eq!(mode(&ledger), Some(0o600));
+        assert_eq!(mode(&reports.path().join("audit.json")), Some(0o644));
+        validate(Command::new("chmod").arg("644").arg(&ledger));
+    }
+}
+
+#[test]
+fn the_debian_package_includes_the_read_policy() {
+    assert!(read("../Cargo.toml").contains(r#"["deploy/nomad/*.hcl", "#));
+    assert!(deploy("nomad/raftscope-read.policy.hcl").is_file());
 }
 
 /// Returns all that the command printed.
