@@ -42,6 +42,10 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    pub fn region(&self) -> Option<&str> {
+        given(&self.region)
+    }
+
     pub fn token_source(&self) -> &'static str {
         if given(&self.token).is_some() { "--token" } else { "NOMAD_TOKEN" }
     }
@@ -103,7 +107,7 @@ impl Api {
         Ok(Api {
             client: client.with_token("X-Nomad-Token", token, cluster.token_source())?,
             namespace: if cluster.namespace.is_empty() { "default" } else { &cluster.namespace }.into(),
-            region: given(&cluster.region).map(str::to_owned),
+            region: cluster.region().map(str::to_owned),
             last_trouble: Arc::default(),
         })
     }

@@ -48,6 +48,7 @@ mod say;
 mod settings;
 mod stall;
 mod start;
+mod unreplaced;
 
 fn main() -> ExitCode {
     let args = match Args::try_parse_from(args::from_go_syntax(std::env::args_os())) {

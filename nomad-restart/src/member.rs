@@ -11,6 +11,7 @@ use crate::observe::{JobNow, Observer};
 use crate::record::{HEARTBEAT, Intent, Record};
 use crate::registration::LOOK;
 use crate::settings::Scope;
+use crate::unreplaced;
 
 pub struct Member {
     pub intent: Intent,
@@ -205,6 +206,10 @@ impl Member {
             }
             api.evaluate(&record.job)?;
             self.evaluated = Some(Instant::now());
+        }
+        let unreplaced = unreplaced::find(api, now, scope)?;
+        if !self.is_calling() && unreplaced.iter().flat_map(|group| &group.allocs).any(|other| other.id == alloc.id) {
+            return Ok(failed(alloc, "its tasks failed"));
         }
         let waiting = || format!("{} is {} and has no replacement yet", alloc.short(), alloc.client_status);
         Ok(Progress::Waiting(shortage.unwrap_or_else(waiting)))

@@ -34,10 +34,29 @@ answers! {
         pub desired_status: String,
         pub desired_description: String,
         pub next_allocation: Option<String>,
+        /// The delayed evaluation that will replace this failed allocation, if there is one.
+        #[serde(rename = "FollowupEvalID")]
+        pub followup_eval: String,
+        pub reschedule_tracker: Option<RescheduleTracker>,
         pub create_index: u64,
+        /// Nanoseconds since 1970.
+        pub modify_time: i64,
         pub deployment_status: Option<DeploymentStatus>,
         pub desired_transition: Option<DesiredTransition>,
         pub task_states: Option<BTreeMap<String, TaskState>>,
+    }
+    pub struct RescheduleTracker {
+        events: Option<Vec<RescheduleEvent>>,
+    }
+    struct RescheduleEvent {
+        /// Nanoseconds since 1970.
+        reschedule_time: i64,
+    }
+    struct ReschedulePolicy {
+        attempts: usize,
+        /// Nanoseconds.
+        interval: i64,
+        unlimited: bool,
     }
     pub struct AllocJob {
         pub job: Option<Job>,
@@ -89,11 +108,17 @@ answers! {
     }
     pub struct Deployment {
         pub modify_index: u64,
+        job_version: u64,
+        job_create_index: u64,
         #[serde(rename = "ID")]
         pub id: String,
         pub status: String,
     }
     pub struct Evaluation {
+        #[serde(rename = "ID")]
+        pub id: String,
+        #[serde(rename = "NodeID")]
+        pub node_id: String,
         pub status: String,
         pub create_index: u64,
         #[serde(rename = "FailedTGAllocs")]
@@ -105,16 +130,20 @@ answers! {
         pub dimension_exhausted: Option<BTreeMap<String, u64>>,
     }
     pub struct Job {
+        #[serde(rename = "ID")]
+        pub id: String,
         #[serde(rename = "Type")]
         pub kind: String,
         pub version: u64,
         pub create_index: u64,
+        pub job_modify_index: u64,
         pub stop: bool,
         pub task_groups: Vec<Group>,
     }
     pub struct Group {
         pub name: String,
         pub count: usize,
+        reschedule_policy: Option<ReschedulePolicy>,
         shutdown_delay: Option<u64>,
         services: Option<Vec<ServiceSpec>>,
         tasks: Vec<Task>,
@@ -205,6 +234,11 @@ impl Alloc {
         self.client_status == "failed" || self.tasks().any(|(_, task)| task.failed)
     }
 
+    /// Returns true if the allocation has failed, and the scheduler has neither stopped nor replaced it.
+    pub fn awaits_replacement(&self) -> bool {
+        self.client_status == "failed" && !self.is_leaving()
+    }
+
     pub fn is_canary(&self) -> bool {
         self.deployment_status.as_ref().is_some_and(|status| status.canary)
     }
@@ -234,6 +268,11 @@ impl Alloc {
 }
 
 impl Deployment {
+    /// Returns true if it deploys this version of the job.
+    pub fn is_of(&self, job: &Job) -> bool {
+        self.job_version == job.version && self.job_create_index == job.create_index
+    }
+
     /// Whether it may still stop or start allocations.
     pub fn is_active(&self) -> bool {
         !["successful", "failed", "cancelled"].contains(&&*self.status)
@@ -266,6 +305,18 @@ impl Job {
 }
 
 impl Group {
+    pub fn forbids_rescheduling(&self) -> bool {
+        self.reschedule_policy.as_ref().is_some_and(|policy| !policy.unlimited && policy.attempts == 0)
+    }
+
+    /// Returns true if the group's policy has an attempt left for this failed allocation.
+    pub fn may_reschedule(&self, alloc: &Alloc) -> bool {
+        let Some(policy) = &self.reschedule_policy else { return false };
+        let events = alloc.reschedule_tracker.iter().flat_map(|tracker| tracker.events.iter().flatten());
+        let recent = events.filter(|event| alloc.modify_time.saturating_sub(event.reschedule_time) < policy.interval);
+        policy.unlimited || recent.count() < policy.attempts
+    }
+
     /// The services that last as long as the allocation, each with its task.
     fn services(&self) -> impl Iterator<Item = (Option<&str>, &ServiceSpec)> {
         let tasks = self.tasks.iter().filter(|task| !self.is_brief(&task.name));

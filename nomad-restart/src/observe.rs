@@ -51,9 +51,8 @@ impl JobNow {
         match &*self.job.kind {
             "service" => group.count,
             "system" => {
-                let failed = self.allocs.iter().filter(|alloc| {
-                    alloc.task_group == group.name && alloc.client_status == "failed" && !alloc.is_leaving()
-                });
+                let failed =
+                    self.allocs.iter().filter(|alloc| alloc.task_group == group.name && alloc.awaits_replacement());
                 let mut nodes: HashSet<_> = failed.map(|alloc| &alloc.node_id).collect();
                 nodes.retain(|node| live().all(|alloc| alloc.node_id != **node));
                 live().count() + nodes.len()

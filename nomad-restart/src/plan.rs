@@ -82,6 +82,17 @@ impl<'a> GroupNow<'a> {
         (floor >= want).then(|| format!("{name}: --min-running {floor} of {want} leaves nothing to restart"))
     }
 
+    /// Returns an error message if, without the `failed` allocations, the budget can never allow the restart of one
+    /// that is up.
+    pub fn dead_end_without(&self, failed: usize, is_due: impl Fn(&Alloc) -> bool) -> Option<String> {
+        let (name, floor, want) = (self.name, self.settings.floor(self.want), self.want);
+        let left = want.saturating_sub(failed).max(self.allocs.len());
+        let needs_budget = self.allocs.iter().any(|(seen, health)| *health == Health::Up && is_due(&seen.alloc));
+        (needs_budget && left <= floor).then(|| {
+            format!("{name}: {floor} of {want} must stay up, so the failed allocations have to be replaced first")
+        })
+    }
+
     /// How many are up, and whether that is too few.
     pub fn balance(&self) -> String {
         let (name, up, want, floor) = (self.name, self.up(), self.want, self.settings.floor(self.want));

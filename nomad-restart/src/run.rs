@@ -25,6 +25,7 @@ use crate::risk::{Risk, RiskKind};
 use crate::say::{Say, is_yes, prompt, quoted};
 use crate::settings::{BatchWait, OnError, Period};
 use crate::stall::{Milestone, Stall};
+use crate::unreplaced::{self, NOTHING_RUNS, Unreplaced};
 
 pub const TICK: Duration = Duration::from_millis(500);
 /// The least time between two lines on the wait for one allocation.
@@ -78,6 +79,7 @@ pub struct Driver<'a> {
     risks: Vec<Risk>,
     /// What the last lines repeat.
     warnings: Vec<String>,
+    has_repeated_warnings: bool,
     stall: Option<Stall>,
     next_look: Instant,
 }
@@ -121,6 +123,7 @@ impl<'a> Driver<'a> {
             bystanders: None,
             risks: Vec::new(),
             warnings: Vec::new(),
+            has_repeated_warnings: false,
             stall: None,
             next_look: Instant::now(),
         })
@@ -240,10 +243,12 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Ends this driver's work and says so in the record.
+    /// Ends this driver's work and says so in the record. The note also gets the warnings, for those who attach later.
     fn close(&mut self, status: Status, note: &str) -> Halt {
         self.record.restarting.retain(|intent| !self.members.iter().any(|m| m.intent == *intent && m.is_untouched()));
-        (self.record.status, self.record.note) = (status, note.into());
+        let notes = [note].into_iter().chain(self.warnings.iter().map(String::as_str));
+        self.record.note = Vec::from_iter(notes.filter(|note| !note.is_empty())).join("; ");
+        self.record.status = status;
         if let Err(e) = self.lease.release(&mut self.record) {
             self.say.fact("trouble", &[], &format!("could not write the record: {e}; it looks abandoned after 45 s"));
         }
@@ -253,7 +258,14 @@ impl<'a> Driver<'a> {
     fn next_batch(&mut self, now: &JobNow) -> Result<(), Halt> {
         let has_due =
             |group: &&Group| now.want(group) > 0 && now.live(&group.name).any(|alloc| self.record.is_due(alloc));
-        let Some(group) = now.job.task_groups.iter().find(has_due) else { return Err(self.complete()) };
+        let Some(group) = now.job.task_groups.iter().find(has_due) else {
+            let scope = &self.record.settings.scope;
+            let unreplaced = unreplaced::find(self.observer.api, now, scope)?;
+            let is_down =
+                !unreplaced.is_empty() && !now.allocs.iter().any(|alloc| alloc.is_live() && scope.covers(alloc));
+            self.warn_of(&unreplaced);
+            return Err(if is_down { self.fail(NOTHING_RUNS) } else { self.complete() });
+        };
         if self.rests()? {
             return Ok(());
         }
@@ -272,6 +284,12 @@ impl<'a> Driver<'a> {
         let survey = GroupNow::new(&group.name, now.want(group), &seen, &self.record.settings, self.record.excused());
         match survey.next(|alloc| self.record.is_due(alloc)) {
             Step::Wait(why) => {
+                let unreplaced = unreplaced::find(self.observer.api, now, &self.record.settings.scope)?;
+                let failed = unreplaced::count_in(&unreplaced, group);
+                if let Some(why) = survey.dead_end_without(failed, |alloc| self.record.is_due(alloc)) {
+                    self.warn_of(&unreplaced);
+                    return Err(self.fail(&why));
+                }
                 let remedy = "repair that, or resume with a lower --min-running";
                 self.stall(&format!("waiting: {why}"), remedy, Milestone::AllocationsUp(survey.up()), group.shutdown())
             }
@@ -405,12 +423,12 @@ impl<'a> Driver<'a> {
                     let attempts = self.attempts.entry(id.clone()).or_default();
                     *attempts += 1;
                     if *attempts >= ATTEMPTS {
-                        return self.member_failed(&id, now.alloc(&id), &format!("did not restart: {why}"));
+                        return self.member_failed(now, &id, now.alloc(&id), &format!("did not restart: {why}"));
                     }
                     self.say.fact("repeated", &[&id], &format!("did not restart ({why}); trying again"));
                     self.remove(&id);
                 }
-                Progress::Failed { alloc, why } => return self.member_failed(&id, now.alloc(&alloc), &why),
+                Progress::Failed { alloc, why } => return self.member_failed(now, &id, now.alloc(&alloc), &why),
             }
         }
         Ok(())
@@ -444,8 +462,15 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
+    /// These warnings come first, because the note of the record is cut if it is too long.
+    fn warn_of(&mut self, unreplaced: &[Unreplaced]) {
+        self.warnings.splice(..0, unreplaced.iter().map(|failed| failed.text(self.say)));
+    }
+
     fn repeat_warnings(&mut self) {
-        self.warnings.drain(..).for_each(|text| self.say.fact("warning", &[], &format!("warning: {text}")));
+        if !std::mem::replace(&mut self.has_repeated_warnings, true) {
+            self.warnings.iter().for_each(|text| self.say.fact("warning", &[], &format!("warning: {text}")));
+        }
     }
 
     fn batch(&self) -> Vec<String> {
@@ -495,15 +520,13 @@ impl<'a> Driver<'a> {
             0 => String::new(),
             others => format!("; {others} ended or replaced by others in between"),
         };
-        // For those who attach.
-        let note = self.warnings.join("; ");
         self.repeat_warnings();
         self.say.fact("complete", &[], &format!("done: {}{others}", self.record.progress()));
-        self.close(Status::Complete, &note)
+        self.close(Status::Complete, "")
     }
 
     /// `culprit` is the member's allocation or its replacement.
-    fn member_failed(&mut self, member: &str, culprit: Option<&Alloc>, why: &str) -> Result<(), Halt> {
+    fn member_failed(&mut self, now: &JobNow, member: &str, culprit: Option<&Alloc>, why: &str) -> Result<(), Halt> {
         let id = culprit.map_or(member, |alloc| &alloc.id);
         self.say.fact("failed", &[id], why);
         for (time, text) in culprit.map(|alloc| alloc.last_events(4)).unwrap_or_default() {
@@ -518,11 +541,13 @@ impl<'a> Driver<'a> {
             self.remove(member);
             return Ok(());
         }
+        // The restart has failed whether or not these requests work.
+        self.warn_of(&unreplaced::find(self.observer.api, now, &self.record.settings.scope).unwrap_or_default());
         let halt = self.stop(&format!("{} {why}", short(id)));
         if let Some(delay) = culprit.and_then(|alloc| RestartDelay::of(alloc, Timestamp::now())) {
             self.say.hint(&format!("The {delay}. After the repair, a new restart with --replace starts it at once."));
         } else if culprit.is_some_and(|alloc| alloc.is_live() && !alloc.has_failed()) {
-            let command = format!("nomad alloc restart {}{}", self.say.namespace_option(), short(id));
+            let command = format!("nomad alloc restart {}{}", self.say.location_options(), short(id));
             self.say.hint(&format!("If it needs another start after the repair: {command}"));
         }
         Err(halt)

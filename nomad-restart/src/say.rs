@@ -10,6 +10,7 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 
 use crate::args::Args;
+use crate::connect::variable;
 use crate::model::{JobName, short};
 use crate::record::Intent;
 
@@ -20,6 +21,7 @@ pub struct Say {
     pub verbose: bool,
     pub job: String,
     namespace: String,
+    region: Option<String>,
     /// The ID of the restart.
     restart: OnceCell<String>,
     day: Cell<Option<Date>>,
@@ -28,7 +30,8 @@ pub struct Say {
 impl Say {
     pub fn new(args: &Args, JobName { id: job, namespace }: JobName) -> Say {
         let Args { json, yes, verbose, .. } = *args;
-        Say { json, yes, verbose, job, namespace, restart: OnceCell::new(), day: Cell::new(None) }
+        let region = args.cluster.region().map(str::to_owned);
+        Say { json, yes, verbose, job, namespace, region, restart: OnceCell::new(), day: Cell::new(None) }
     }
 
     pub fn restart_is(&self, id: &str) {
@@ -75,13 +78,20 @@ impl Say {
         }
     }
 
-    /// For suggested commands; empty, or with a space at its end.
-    pub fn namespace_option(&self) -> String {
-        if self.namespace == "default" { String::new() } else { format!("--namespace {} ", quoted(&self.namespace)) }
+    /// Returns the options that lead a suggested command to the job, each followed by a space.
+    pub fn location_options(&self) -> String {
+        let mut options = String::new();
+        if let Some(region) = &self.region {
+            options += &format!("--region {} ", quoted(region));
+        }
+        if self.namespace != "default" || variable("NOMAD_NAMESPACE").is_some_and(|other| other != "default") {
+            options += &format!("--namespace {} ", quoted(&self.namespace));
+        }
+        options
     }
 
     pub fn how_to_go_on(&self) {
-        self.hint(&format!("To go on: nomad-restart --resume {}{}", self.namespace_option(), quoted(&self.job)));
+        self.hint(&format!("To go on: nomad-restart --resume {}{}", self.location_options(), quoted(&self.job)));
     }
 
     /// Asks a person, if there is one.

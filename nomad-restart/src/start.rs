@@ -13,12 +13,13 @@ use crate::lookup::{self, StoredRecord};
 use crate::member::Origin;
 use crate::model::{Alloc, Group, Job};
 use crate::observe::{JobNow, Observer};
-use crate::plan::GroupNow;
+use crate::plan::{GroupNow, Step};
 use crate::record::{self, Record, Status};
 use crate::risk::{Risk, RiskKind};
 use crate::run::{Driver, End};
 use crate::say::{Say, has_terminal};
 use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
+use crate::unreplaced::{self, NOTHING_RUNS, Unreplaced};
 
 pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let id = &say.job;
@@ -34,9 +35,13 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let last_index = now.allocs.iter().map(|alloc| alloc.create_index).max().unwrap_or(0);
     let mut record = Record::new(id, settings, last_index.max(now.job.create_index));
     check_delays(say, &now, &record)?;
-    let Plan { total, risks } = plan(&mut observer, say, &now, &mut record)?;
+    let Plan { total, risks, dead_end } = plan(&mut observer, say, &now, &mut record)?;
+    if let Some(why) = dead_end {
+        say.fact("failed", &[], &format!("{why}; nothing was restarted"));
+        return Ok(End::Failed);
+    }
     if total == 0 {
-        say.fact("complete", &[], "nothing to restart: no allocation is running");
+        say.fact("complete", &[], &format!("nothing to restart: {NOTHING_RUNS}"));
         return Ok(End::Complete);
     }
     if !record::has_room(total, record.settings.batch(total)) {
@@ -166,6 +171,8 @@ struct Plan {
     /// The number of allocations to restart.
     total: usize,
     risks: Vec<Risk>,
+    /// Why failed allocations keep the restart from beginning.
+    dead_end: Option<String>,
 }
 
 /// Notes in the record which checks gate the restart, and prints the plan.
@@ -182,9 +189,16 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     let unready = groups.iter().flat_map(|(_, seen)| seen).flat_map(Observation::unready);
     record.never_ready.get_or_insert_with(|| unready.cloned().collect::<CheckKeys>());
     let mut plan = Plan::default();
+    let mut unreplaced = unreplaced::find(observer.api, now, &record.settings.scope)?;
+    if groups.is_empty() && !unreplaced.is_empty() {
+        plan.dead_end = Some(NOTHING_RUNS.into());
+    }
+    unreplaced.iter().for_each(|failed| failed.print(say));
+    // With --replace, the restart itself begins with an evaluation.
+    unreplaced.retain(|failed| !(record.settings.scope.replace && failed.needs_only_evaluation()));
     for (group, seen) in &groups {
         record.expect_readiness(seen);
-        let Plan { total, risks } = plan_group(say, now, record, group, seen)?;
+        let Plan { total, risks, dead_end } = plan_group(say, now, record, group, seen, &unreplaced)?;
         if total > 0
             && let Some(wait) = observer.drains.look(observer.api, now, group, record)?
             && !matches!(wait, DrainWait::NextStop)
@@ -192,6 +206,7 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
             say.fact("warning", &[], &format!("the restart has to wait for {}", wait.subject(&group.name)));
         }
         plan.total += total;
+        plan.dead_end = plan.dead_end.or(dead_end);
         plan.risks.extend(risks);
     }
     if observer.drains.lacks_nodes() {
@@ -203,7 +218,14 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     Ok(plan)
 }
 
-fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[Observation]) -> Result<Plan, Error> {
+fn plan_group(
+    say: &Say,
+    now: &JobNow,
+    record: &Record,
+    group: &Group,
+    seen: &[Observation],
+    unreplaced: &[Unreplaced],
+) -> Result<Plan, Error> {
     let is_ahead =
         |alloc: &&Alloc| record.is_due(alloc) && record.restarting.iter().all(|intent| intent.alloc != alloc.id);
     let ids: Vec<_> = now.live(&group.name).filter(is_ahead).map(|alloc| &*alloc.id).collect();
@@ -234,7 +256,12 @@ fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[O
     for warning in shutdown_delay_warnings(group, &settings.scope) {
         say.fact("warning", &[], &format!("{name}: {warning}; --replace avoids that"));
     }
-    Ok(Plan { total: count, risks })
+    let is_due = |alloc: &Alloc| record.is_due(alloc);
+    let dead_end = match survey.next(is_due) {
+        Step::Restart(_) => None,
+        _ => survey.dead_end_without(unreplaced::count_in(unreplaced, group), is_due),
+    };
+    Ok(Plan { total: count, risks, dead_end })
 }
 
 /// A restart in place honours neither kind of `shutdown_delay` in full.
