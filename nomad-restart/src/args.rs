@@ -13,7 +13,8 @@ const AFTER_HELP: &str = r#"Options also work as Nomad spells them: -batch-size=
 
 Ctrl-C pauses a restart. Its record is the Nomad variable nomad-restart/JOB, so every machine can go on with it.
 
-Exit codes: 0 done, 1 an allocation did not come back or a wait could not end, 2 error, 3 cancelled, 4 paused or taken over.
+Exit codes: 0 done or detached, 1 allocations have failed or did not come back, or a wait could not end, 2 error,
+3 cancelled, 4 paused or taken over.
 
 Set CONSUL_HTTP_ADDR to wait for Consul's checks. Also read: NOMAD_HTTP_AUTH, CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE,
 CONSUL_HTTP_AUTH, CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY, CONSUL_CACERT, CONSUL_CAPATH, CONSUL_CLIENT_CERT,
@@ -38,7 +39,10 @@ pub struct Args {
     pub job: String,
     #[command(flatten)]
     pub options: Options,
-    /// Follow a restart; offer to take over if its driver died
+    /// Print the restart's ID and return; a process on this machine carries on. Also works with --resume
+    #[arg(long, conflicts_with_all = ["attach", "pause", "cancel"])]
+    pub detach: bool,
+    /// Follow a restart or show its result; offer to take over if its driver died
     #[arg(long, group = "action")]
     pub attach: bool,
     /// Restart no more allocations until somebody resumes

@@ -69,6 +69,10 @@ pub fn attach(api: &Api, say: &Say, mut stored: StoredRecord, options: &Options,
                 newer.record.driver
             )));
         }
+        if say.detach && newer.record.status == Status::Running {
+            say.release_launcher(&newer.record.id, &format!("{} is already at work", newer.record.driver))?;
+            return Ok(End::Complete);
+        }
         stored = newer;
     }
     if !resume && !say.ask("Take over and go on?").map_err(Error::Other)? {

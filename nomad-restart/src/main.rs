@@ -6,7 +6,7 @@
 //! The process that performs a restart is called the driver (`run`). It reads the cluster through `observe`, judges
 //! allocations with `health`, and picks each batch with `plan`. It keeps its progress in a Nomad variable (`record`,
 //! `lease`), so that another machine can take over. `api` and `consul` send the requests, and `say` prints the
-//! progress.
+//! progress. With `--detach`, the driver is a second process (`detach`).
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
@@ -19,6 +19,7 @@ use raftscope_client::{connect, consul, http};
 
 use crate::api::Api;
 use crate::args::Args;
+use crate::detach::Launcher;
 use crate::http::Error;
 use crate::model::JobName;
 use crate::record::Status;
@@ -31,6 +32,7 @@ mod args;
 mod attach;
 mod checks;
 mod delay;
+mod detach;
 mod drain;
 mod health;
 mod lease;
@@ -51,14 +53,24 @@ mod start;
 mod unreplaced;
 
 fn main() -> ExitCode {
-    let args = match Args::try_parse_from(args::from_go_syntax(std::env::args_os())) {
+    let (arguments, launcher) = match detach::launcher_arguments() {
+        Some(arguments) => (arguments, Some(Launcher::of_this_process())),
+        None => (std::env::args_os().collect(), None),
+    };
+    let args = match Args::try_parse_from(args::from_go_syntax(arguments.into_iter())) {
         Ok(args) => args,
         Err(e) => {
             let _ = e.print();
             return ExitCode::from(if e.use_stderr() { 2 } else { 0 });
         }
     };
-    match run(&args) {
+    if args.detach && launcher.is_none() {
+        return detach::launch(&args.job).unwrap_or_else(|e| {
+            let _ = writeln!(io::stderr(), "error: cannot detach: {e}");
+            ExitCode::from(2)
+        });
+    }
+    match run(&args, launcher) {
         Ok(End::Complete) => ExitCode::SUCCESS,
         Ok(End::Failed) => ExitCode::from(1),
         Ok(End::Cancelled) => ExitCode::from(3),
@@ -74,7 +86,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(args: &Args) -> Result<End, Error> {
+fn run(args: &Args, launcher: Option<Launcher>) -> Result<End, Error> {
     if matches!(args.options.batch_size, Some(Amount::Number(0) | Amount::Percent(0))) {
         return Err(Error::Other("--batch-size must be at least 1".into()));
     }
@@ -85,7 +97,7 @@ fn run(args: &Args) -> Result<End, Error> {
         Some(stored) => JobName { id: stored.record.job.clone(), namespace: stored.namespace.clone() },
         None => lookup::job(&api, &args.job)?,
     };
-    let (api, say) = (api.in_namespace(&job.namespace), Say::new(args, job));
+    let (api, say) = (api.in_namespace(&job.namespace), Say::new(args, job, launcher));
     if args.force_color && !args.no_color {
         say.fact("warning", &[], "--force-color has no effect: the output has no colour");
     }

@@ -5,8 +5,8 @@
 
 use std::collections::HashMap;
 use std::sync::mpsc::{Receiver, channel};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{process, thread};
 
 use jiff::Timestamp;
 
@@ -160,12 +160,18 @@ impl<'a> Driver<'a> {
 
     fn run(&mut self) -> Halt {
         let mut trouble: Option<(Instant, &str)> = None;
+        let carries_on =
+            format!("process {} on this machine carries on, also after the terminal closes", process::id());
         loop {
             let began = Instant::now();
             match self.tick() {
                 Ok(()) => {
                     if let Some((_, server)) = trouble.take() {
                         self.say.fact("connected", &[], &format!("{server} answers again"));
+                    }
+                    // The record is written by now, so the ID works as soon as the launcher prints it.
+                    if let Err(e) = self.say.release_launcher(&self.record.id, &carries_on) {
+                        return e.into();
                     }
                 }
                 Err(Halt::Error(e))

@@ -11,6 +11,8 @@ use serde_json::json;
 
 use crate::args::Args;
 use crate::connect::variable;
+use crate::detach::Launcher;
+use crate::http::Error;
 use crate::model::{JobName, short};
 use crate::record::Intent;
 
@@ -19,6 +21,10 @@ pub struct Say {
     /// Answer questions with yes.
     pub yes: bool,
     pub verbose: bool,
+    /// With `--detach`, facts go to stderr, because stdout is for the restart's ID.
+    pub detach: bool,
+    /// The launcher of a detached restart, for as long as it waits.
+    launcher: Cell<Option<Launcher>>,
     pub job: String,
     namespace: String,
     region: Option<String>,
@@ -28,10 +34,21 @@ pub struct Say {
 }
 
 impl Say {
-    pub fn new(args: &Args, JobName { id: job, namespace }: JobName) -> Say {
-        let Args { json, yes, verbose, .. } = *args;
+    pub fn new(args: &Args, JobName { id: job, namespace }: JobName, launcher: Option<Launcher>) -> Say {
+        let Args { json, yes, verbose, detach, .. } = *args;
         let region = args.cluster.region().map(str::to_owned);
-        Say { json, yes, verbose, job, namespace, region, restart: OnceCell::new(), day: Cell::new(None) }
+        Say {
+            json,
+            yes,
+            verbose,
+            detach,
+            launcher: Cell::new(launcher),
+            job,
+            namespace,
+            region,
+            restart: OnceCell::new(),
+            day: Cell::new(None),
+        }
     }
 
     pub fn restart_is(&self, id: &str) {
@@ -52,22 +69,35 @@ impl Say {
                 "time": time, "event": event, "job": self.job, "restart": self.restart.get(), "allocs": allocs,
                 "text": text,
             });
-            return line(&fact.to_string());
+            return self.line(&fact.to_string());
         }
         let time = now.to_zoned(TimeZone::UTC);
         if self.day.replace(Some(time.date())) != Some(time.date()) {
-            line(&format!("{}, times are UTC", time.date()));
+            self.line(&format!("{}, times are UTC", time.date()));
         }
         let ids: Vec<_> = allocs.iter().map(|alloc| self.id(alloc)).collect();
         let ids = if ids.is_empty() { String::new() } else { format!("{} ", ids.join(", ")) };
-        line(&format!("{}  {ids}{text}", time.strftime("%H:%M:%S")));
+        self.line(&format!("{}  {ids}{text}", time.strftime("%H:%M:%S")));
     }
 
     /// A line without a time, which machines do not get.
     pub fn hint(&self, text: &str) {
         if !self.json {
-            line(text);
+            self.line(text);
         }
+    }
+
+    /// A reader that has gone away must not stop a restart.
+    fn line(&self, text: &str) {
+        let _ = if self.detach { writeln!(io::stderr(), "{text}") } else { writeln!(io::stdout(), "{text}") };
+    }
+
+    /// If a launcher waits, prints `message` and lets it return with the restart's ID. Later output is discarded.
+    pub fn release_launcher(&self, id: &str, message: &str) -> Result<(), Error> {
+        let Some(launcher) = self.launcher.take() else { return Ok(()) };
+        self.fact("detached", &[], message);
+        self.hint(&format!("To follow it or see its result: nomad-restart --attach {}{id}", self.location_options()));
+        launcher.release(id).map_err(|e| Error::Other(format!("cannot detach: {e}")))
     }
 
     /// What no pause can stop.
@@ -131,9 +161,4 @@ pub fn excerpt(text: &str, bytes: usize) -> String {
     let kept = text.char_indices().take_while(|(at, _)| *at < bytes);
     let kept = kept.map(|(_, c)| if c.is_control() { ' ' } else { c });
     kept.chain((text.len() > bytes).then_some('…')).collect()
-}
-
-/// A reader that has gone away must not stop a restart.
-fn line(text: &str) {
-    let _ = writeln!(io::stdout(), "{text}");
 }

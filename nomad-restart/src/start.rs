@@ -49,8 +49,8 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
             "{total} allocations are too many for one record; use --group or a smaller --batch-size"
         )));
     }
-    // This is how scripts tell `nomad job restart` that nobody can be asked.
-    let is_script = options.on_error == Some(OnError::Fail) && !has_terminal();
+    // This is how scripts tell `nomad job restart` that nobody can be asked. That command has no -detach.
+    let is_script = options.on_error == Some(OnError::Fail) && !has_terminal() && !say.detach;
     if !is_script && !say.ask(&format!("Restart {id}?")).map_err(Error::Other)? {
         return Ok(End::Cancelled);
     }
@@ -104,6 +104,11 @@ fn obstacle(earlier: &StoredRecord, job: &Job) -> Option<String> {
 fn check_settings(say: &Say, settings: &Settings) -> Result<(), Error> {
     let (scope, asks_between) = (&settings.scope, settings.batch_wait == BatchWait::Ask);
     for (asks, option) in [(asks_between, "--batch-wait"), (settings.on_error == OnError::Ask, "--on-error")] {
+        if asks && say.detach {
+            return Err(Error::Other(format!(
+                "a detached restart cannot ask, so {option}=ask does not work; use another {option}"
+            )));
+        }
         if asks && !say.yes && !has_terminal() {
             return Err(Error::Other(format!("{option}=ask needs a terminal; use --yes or another {option}")));
         }
