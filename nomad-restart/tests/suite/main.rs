@@ -1,10 +1,12 @@
 //! These tests run the `nomad-restart` program and check what it does and prints.
 //!
-//! `program` starts it. The tests in `scenarios`, `options` and `overlaps` use the mock Nomad server in `stand_in`. The
-//! tests in `live` use real Nomad and Consul agents, and run only with `--ignored`.
+//! `program` starts it. The tests in `live` use real Nomad and Consul agents, and run only with `--ignored`. The others
+//! use the mock Nomad server in `stand_in`.
 
 #![cfg(unix)]
 
+mod consul_tls;
+mod detached;
 mod drains;
 mod live;
 mod options;
@@ -12,3 +14,4 @@ mod overlaps;
 mod program;
 mod scenarios;
 mod stand_in;
+mod unreplaced;

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::program::{PROGRAM, Running, has, lacks, signal};
+use crate::program::{IN_TERMINAL, PROGRAM, Running, has, lacks, signal};
 use crate::scenarios::command;
 use crate::stand_in::Cluster;
 
@@ -176,7 +176,7 @@ fn a_person_is_asked_between_batches() {
     let answered = |answers: &str, code| {
         let cluster = Cluster::new("service", 4);
         let mut command = Command::new("python3");
-        command.args(["-c", "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)", PROGRAM]);
+        command.args(IN_TERMINAL).arg(PROGRAM);
         command.args([
             "-address",
             &cluster.address,

@@ -5,6 +5,9 @@ use std::process::{Child, Command, Stdio};
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_nomad-restart");
 
+/// With these arguments, python3 runs a command in a terminal of its own, and closes that terminal afterwards.
+pub const IN_TERMINAL: [&str; 2] = ["-c", "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) >> 8)"];
+
 /// A process whose output is read as it comes.
 pub struct Running {
     pub child: Child,
@@ -48,8 +51,35 @@ impl Drop for Running {
     }
 }
 
+/// A restart that `--detach` has started.
+pub struct Detached {
+    pub id: String,
+    pub pid: u32,
+}
+
+impl Detached {
+    /// Like a shell's `$(…)`, this returns only when no process holds the command's output open.
+    #[track_caller]
+    pub fn new(mut command: Command) -> Detached {
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        let (before, _) = stderr.split_once(" on this machine carries on").expect(&stderr);
+        let pid = before.rsplit(' ').next().unwrap().parse().unwrap();
+        Detached { id: stdout.strip_suffix('\n').unwrap().to_owned(), pid }
+    }
+
+    pub fn kill(&self) {
+        send(self.pid, "-KILL");
+    }
+}
+
 pub fn signal(child: &Child, signal: &str) {
-    assert!(Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
+    send(child.id(), signal);
+}
+
+fn send(pid: u32, signal: &str) {
+    assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
 }
 
 #[track_caller]

@@ -47,6 +47,8 @@ pub struct Alloc {
     pub is_unregistered: bool,
     /// Its task has crashed, and waits this long for its next start.
     pub restart_delay: Option<Duration>,
+    /// Its tasks have failed for good.
+    pub has_failed: bool,
     is_complete: bool,
     next: Option<String>,
     is_stopped: bool,
@@ -111,6 +113,11 @@ pub struct State {
     /// The last `Authorization` header.
     pub login: Option<String>,
     pub deployment: Option<&'static str>,
+    pub evaluations: Vec<Value>,
+    pub reschedule_policy: Value,
+    pub is_job_stopped: bool,
+    /// The group's count, if it is not the number of its allocations.
+    pub count: Option<usize>,
     pub drain: Option<Drain>,
     pub can_read_nodes: bool,
     pub service: Service,
@@ -149,6 +156,7 @@ impl Alloc {
             ends_first: false,
             is_unregistered: false,
             restart_delay: None,
+            has_failed: false,
             is_complete: false,
             next: None,
             is_stopped: false,
@@ -162,7 +170,7 @@ impl Alloc {
 
     fn serves(&self) -> bool {
         let is_ready = ago(self.started()) >= SLOW_START && !(self.is_broken && self.starts.len() > 1);
-        !self.is_stopped && !self.is_down && is_ready
+        !self.is_stopped && !self.is_down && !self.has_failed && is_ready
     }
 
     /// The process that the API shows.
@@ -181,7 +189,7 @@ impl Alloc {
             events.push(event("Restart Signaled", text, self.shown() - KILL));
             events.push(event("Started", "Task started by client", self.shown()));
         }
-        let is_over = self.is_stopped || self.is_complete;
+        let is_over = self.is_stopped || self.is_complete || self.has_failed;
         let mut state = if is_over { "dead" } else { "running" };
         if let Some(delay) = self.restart_delay.filter(|_| !is_over) {
             let mut waiting = event("Restarting", "Exceeded allowed attempts, applying a delay", Timestamp::now());
@@ -194,14 +202,14 @@ impl Alloc {
         json!({
             "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front",
             "NodeID": self.node, "NodeName": self.node, "CreateIndex": self.create_index,
-            "ClientStatus": if is_over { "complete" } else { "running" },
+            "ClientStatus": if self.has_failed { "failed" } else if is_over { "complete" } else { "running" },
             "DesiredStatus": if self.is_stopped { "stop" } else { "run" },
             "NextAllocation": self.next.as_deref().unwrap_or(""),
             "DeploymentStatus": healthy.map(|healthy| json!({ "Healthy": healthy, "Canary": false })),
             "DesiredTransition": { "Migrate": self.is_migrating.then_some(true) },
             "TaskStates": { "srv": {
-                "State": state, "Failed": false, "Restarts": self.starts.len() - 1, "StartedAt": self.shown(),
-                "Events": events,
+                "State": state, "Failed": self.has_failed, "Restarts": self.starts.len() - 1,
+                "StartedAt": self.shown(), "Events": events,
             }},
         })
     }
@@ -262,8 +270,9 @@ impl State {
     fn group(&self) -> Value {
         let provider = if self.service == Service::InConsul { "consul" } else { "nomad" };
         let services = json!([{ "Provider": provider, "Checks": [{ "OnUpdate": "require_healthy" }] }]);
+        let count = self.count.unwrap_or(self.allocs.iter().filter(|alloc| !alloc.is_stopped).count());
         json!({
-            "Name": "front", "Count": self.allocs.iter().filter(|alloc| !alloc.is_stopped).count(),
+            "Name": "front", "Count": count, "ReschedulePolicy": self.reschedule_policy,
             "Services": matches!(self.service, Service::OfGroup | Service::InConsul).then_some(&services),
             "ShutdownDelay": self.shutdown_delay.as_nanos() as u64,
             "Tasks": [{
@@ -365,6 +374,10 @@ impl Cluster {
             clock_ahead: Duration::ZERO,
             login: None,
             deployment: None,
+            evaluations: Vec::new(),
+            reschedule_policy: Value::Null,
+            is_job_stopped: false,
+            count: None,
             drain: None,
             can_read_nodes: true,
             service: if kind == "service" { Service::OfGroup } else { Service::None },
@@ -475,9 +488,9 @@ impl Cluster {
         state.advance_drain();
         state.measure();
         match (method, &parts[..]) {
-            ("GET", ["job", "web"]) => {
-                found(json!({ "ID": "web", "Type": state.kind, "Stop": false, "TaskGroups": [state.group()] }))
-            }
+            ("GET", ["job", "web"]) => found(
+                json!({ "ID": "web", "Type": state.kind, "Stop": state.is_job_stopped, "TaskGroups": [state.group()] }),
+            ),
             ("GET", ["job", ..]) if parts[1] != "web" => refused(404, "job not found"),
             ("GET", ["job", _, "allocations"]) => {
                 found(state.allocs.iter().map(|alloc| alloc.json(state.kind)).collect())
@@ -493,7 +506,7 @@ impl Cluster {
                 found(json!({ "ID": "n2", "Name": "n2", "DrainStrategy": strategy }))
             }
             ("GET", ["job", _, "services"]) => found(state.registrations()),
-            ("GET", ["job", _, "evaluations"]) => found(json!([])),
+            ("GET", ["job", _, "evaluations"]) => found(json!(state.evaluations)),
             ("GET", ["client", "allocation", id, "checks"]) => {
                 match state.allocs.iter().find(|alloc| alloc.id == *id)? {
                     alloc if alloc.is_unreachable => refused(404, "No path to node"),

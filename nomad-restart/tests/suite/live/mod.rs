@@ -1,16 +1,18 @@
 //! These tests restart jobs on real Nomad and Consul agents. They run only with `--ignored`.
 //!
 //! `lab` starts the agents on loopback, and `probe` counts the instances of a job that accept connections. This file
-//! runs the scenarios of `budget`, `changes` and `overlaps` concurrently on one cluster. `access` tests a cluster with
-//! mTLS and ACLs, and `drains` one whose node is drained.
+//! runs the scenarios of `budget`, `changes`, `detached` and `overlaps` concurrently on one cluster. `access` tests a
+//! cluster with mTLS and ACLs, `drains` one whose node is drained, and `unreplaced` one with a failed system job.
 
 mod access;
 mod budget;
 mod changes;
+mod detached;
 mod drains;
 mod lab;
 mod overlaps;
 mod probe;
+mod unreplaced;
 
 use lab::{Lab, job_file};
 
@@ -27,7 +29,7 @@ fn scenarios_on_one_cluster() {
     lab.start_server(LONG_GRACE);
     lab.start_client(1);
     std::thread::scope(|threads| {
-        for scenario in [overlaps::SCENARIOS, budget::SCENARIOS, changes::SCENARIOS].concat() {
+        for scenario in [overlaps::SCENARIOS, budget::SCENARIOS, changes::SCENARIOS, detached::SCENARIOS].concat() {
             let lab = &lab;
             threads.spawn(move || scenario(lab));
         }
