@@ -71,7 +71,8 @@ mod platform {
         pub fn release(self, id: &str) -> io::Result<()> {
             let null = File::options().read(true).write(true).open("/dev/null")?;
             unistd::setsid()?;
-            writeln!(io::stdout(), "{id}")?;
+            // If the launcher was killed, the restart still has to finish what it has begun.
+            let _ = writeln!(io::stdout(), "{id}");
             unistd::dup2_stdin(&null)?;
             unistd::dup2_stdout(&null)?;
             unistd::dup2_stderr(&null)?;

@@ -104,7 +104,12 @@ fn run(args: &Args, launcher: Option<Launcher>) -> Result<End, Error> {
     let Some(stored) = stored else { return start::start(&api, &say, &args.options) };
     say.restart_is(&stored.record.id);
     if args.attach || args.resume {
-        return attach::attach(&api, &say, stored, &args.options, args.resume);
+        let id = stored.record.id.clone();
+        let end = attach::attach(&api, &say, stored, &args.options, args.resume)?;
+        if end == End::Complete {
+            say.release_launcher(&id, "the restart is already complete")?;
+        }
+        return Ok(end);
     }
     if args.options != Options::default() {
         say.fact("warning", &[], "--pause and --cancel act on the whole restart and ignore its options");

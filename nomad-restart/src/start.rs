@@ -41,7 +41,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
         return Ok(End::Failed);
     }
     if total == 0 {
-        say.fact("complete", &[], &format!("nothing to restart: {NOTHING_RUNS}"));
+        say.fact("complete", &[], "nothing to restart: no allocation is running");
         return Ok(End::Complete);
     }
     if !record::has_room(total, record.settings.batch(total)) {
@@ -198,7 +198,9 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     if groups.is_empty() && !unreplaced.is_empty() {
         plan.dead_end = Some(NOTHING_RUNS.into());
     }
-    unreplaced.iter().for_each(|failed| failed.print(say));
+    for failed in &unreplaced {
+        failed.print(say);
+    }
     // With --replace, the restart itself begins with an evaluation.
     unreplaced.retain(|failed| !(record.settings.scope.replace && failed.needs_only_evaluation()));
     for (group, seen) in &groups {

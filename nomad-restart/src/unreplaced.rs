@@ -13,7 +13,7 @@ use crate::settings::Scope;
 /// A text names at most this many allocations, so that its command fits into the note of the record.
 const MOST_NAMED: usize = 10;
 
-pub const NOTHING_RUNS: &str = "no allocation is running";
+pub const NOTHING_RUNS: &str = "no allocation is running in the groups to restart";
 
 /// The allocations of one group that have failed for good.
 pub struct Unreplaced<'n> {
@@ -46,18 +46,18 @@ pub fn find<'n>(api: &Api, now: &'n JobNow, scope: &Scope) -> Result<Vec<Unrepla
     }
     let deployment = api.deployment(&job.id)?.filter(|deployment| deployment.is_of(job));
     let evaluations = api.evaluations(&job.id)?;
-    // An evaluation that has just ended may have replaced an allocation, so they are read again.
+    // An evaluation that has just ended may have replaced one, so the allocations are read again.
     let later = JobNow { job: job.clone(), allocs: api.allocs(&job.id)?, watched_for: now.watched_for };
     failed.retain(|alloc| {
         later.alloc(&alloc.id).is_some_and(|alloc| is_final(alloc, &later, &evaluations, deployment.as_ref()))
     });
     let groups = job.task_groups.iter().map(|group| {
         let allocs = Vec::from_iter(failed.iter().copied().filter(|alloc| alloc.task_group == group.name));
-        let repair = if allocs.iter().any(|alloc| is_given_up(alloc, job, deployment.as_ref())) {
-            Repair::NewVersion
-        } else if job.is_system() {
+        let repair = if job.is_system() {
             Repair::Evaluate
-        } else if group.forbids_rescheduling() {
+        } else if group.forbids_rescheduling()
+            || allocs.iter().any(|alloc| is_given_up(alloc, job, deployment.as_ref()))
+        {
             Repair::NewVersion
         } else {
             Repair::ForceReschedule
@@ -81,9 +81,12 @@ fn is_final(alloc: &Alloc, now: &JobNow, evaluations: &[Evaluation], deployment:
         && (is_given_up(alloc, &now.job, deployment) || !may_be_replaced)
 }
 
-/// Returns true if a failed deployment keeps every evaluation from replacing the allocation.
+/// Returns true if a failed deployment keeps every evaluation from replacing the allocation. On Nomad 1.11.3, that of a
+/// system job does not.
 fn is_given_up(alloc: &Alloc, job: &Job, deployment: Option<&Deployment>) -> bool {
-    deployment.is_some_and(|deployment| deployment.status == "failed") && alloc.job_version == job.version
+    deployment.is_some_and(|deployment| deployment.status == "failed")
+        && alloc.job_version == job.version
+        && !job.is_system()
 }
 
 fn may_replace(evaluation: &Evaluation, alloc: &Alloc, now: &JobNow) -> bool {
@@ -118,7 +121,7 @@ impl Unreplaced<'_> {
         let (have, them) = if self.allocs.len() == 1 { ("has", "it") } else { ("have", "them") };
         let (place, job, index) = (say.location_options(), quoted(&self.job.id), self.job.job_modify_index);
         let repair = match self.repair {
-            Repair::Evaluate => format!("`nomad job eval {place}{job}` replaces {them} where the job can still run"),
+            Repair::Evaluate => format!("`nomad job eval {place}{job}` places the job on every node that can run it"),
             Repair::ForceReschedule => format!("`nomad job eval -force-reschedule {place}{job}` replaces {them}"),
             Repair::NewVersion => format!(
                 "`nomad job inspect {place}{job} | jq '.Job.Meta.retry = \"{index}\"' | \
@@ -126,6 +129,6 @@ impl Unreplaced<'_> {
             ),
         };
         let group = &self.group.name;
-        format!("{group}: {names} {have} failed, and Nomad will not replace {them}; once the fault is fixed, {repair}")
+        format!("{group}: {names} {have} failed, and Nomad will not replace {them}. Once the fault is fixed, {repair}")
     }
 }

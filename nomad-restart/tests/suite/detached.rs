@@ -18,6 +18,10 @@ fn only_the_id_is_printed_and_attach_gives_the_result() {
     assert_eq!(cluster.record()["id"], id);
     run(&cluster, &format!("--attach {id}")).exits(0);
     has(&run(&cluster, &format!("--attach {id}")).exits(0), "complete, 3 of 3 restarted");
+    assert_eq!(
+        command(&cluster, &["--resume", "--detach", "web"]).output().unwrap().stdout.trim_ascii(),
+        id.as_bytes()
+    );
     assert!(cluster.is_each_restarted_once());
     assert_eq!(cluster.state().lowest, 2);
 }
@@ -54,11 +58,14 @@ fn a_detached_restart_is_paused_resumed_and_cancelled() {
 #[test]
 fn a_killed_driver_is_taken_over() {
     let cluster = Cluster::new("service", 4);
-    let driver = detach(&cluster, &[]);
-    cluster.until("the second restart", |state| state.calls.len() >= 2);
+    let driver = detach(&cluster, &["--min-healthy-time=5m"]);
+    cluster.until("the first restart", |state| state.calls.len() == 1);
     driver.kill();
     cluster.state().age(50);
-    has(&run(&cluster, &format!("--attach --yes {}", driver.id)).exits(0), "has stopped writing the record");
+    has(
+        &run(&cluster, &format!("--attach --yes --min-healthy-time=0 {}", driver.id)).exits(0),
+        "has stopped writing the record",
+    );
     assert!(cluster.is_each_restarted_once());
     assert_eq!(cluster.state().lowest, 3);
 }

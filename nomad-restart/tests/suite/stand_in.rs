@@ -113,6 +113,8 @@ pub struct State {
     /// The last `Authorization` header.
     pub login: Option<String>,
     pub deployment: Option<&'static str>,
+    /// The allocation with this number fails for good when any allocation is restarted.
+    pub fails_at_restart: Option<usize>,
     pub evaluations: Vec<Value>,
     pub reschedule_policy: Value,
     pub is_job_stopped: bool,
@@ -241,6 +243,9 @@ impl State {
     pub fn restart(&mut self, i: usize) {
         self.allocs[i].starts.push(Timestamp::now() + self.shutdown_delay + KILL);
         self.allocs[i].is_unregistered = false;
+        if let Some(failing) = self.fails_at_restart {
+            self.allocs[failing].has_failed = true;
+        }
         self.measure();
     }
 
@@ -374,6 +379,7 @@ impl Cluster {
             clock_ahead: Duration::ZERO,
             login: None,
             deployment: None,
+            fails_at_restart: None,
             evaluations: Vec::new(),
             reschedule_policy: Value::Null,
             is_job_stopped: false,

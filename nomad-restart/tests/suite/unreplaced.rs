@@ -47,8 +47,8 @@ fn a_failure_during_the_restart_is_not_waited_for() {
     // The first allocation is in the batch, and the second is not.
     for failing in [0, 1] {
         let cluster = Cluster::new("service", 3);
-        let driver = run(&cluster, "--yes --min-healthy-time=2s web").until("00000000 restarting");
-        cluster.state().allocs[failing].has_failed = true;
+        cluster.state().fails_at_restart = Some(failing);
+        let driver = run(&cluster, "--yes --min-healthy-time=0 web");
         for text in [driver.exits(1), run(&cluster, "--attach web").exits(1), run(&cluster, "--resume web").exits(1)] {
             has(&text, &format!("0000000{failing} on n1 has failed, and Nomad will not replace it"));
             lacks(&text, "gave up");
@@ -67,6 +67,7 @@ fn some_failures_need_a_new_version() {
     for text in [forbidden, given_up] {
         has(&text, "nomad job run -json");
     }
+    has(&with_all_failed("system", 1, |state| state.deployment = Some("failed")), "`nomad job eval web`");
 }
 
 #[test]
