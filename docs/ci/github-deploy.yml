@@ -34,13 +34,18 @@ jobs:
         with:
           path: ~/.cargo/bin/raftscope
           key: ${{ steps.cache.outputs.cache-primary-key }}
-      # Nomad's answer tells the gate which version this run has submitted.
-      - name: Submit the job
-        run: nomad job run -output pay.nomad.hcl | nomad operator api -X POST '/v1/jobs?namespace=prod' | tee submission.json
+      # If the job has checks in Consul, also set CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN.
+      - name: Submit the job, and wait until it works
+        run: |
+          # The job can hold secrets, so it stays out of files and of the log.
+          job=$(nomad job run -output pay.nomad.hcl)
+          # As in `nomad job run`, the job file overrides both variables, and "global" means the agent's region.
+          NOMAD_REGION=$(printf %s "$job" | jq -r '.Job.Region // env.NOMAD_REGION // "" | select(. != "global")')
+          NOMAD_NAMESPACE=$(printf %s "$job" | jq -r '.Job.Namespace // env.NOMAD_NAMESPACE // ""')
+          export NOMAD_REGION NOMAD_NAMESPACE
+          # Nomad's answer tells the gate which version this run has submitted.
+          printf %s "$job" | nomad operator api -X POST /v1/jobs | tee submission.json
+          NOMAD_TOKEN="$GATE_TOKEN" raftscope doctor --live --wait 10m --submitted submission.json -- "${NOMAD_NAMESPACE:-default}/pay"
         env:
           NOMAD_TOKEN: ${{ secrets.NOMAD_TOKEN }}
-      # If the job has checks in Consul, also set CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN.
-      - name: Wait until it works
-        run: raftscope doctor --live --wait 10m --submitted submission.json prod/pay
-        env:
-          NOMAD_TOKEN: ${{ secrets.GATE_TOKEN }} # a token with wait.policy.hcl
+          GATE_TOKEN: ${{ secrets.GATE_TOKEN }} # a token with wait.policy.hcl

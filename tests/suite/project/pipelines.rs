@@ -181,6 +181,15 @@ fn each_pipeline_installs_raftscope_and_quotes_no_task() {
 }
 
 #[test]
+fn the_page_shows_the_commands_of_the_deploy_pipeline() {
+    let page = fs::read_to_string(root().join("docs/ci.md")).unwrap();
+    let pipeline = pipeline("gitlab-deploy");
+    let after_installation = &pipeline["deploy"]["script"].as_array().unwrap()[1..];
+    let block = Vec::from_iter(after_installation.iter().map(|line| line.as_str().unwrap())).join("\n    ");
+    assert!(page.contains(&block), "{block}");
+}
+
+#[test]
 fn every_command_of_the_pipeline_on_a_server_runs() {
     let job = &pipeline("gitlab-server")["nomad-audit"];
     let (runner, data) = (Runner::new(), data_dir("oracles/healthy"));
