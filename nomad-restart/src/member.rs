@@ -207,8 +207,13 @@ impl Member {
             api.evaluate(&record.job)?;
             self.evaluated = Some(Instant::now());
         }
-        let unreplaced = unreplaced::find(api, now, scope)?;
-        if !self.is_calling() && unreplaced.iter().flat_map(|group| &group.allocs).any(|other| other.id == alloc.id) {
+        if alloc.awaits_replacement()
+            && !self.is_calling()
+            && unreplaced::find(api, now, scope)?
+                .iter()
+                .flat_map(|group| &group.allocs)
+                .any(|other| other.id == alloc.id)
+        {
             return Ok(failed(alloc, "its tasks failed"));
         }
         let waiting = || format!("{} is {} and has no replacement yet", alloc.short(), alloc.client_status);

@@ -34,11 +34,12 @@ enum Repair {
 /// Returns one entry for each group that has such allocations. It sends no request unless an allocation has failed.
 pub fn find<'n>(api: &Api, now: &'n JobNow, scope: &Scope) -> Result<Vec<Unreplaced<'n>>, Error> {
     let job = &now.job;
-    let lacks_allocs = |group: &Group| group.count > 0 && now.live(&group.name).count() < now.want(group);
+    let lacks_allocs = |group: &&Group| group.count > 0 && now.live(&group.name).count() < now.want(group);
+    let short_groups = Vec::from_iter(job.task_groups.iter().filter(lacks_allocs));
     let mut failed = Vec::from_iter(now.allocs.iter().filter(|alloc| {
         alloc.awaits_replacement()
             && scope.covers(alloc)
-            && job.group(&alloc.task_group).is_some_and(lacks_allocs)
+            && short_groups.iter().any(|group| group.name == alloc.task_group)
             && now.successor(alloc, 0).is_none()
     }));
     if failed.is_empty() || job.stop {

@@ -6,7 +6,7 @@ use crate::options::run;
 use crate::program::{has, lacks};
 use crate::stand_in::{Cluster, State};
 
-/// Returns a cluster with an allocation on each of two nodes, of which the first `failed` ones have failed.
+/// Returns a cluster with two nodes and one allocation on each. `failed` is the number of failed allocations.
 fn with_failed(kind: &'static str, failed: usize) -> Cluster {
     let cluster = Cluster::new(kind, 2);
     cluster.state().allocs[1].node = "n2";
