@@ -79,6 +79,12 @@ impl Reply {
         self.list("problems").iter().filter(|problem| problem["object_kind"] == "job")
     }
 
+    /// Returns the problems of jobs that Nomad's print can show. It lacks the scheduler's configuration, and so cannot
+    /// show that the scheduler is paused.
+    fn visible_in_print(&self) -> impl Iterator<Item = &Value> {
+        self.of_jobs().filter(|problem| problem["check"] != "waiting_for_scheduler")
+    }
+
     fn like<'r>(&'r self, problem: &'r Value) -> impl Iterator<Item = &'r Value> {
         let has_object =
             move |other: &&Value| ["object_kind", "namespace", "object"].iter().all(|key| other[key] == problem[key]);
@@ -197,7 +203,7 @@ impl<'t> Trial<'t> {
         true
     }
 
-    /// Returns how many problems of jobs remain.
+    /// Returns how many remain of the problems that a print can show.
     fn compare(&self, withheld: &Withheld, score: &mut Score) -> usize {
         fs::write(self.file, self.print.without(withheld)).unwrap();
         let context = format!("{} {withheld}", self.backup.display());
@@ -223,7 +229,7 @@ impl<'t> Trial<'t> {
             self.compare_audit(&context, score);
         }
         let remains = |problem: &&Value| less.like(problem).any(|own| has_symptom(problem, &own["check"]));
-        self.doctor.of_jobs().filter(remains).count()
+        self.doctor.visible_in_print().filter(remains).count()
     }
 
     fn compare_problem(&self, problem: &Value, context: &str, score: &mut Score) {
@@ -292,8 +298,9 @@ fn withheld_tables_and_namespaces_add_no_claim() {
         for withheld in trial.variants() {
             trial.compare(&withheld, &mut score);
         }
-        all += trial.doctor.of_jobs().count();
-        visible_without_nodes += trial.doctor.of_jobs().filter(|problem| !is_shown_only_by_nodes(problem)).count();
+        all += trial.doctor.visible_in_print().count();
+        visible_without_nodes +=
+            trial.doctor.visible_in_print().filter(|problem| !is_shown_only_by_nodes(problem)).count();
         in_prints += trial.compare(&Withheld::all_but(OF_PRINT), &mut score);
         for own in trial.print.namespaces() {
             let namespaces = trial.print.namespaces().into_iter().chain(["other".to_owned()]).filter(|one| *one != own);
@@ -305,7 +312,7 @@ fn withheld_tables_and_namespaces_add_no_claim() {
     score.finish();
     if Effort::of_run() != Effort::Sample {
         assert!(
-            100 * in_prints >= 97 * all && 100 * for_tokens >= 90 * visible_without_nodes,
+            100 * in_prints >= 98 * all && 100 * for_tokens >= 90 * visible_without_nodes,
             "too few problems remain"
         );
         assert!(20 * doubted <= backups, "{doubted} of {backups} whole prints seem to be filtered");
