@@ -312,7 +312,7 @@ fn withheld_tables_and_namespaces_add_no_claim() {
     score.finish();
     if Effort::of_run() != Effort::Sample {
         assert!(
-            100 * in_prints >= 98 * all && 100 * for_tokens >= 90 * visible_without_nodes,
+            100 * in_prints >= 98 * all && 100 * for_tokens >= 92 * visible_without_nodes,
             "too few problems remain"
         );
         assert!(20 * doubted <= backups, "{doubted} of {backups} whole prints seem to be filtered");
