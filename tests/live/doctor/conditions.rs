@@ -1,11 +1,11 @@
 //! Compares the verdict of `doctor JOB` with the API.
 
 use super::ailments::shortfall;
-use super::answer::{Answer, Condition, Mark};
+use super::answer::{Answer, Condition, Mark, Problem};
 use super::counterparts::failed_recently;
 use super::history::{History, belongs_to};
 use super::outages::Outages;
-use super::record::{Allocation, Job, JobKey};
+use super::record::{Allocation, Job, JobKey, Sample};
 use super::runs::{BatchRun, RunState, last_ended, runs};
 use super::timeline::Window;
 use super::tolerances::{LOG_LAG, SHORTEST_RECOVERY};
@@ -18,8 +18,22 @@ pub fn condition(history: History<'_>, key: &JobKey, answer: &Answer) -> Outcome
     outcome.map_err(|reason| format!("it is called {condition:?}, but {reason}"))
 }
 
+/// Returns the open problems of the job, and those of the services that the API shows to be registered for it.
+fn deciding_problems<'a>(now: &Sample, key: &JobKey, answer: &'a Answer) -> Vec<&'a Problem> {
+    let is_of_own_service = |problem: &&Problem| {
+        let mut own = now.services.iter().filter(|row| row.namespace == key.namespace && row.job == key.id);
+        problem.object_kind == "service"
+            && problem.namespace.as_ref() == Some(&key.namespace)
+            && own.any(|row| row.service_name == problem.object)
+    };
+    let mut problems = answer.open_problems_of(key);
+    problems.extend(answer.open_problems().filter(is_of_own_service));
+    problems
+}
+
 fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition: Condition) -> Outcome {
-    let (now, problems) = (history.now(), answer.open_problems_of(key));
+    let now = history.now();
+    let problems = deciding_problems(now, key, answer);
     let active = now.job(key).filter(|job| !job.is_idle()).ok_or("it is stopped, gone or at 0");
     let is_all_clear = || require(problems.is_empty(), || "it has an open problem".into());
     let has_run = |fits: &dyn Fn(&BatchRun<'_>) -> bool| last_ended(history, key).iter().any(fits);
@@ -120,4 +134,25 @@ pub fn healthy_since(history: History<'_>, key: &JobKey, answer: &Answer) -> Out
         || outages.timeline.may_be_short(near)
         || restarts.iter().any(|restart| near.contains(restart.time) || is_near(history.start_after(restart)));
     if has_reason { Ok(()) } else { complain("no outage or problem ended and no task restarted then".into()) }
+}
+
+/// A job that is purged while its client is silent leaves a registration behind, even if it is submitted again.
+#[test]
+fn a_stale_service_counts_only_against_the_job_that_registered_it() {
+    use serde_json::{from_value, json};
+
+    let services = json!([{"ServiceName": "queue-web", "Namespace": "default", "JobID": "queue"}]);
+    let samples = [Sample { services: from_value(services).unwrap(), ..Sample::default() }];
+    let at = json!({"index": 1, "time": "2026-01-01T00:00:00Z"});
+    let problem = json!({
+        "check": "stale_service", "severity": "error", "open": true, "since": at, "text": "", "evidence": {},
+        "object_kind": "service", "namespace": "default", "object": "queue-web",
+    });
+    let answer: Answer = from_value(json!({"at": at, "problems": [problem], "condition": "error"})).unwrap();
+    let judge = |namespace: &str, id: &str| {
+        condition(History(&samples), &JobKey { namespace: namespace.into(), id: id.into() }, &answer)
+    };
+    assert_eq!(judge("default", "queue"), Ok(()));
+    assert!(judge("default", "orders").is_err());
+    assert!(judge("shop", "queue").is_err());
 }

@@ -380,6 +380,8 @@ pub struct Evaluation {
 pub struct Registration {
     pub service_name: String,
     pub namespace: String,
+    #[serde(rename = "JobID")]
+    pub job: String,
     #[serde(rename = "AllocID")]
     pub allocation: String,
 }
