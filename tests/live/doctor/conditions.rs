@@ -2,8 +2,8 @@
 
 use super::ailments::shortfall;
 use super::answer::{Answer, Condition, Mark, Problem};
-use super::counterparts::failed_recently;
-use super::history::{History, belongs_to};
+use super::counterparts::may_be_unsteady;
+use super::history::History;
 use super::outages::Outages;
 use super::record::{Allocation, Job, JobKey, Sample};
 use super::runs::{BatchRun, RunState, last_ended, runs};
@@ -40,8 +40,8 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
     match condition {
         Condition::Error => require(problems.iter().any(|problem| problem.is_error()), || "no error is open".into()),
         Condition::Warning => {
-            let is_degraded = now.family(key).iter().any(|job| !job.stop && is_short(history, job))
-                || failed_recently(history, |row| belongs_to(row, key));
+            let is_degraded =
+                now.family(key).iter().any(|job| !job.stop && is_short(history, job)) || may_be_unsteady(history, key);
             let has_reason = !problems.is_empty() || is_degraded || has_run(&|run| run.may_be_unfinished());
             require(has_reason, || "no problem is open, everything works, and nothing has failed lately".into())
         }

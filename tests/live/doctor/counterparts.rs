@@ -6,6 +6,7 @@ use super::ailments::{ailment, failed_runs, shortfall};
 use super::answer::Problem;
 use super::cluster::SERVER_NODE;
 use super::history::{History, belongs_to};
+use super::outages::Outages;
 use super::record::{Allocation, Job, JobKey, Sample};
 use super::reports;
 use super::runs::{BatchRun, last_ended};
@@ -71,7 +72,7 @@ fn is_in_trouble(history: History<'_>, key: &JobKey) -> bool {
         && (ailment(history, key).is_some()
             || jobs.iter().any(has_symptom)
             || history.newest_first().find_map(|sample| failed_runs(sample, key)).is_some_and(|runs| runs > 0)
-            || failed_recently(history, |allocation| belongs_to(allocation, key)))
+            || may_be_unsteady(history, key))
 }
 
 /// A failed deployment is only a warning once all wanted allocations work in its version.
@@ -84,7 +85,7 @@ fn works_in_its_version(history: History<'_>, key: &JobKey) -> bool {
                 && live.all(|row| row.is_working() && !row.has_failed_check() && row.job_version == job.version)
         })
     };
-    history.has_held(GRACE, &works) && !failed_recently(history, |allocation| belongs_to(allocation, key))
+    history.has_held(GRACE, &works) && !may_be_unsteady(history, key)
 }
 
 /// A system job that has lost its last node is not short, since no node should run it. It is down all the same.
@@ -98,9 +99,20 @@ pub fn waits_for_template(allocation: &Allocation) -> bool {
         && last_events.any(|event| event.kind == "Template" && event.display_message.contains("Missing"))
 }
 
-/// By the manual, a crash loop ends when the task has run three times as long as between its crashes, and for at least
+/// Whether the job may not have worked long enough since its tasks failed.
+pub fn may_be_unsteady(history: History<'_>, key: &JobKey) -> bool {
+    let now = history.now();
+    let may_recur = |job: &Job| {
+        let outages = Outages::new(history, key);
+        job.task_groups.iter().any(|group| outages.may_recur_in(group, now.time))
+    };
+    failed_recently(history, |allocation| belongs_to(allocation, key))
+        || now.job(key).is_some_and(|job| job.kind == "service" && may_recur(job))
+}
+
+/// A crash loop ends when the task has run three times as long as between its crashes, and for at least
 /// 15 seconds.
-pub fn failed_recently(history: History<'_>, fits: impl Fn(&Allocation) -> bool) -> bool {
+fn failed_recently(history: History<'_>, fits: impl Fn(&Allocation) -> bool) -> bool {
     let now = history.now();
     history.failures(RESUMPTION, &fits).iter().any(|(name, times)| {
         let Some(&last) = times.last() else { return false };

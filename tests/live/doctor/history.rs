@@ -20,7 +20,7 @@ impl Gap<'_> {
 
 pub struct Failure<'r> {
     pub time: i64,
-    allocation: &'r Allocation,
+    pub allocation: &'r Allocation,
     task: &'r str,
     event: &'r TaskEvent,
 }
@@ -35,7 +35,11 @@ impl Failure<'_> {
     }
 
     pub fn is_alike(&self, other: &Failure<'_>) -> bool {
-        self.allocation.id == other.allocation.id
+        self.allocation.id == other.allocation.id && self.is_alike_in_group(other)
+    }
+
+    pub fn is_alike_in_group(&self, other: &Failure<'_>) -> bool {
+        self.allocation.task_group == other.allocation.task_group
             && self.task == other.task
             && (&self.event.kind, self.event.exit_code) == (&other.event.kind, other.event.exit_code)
     }

@@ -1,9 +1,11 @@
 //! The outages of a service or a system job that the API shows beyond doubt.
 
+use std::collections::BTreeSet;
+
 use super::history::{Failure, History};
-use super::record::JobKey;
+use super::record::{Group, JobKey};
 use super::timeline::{Standard, Timeline, Window};
-use super::tolerances::{LOG_LAG, SHORTEST_RECOVERY};
+use super::tolerances::{GRACE, LOG_LAG, SHORTEST_GROUP_RECOVERY, SHORTEST_RECOVERY};
 
 pub struct Outages<'r> {
     pub timeline: Timeline,
@@ -47,6 +49,23 @@ impl<'r> Outages<'r> {
     /// The outage that surely began before `time` and went on after it, with this margin on each side.
     pub fn surrounding(&self, time: i64, before: i64, after: i64) -> Option<Window> {
         self.certain.iter().copied().find(|outage| outage.from < time - before && time + after < outage.to)
+    }
+
+    /// Whether a task has failed alike in most allocations of the group, one after the other, and the job has yet to
+    /// work for three times as long as between those failures.
+    pub fn may_recur_in(&self, group: &Group, now: i64) -> bool {
+        let may_begin_outage = |failure: &&Failure<'_>| {
+            self.timeline.during(Window::around(failure.time, LOG_LAG)).any(|stretch| !stretch.is_surely_short)
+        };
+        let mut seen = BTreeSet::new();
+        let in_group = self.failures.iter().filter(|failure| failure.allocation.task_group == group.name);
+        let losses = Vec::from_iter(in_group.filter(may_begin_outage).filter(|loss| seen.insert(&loss.allocation.id)));
+        losses.iter().any(|loss| {
+            let times = Vec::from_iter(losses.iter().filter(|other| loss.is_alike_in_group(other)).map(|one| one.time));
+            let Some(longest_gap) = times.windows(2).map(|pair| pair[1] - pair[0]).max() else { return false };
+            let wait = (3 * longest_gap).max(SHORTEST_GROUP_RECOVERY) + GRACE;
+            times.len() > group.count / 2 && self.timeline.may_be_short(Window { from: now - wait, to: now })
+        })
     }
 
     pub fn failure_near(&self, time: i64) -> Option<&Failure<'r>> {
@@ -124,6 +143,20 @@ mod tests {
         let crashing_again_at = |time| service(1, &[&[&first[..], &[("Terminated", time)]].concat()]);
         assert_eq!(certain(&crashing_again_at(31.0))[1..], [(21.5, 60.0)]);
         assert_eq!(certain(&crashing_again_at(45.0))[1..], [(21.5, 25.0), (45.5, 60.0)]);
+    }
+
+    #[test]
+    fn only_failures_of_most_allocations_in_turn_may_recur_for_a_minute() {
+        let crash = |time| [START, ("Terminated", time), ("Started", time + 8.0)];
+        let may_recur = |allocations: &[&[Event]], now| {
+            let samples = service(allocations.len(), allocations);
+            outages(&samples).may_recur_in(&samples[0].jobs[0].task_groups[0], nanos(now))
+        };
+        assert!(may_recur(&[&crash(11.0), &crash(21.0), &[START]], 90.0));
+        assert!(!may_recur(&[&crash(11.0), &crash(21.0), &[START]], 105.0));
+        assert!(!may_recur(&[&crash(11.0), &crash(21.0), &[START], &[START]], 60.0));
+        assert!(!may_recur(&[&crash(11.0), &crash(15.0), &[START]], 60.0));
+        assert!(!may_recur(&[&crash(11.0)], 60.0));
     }
 
     #[test]

@@ -4,9 +4,9 @@ use std::ops::RangeInclusive;
 
 use super::ailments::shortfall;
 use super::answer::Problem;
-use super::counterparts::{failed_recently, waits_for_template};
+use super::counterparts::{may_be_unsteady, waits_for_template};
 use super::counts::LowestCount;
-use super::history::{History, belongs_to};
+use super::history::History;
 use super::outages::Outages;
 use super::record::{Allocation, Deployment, Job, JobKey, SECOND, Sample};
 use super::timeline::{Standard, Stretch, Timeline, Window};
@@ -96,8 +96,8 @@ impl<'r> JobSpans<'r> {
     pub fn end(&self, problem: &Problem) -> Outcome {
         let Some(until) = problem.until.as_ref().map(|until| until.nanos()) else {
             let now = self.history.now().time;
-            let goes_on = self.may_suffer(Window { from: now - GRACE, to: now })
-                || failed_recently(self.history, |row| belongs_to(row, self.key));
+            let goes_on =
+                self.may_suffer(Window { from: now - GRACE, to: now }) || may_be_unsteady(self.history, self.key);
             return require(goes_on, || "it is open, although the job has recovered".into());
         };
         if let Some(outage) = self.outages.surrounding(until, 0, LOG_LAG) {

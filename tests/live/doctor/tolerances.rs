@@ -20,6 +20,9 @@ pub const GRACE: i64 = 10 * SECOND;
 /// After a crash, a task must run for at least this long before its outage is over.
 pub const SHORTEST_RECOVERY: i64 = 15 * SECOND;
 
+/// After a task has failed in most allocations of a group in turn, the job must work for at least this long.
+pub const SHORTEST_GROUP_RECOVERY: i64 = 60 * SECOND;
+
 /// A task that fails in the same way within this time resumes its problem.
 pub const RESUMPTION: i64 = 600 * SECOND;
 
