@@ -243,6 +243,40 @@ fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on()
 }
 
 #[test]
+fn a_negative_count_of_schema_14_keeps_its_cause_when_the_log_has_lost_it() {
+    let (_dir, db) = released(14, "negative-count");
+    let assert_answers = |ended: &[&str]| {
+        let fields = r#".problems[] | "\(.object) \(.id) \(.since.index) \(.severity) \(.open)""#;
+        let problems = run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout;
+        for (object, id, start) in [
+            ("pay", "0bc83e6fbbee", 89),
+            ("big", "ca3bfc9500dd", 99),
+            ("cart", "7571564ddb69", 106),
+            ("invoice", "0481fd7a2d38", 106),
+            ("slow", "bc615f376699", 120),
+        ] {
+            let expected = format!("{object} {id} {start} error {}", !ended.contains(&object));
+            assert!(problems.contains(&expected), "{expected} is not among {problems}");
+        }
+        let verdict = run_to(1, &["audit", &db]).stdout;
+        let fault = Regex::new(r"(?s)slow: Running is -1.*\b120\b.*dispatch-1798805823-6ad501ae").unwrap();
+        assert!(fault.is_match(&verdict), "{verdict}");
+    };
+    assert_answers(&[]);
+    let verdict = run_to(1, &["audit", "--db", &db, &fixture("ledgers/recorder-0e718cc9/raft.tar.xz")]).stdout;
+    assert!(verdict.contains("slow: Running is -1"), "{verdict}");
+    assert_answers(&["pay"]);
+
+    let info = run_to(0, &["info", &db]).stdout;
+    assert!(Regex::new("(?s)1 to 290.*Gaps +none").unwrap().is_match(&info), "{info}");
+    let timeline = run_to(0, &["timeline", "work", &db]).stdout;
+    for (index, dead) in [(86, 3), (284, 5)] {
+        let row = Regex::new(&format!(r"\b{index} .* work +running +0 +0 +{dead}\b")).unwrap();
+        assert!(row.is_match(&timeline), "{timeline}");
+    }
+}
+
+#[test]
 fn the_open_errors_of_schema_13_keep_their_ids_and_starts_when_the_log_goes_on() {
     let (_dir, db) = released(13, "recorder");
     let assert_errors = |ended: &[&str]| {
