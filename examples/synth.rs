@@ -3,7 +3,7 @@
 //! The histories are valid, that is, a real leader could have written them, and the same seed gives the same file.
 //! With `--wal` it is a write-ahead log in DIR/wal, as Nomad 2.0 and newer can keep, in place of DIR/raft.db.
 //! `--wild` writes what a log can hold at worst instead; `--plain FILE` also writes each entry as a line of JSON, its data
-//! in hexadecimal, for another program to read (`tests/model/compare.py`).
+//! in hexadecimal, for another program to read.
 //! `--fault register_with_status@5000` plants a mechanism that makes counts wrong, at or soon after that index, and says where.
 
 #[path = "../tests/suite/support/synth/mod.rs"]

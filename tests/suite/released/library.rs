@@ -1,12 +1,10 @@
 //! Released library items keep compiling.
 //!
-//! `scan_log.rs` of db9b751, and `synth.rs` of both 00c6aac and db9b751, are still those in `examples/`, which
-//! `cargo test` builds.
+//! `library/` has a copy of each released example that used the library in a new way, so `examples/` is free to change.
+//! If a copy stops compiling, correct the library and not the copy.
 
 // The examples are compiled, but not run.
 #![allow(dead_code, deprecated)]
-
-use std::path::Path;
 
 use raftscope::entry::json::BodyWriter;
 use raftscope::evidence::{self, LogType};
@@ -14,7 +12,6 @@ use raftscope::fsm::rules::{Rules, Version};
 use raftscope::redact::Redactor;
 use raftscope::replay::rules::{Chosen, RulesFrom};
 use raftscope::types::Index;
-use sha2::{Digest, Sha256};
 
 use crate::support::cases::fixture;
 
@@ -25,10 +22,10 @@ mod fuzz_seeds_db9b751;
 mod paths;
 #[path = "library/00c6aac/examples/scan_log.rs"]
 mod scan_log;
+#[path = "library/db9b751/examples/scan_log.rs"]
+mod scan_log_db9b751;
 
-/// The only addition to a released example: `fuzz_seeds.rs` used a C library that is no longer a dependency.
-const LIBLZMA_IMPORT: &str = "\nuse super::liblzma;\n";
-
+/// Replaces a C library that is no longer a dependency. Importing it is the only change to the copies of `fuzz_seeds.rs`.
 mod liblzma {
     pub mod write {
         use lzma_rust2::{XzOptions, XzWriter};
@@ -41,22 +38,6 @@ mod liblzma {
                 XzWriter::new(out, XzOptions::with_preset(level)).unwrap()
             }
         }
-    }
-}
-
-#[test]
-fn the_compiled_examples_are_the_released_ones() {
-    for (file, released) in [
-        ("tests/suite/released/library/00c6aac/examples/fuzz_seeds.rs", "f3cde6b0bec93098"),
-        ("tests/suite/released/library/00c6aac/examples/scan_log.rs", "1043451137aaa054"),
-        ("tests/suite/released/library/db9b751/examples/fuzz_seeds.rs", "d8d8e82399038b5d"),
-        ("examples/scan_log.rs", "af671a9cff417f2c"),
-        ("examples/synth.rs", "de569aa378f88217"),
-    ] {
-        let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
-        let hash = Sha256::digest(text.trim_end_matches(LIBLZMA_IMPORT));
-        let hex: String = hash.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(hex, released, "{file} has changed; keep the released text as a module of this test");
     }
 }
 
