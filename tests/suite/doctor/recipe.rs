@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::{checks, scenarios};
+use crate::support::source::read_code;
 
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
@@ -32,12 +33,12 @@ fn check_files() -> Vec<CheckFile> {
     files
 }
 
-/// Returns the code of a file or a folder, without its unit tests.
+/// Returns the code of a file or a folder, without its comments and unit tests.
 fn code_in(path: &Path) -> String {
     if path.is_dir() {
         return fs::read_dir(path).unwrap().map(|entry| code_in(&entry.unwrap().path())).collect();
     }
-    fs::read_to_string(path).unwrap().split("#[cfg(test)]\nmod tests {").next().unwrap().to_owned()
+    read_code(path).split("#[cfg(test)]\nmod tests {").next().unwrap().to_owned()
 }
 
 fn identifiers(code: &str) -> impl Iterator<Item = &str> {
@@ -79,7 +80,7 @@ fn checks_take_their_lengths_of_time_from_the_thresholds() {
 
 #[test]
 fn every_table_that_a_check_names_has_a_topic() {
-    let topics = read("src/coverage/topics.rs");
+    let topics = code_in(&in_repository("src/coverage/topics.rs"));
     let lists = topics.split("CheckTopic::new(").skip(1).map(|rest| rest.split_once(']').unwrap().0);
     // Not even a whole snapshot has the claims on sticky volumes, so partial evidence lacks nothing more.
     let known = BTreeSet::from_iter(lists.flat_map(identifiers).chain(["TaskGroupHostVolumeClaims"]));
@@ -119,7 +120,7 @@ fn required_fields(code: &str) -> Vec<String> {
         }
         let owner = identifiers(head).skip_while(|word| !["struct", "enum"].contains(word)).nth(1).unwrap();
         let mut has_default = false;
-        for line in body.lines().map(str::trim).filter(|line| !line.starts_with("//")) {
+        for line in body.lines().map(str::trim) {
             if line.starts_with("#[") {
                 has_default |= identifiers(line).any(|word| word == "default" || word == "skip");
                 continue;
@@ -140,7 +141,6 @@ fn a_field_is_required_unless_it_is_optional_or_has_a_default() {
     let code = "
 #[derive(Deserialize)]
 pub struct DiskFull {
-    /// Its unit: MB.
     free: u64,
     mount: Option<String>,
     #[serde(default)]

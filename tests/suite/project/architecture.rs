@@ -7,6 +7,8 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
+use crate::support::source::read_code;
+
 /// Each top-level module may use only those before it.
 const MODULES: &[&str] = &[
     "types",
@@ -67,9 +69,8 @@ fn read_files() -> Vec<SourceFile> {
                 let inside = path.strip_prefix(root).unwrap().to_path_buf();
                 let module = inside.iter().skip_while(|part| *part != "src").nth(1).unwrap().to_str().unwrap();
                 let module = module.trim_end_matches(".rs").to_owned();
-                let text = fs::read_to_string(&path).unwrap();
-                let lines = text.lines().map(str::trim).filter(|line| !line.starts_with("//")).map(str::to_owned);
-                found.push((inside, module, lines.collect()));
+                let lines = read_code(&path).lines().map(|line| line.trim().to_owned()).collect();
+                found.push((inside, module, lines));
             }
         }
     }

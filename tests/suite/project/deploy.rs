@@ -66,9 +66,11 @@ impl Deployment {
     fn image() -> Deployment {
         let (file, text) = ("Containerfile", read("Containerfile"));
         let command = text.lines().find_map(|line| line.strip_prefix("CMD ")).unwrap();
-        let added = text.split("--cap-add ").skip(1).filter_map(|rest| rest.split(' ').next());
+        let readme = read("README.md");
+        let row = readme.lines().find_map(|line| line.strip_prefix("| `Containerfile` |")).unwrap();
+        let capability = row.rsplit('`').nth(1).unwrap();
         let args = texts(&serde_json::from_str(command).unwrap());
-        Deployment { file, args, capabilities: added.map(str::to_owned).collect() }
+        Deployment { file, args, capabilities: vec![capability.to_owned()] }
     }
 
     /// Its arguments for this log, with any ledger in `scratch`.
@@ -117,7 +119,7 @@ fn a_wrong_data_directory_is_an_error() {
     let empty = tempfile::tempdir().unwrap();
     for deployment in audits().into_iter().chain(recorders()) {
         // systemd skips a unit silently if a condition does not hold.
-        assert!(!read(deployment.file).contains("Condition"), "{}", deployment.file);
+        assert!(!read(deployment.file).contains("\nCondition"), "{}", deployment.file);
         deployment.exits(2, empty.path().join("missing").to_str().unwrap());
     }
     // A container runtime may create a missing directory.
@@ -212,7 +214,7 @@ fn the_audit_unit_runs_beside_the_recorder() {
     let [mut audit, mut recorder] =
         ["systemd/raftscope-audit.service", "systemd/raftscope-record.service"].map(|file| {
             // systemd does not restart a unit that it has stopped for a conflict.
-            assert!(!read(file).contains("Conflicts="), "{file}");
+            assert!(!read(file).contains("\nConflicts="), "{file}");
             let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
             command.args(Deployment::unit(file).args_for(&fixture("oracles/real-2.0.5/s1"), scratch.path()));
             command

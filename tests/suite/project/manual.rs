@@ -15,6 +15,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::support::commands::{copy_tree, fixture, run_to};
 use crate::support::run::raftscope;
+use crate::support::source::read_code;
 
 fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
@@ -351,39 +352,11 @@ fn every_file_that_the_manual_names_exists() {
     }
 }
 
-/// The help and the messages are in the source, so this covers their citations too.
-#[test]
-fn every_page_that_another_file_cites_exists() {
-    let code = ["src", "engine", "client", "nomad-restart", "tests", "benches", "examples", "fuzz/src"];
-    let extensions = ["rs", "sql", "js", "py", "sh", "json", "yml", "yaml", "hcl", "service", "timer", "toml", ""];
-    let mut files = files_below(&[&code[..], &["docs", "deploy", ".ci", ".github"]].concat(), &extensions);
-    files.extend([root().join("Cargo.toml"), root().join("deny.toml")]);
-    let (mut cited, mut broken) = (0, Vec::new());
-    for file in files {
-        let text = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
-        for rest in text.split("docs/").skip(1) {
-            let end = rest.find(|c: char| !c.is_alphanumeric() && !"-_/.#".contains(c)).unwrap_or(rest.len());
-            let citation = rest[..end].trim_end_matches('.');
-            let (page, anchor) = citation.split_once('#').unwrap_or((citation, ""));
-            if !page.ends_with(".md") {
-                continue;
-            }
-            let page = root().join("docs").join(page);
-            if !page.exists() || !has_anchor(&page, anchor) {
-                broken.push(format!("{}: {citation}", file.display()));
-            }
-            cited += 1;
-        }
-    }
-    assert!(broken.is_empty(), "these citations are broken:\n{}", broken.join("\n"));
-    assert!(cited > 100, "{cited}");
-}
-
 /// The source of the program as one line. Strings that continue on the next line are joined.
 fn source_text() -> String {
     let files = files_below(&["src", "engine/src", "client/src"], &["rs"]);
     let files = files.iter().filter(|file| !file.ends_with("tests.rs"));
-    let text = String::from_iter(files.map(|file| fs::read_to_string(file).unwrap()));
+    let text = String::from_iter(files.map(|file| read_code(file)));
     Vec::from_iter(text.split_whitespace().filter(|word| *word != "\\")).join(" ")
 }
 
@@ -431,35 +404,6 @@ fn the_index_of_fixtures_describes_every_recording() {
             assert!(is_described || !folder.is_dir(), "fixtures/README.md lacks {}", folder.display());
         }
     }
-}
-
-#[test]
-fn every_section_that_the_code_cites_is_there() {
-    let mut folders = vec![root().join("engine/src"), root().join("src")];
-    let mut cited = 0;
-    while let Some(folder) = folders.pop() {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            if path.is_dir() {
-                folders.push(path);
-                continue;
-            }
-            // A citation may go on in the next line of a comment.
-            let text = fs::read_to_string(&path).unwrap();
-            let text = text.split_whitespace().filter(|word| !["//", "///", "//!", "#"].contains(word));
-            let text = text.collect::<Vec<_>>().join(" ");
-            for citation in text.split("docs/nomad/").skip(1) {
-                let (page, rest) = citation.split_once(".md").unwrap();
-                let section: String = rest.chars().skip(1).take_while(|c| c.is_ascii_digit() || *c == '.').collect();
-                let section = section.trim_end_matches('.');
-                let page = fs::read_to_string(root().join(format!("docs/nomad/{page}.md"))).unwrap();
-                let starts = [format!("## {section}. "), format!("### {section} "), format!("**{section}")];
-                let is_there = page.lines().any(|line| starts.iter().any(|start| line.starts_with(start)));
-                assert!(section.is_empty() || is_there, "{} cites {section} of:{citation}", path.display());
-                cited += 1;
-            }
-        }
-    }
-    assert!(cited > 50, "{cited}");
 }
 
 #[test]

@@ -23,6 +23,7 @@ pub mod sampling;
 pub mod schemas;
 pub mod scrape;
 pub mod served_ui;
+pub mod source;
 pub mod story;
 pub mod suggestions;
 pub mod synth;
