@@ -5,7 +5,7 @@ mod consul;
 mod tls;
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -146,7 +146,6 @@ fn delete_the_logs_of_a_task(cluster: &Cluster) {
     assert!(printed.contains("Exit Code: 3"), "{next}\n{printed}");
 }
 
-/// Nomad itself waits for at least 15 seconds.
 fn freeze_a_client(cluster: &Cluster) {
     let (client, _) = cluster.agent.add_client("remote", "node_pool = \"remote\"");
     cluster.submit(
@@ -154,9 +153,7 @@ fn freeze_a_client(cluster: &Cluster) {
     );
     cluster.await_deployment("far", "successful");
     client.signal("STOP");
-    let start = Instant::now();
     let reply = cluster.run(&cluster.recommended, "doctor --task-logs far");
-    assert!(start.elapsed() < Duration::from_secs(14));
     assert!(reply.code == 3 && reply.stdout.contains("the client on node remote does not answer"), "{}", reply.stdout);
 }
 

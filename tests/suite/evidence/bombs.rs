@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -14,8 +13,6 @@ use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::write_entries;
 
-/// Only a guard against hangs: the slowest command takes a few seconds.
-const TIME: Duration = Duration::from_secs(300);
 const MEMORY: u64 = 200 << 20;
 
 /// Runs commands on a bomb: each ends as `ends` wants, within the bounds.
@@ -24,7 +21,6 @@ fn defused(path: &Path, commands: &[&[&str]], ends: impl Fn(&Output)) {
     for command in commands {
         let cost = cost(&[command, &[path.to_str().unwrap()][..]].concat(), None);
         println!("{}: {:?}, {} MiB", cost.output.line, cost.took, cost.most_memory >> 20);
-        assert!(cost.took < TIME, "{} took {:?}", cost.output.line, cost.took);
         assert!(cost.most_memory < MEMORY, "{} took {} MiB", cost.output.line, cost.most_memory >> 20);
         ends(&cost.output);
     }

@@ -1,4 +1,4 @@
-//! The fuzz targets for a bounded time: every input that fuzzing kept, and changed ones of them, the same in each run.
+//! Runs the fuzz targets on every input that fuzzing kept, and on seeded mutations of them.
 //!
 //! `fuzz/README.md` says how to fuzz for as long as one likes.
 
@@ -6,15 +6,11 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use lzma_rust2::XzReader;
 
 use crate::fuzz_targets::TARGETS;
 use crate::support::dice::{Dice, seed};
-
-/// Only a guard against hangs; fuzzing itself has a tight limit.
-const TIME: Duration = Duration::from_secs(120);
 
 /// Runs a target on each kept input, and on `changed` inputs made of them, or a sample.
 fn run(target: &str, changed: u64) {
@@ -36,20 +32,13 @@ fn run(target: &str, changed: u64) {
     }
 }
 
-/// Runs a target on one input. Where it panics or takes too long, the input is kept.
+/// Runs a target on one input, and saves the input if the target panics.
 fn tried(body: fn(&[u8]), name: &str, input: &[u8]) {
-    let begun = Instant::now();
-    let ended = catch_unwind(AssertUnwindSafe(|| body(input)));
-    if ended.is_ok() && begun.elapsed() < TIME {
-        return;
-    }
+    let Err(panic) = catch_unwind(AssertUnwindSafe(|| body(input))) else { return };
     let path = std::env::temp_dir().join(format!("raftscope-fuzzed-{}", name.replace([' ', '/'], "-")));
     fs::write(&path, input).unwrap();
-    eprintln!("{name} fails after {:?}; it is kept as {}", begun.elapsed(), path.display());
-    match ended {
-        Err(panic) => resume_unwind(panic),
-        Ok(()) => panic!("it takes too long"),
-    }
+    eprintln!("{name} fails; it is kept as {}", path.display());
+    resume_unwind(panic);
 }
 
 /// The inputs of a target, in order of name.

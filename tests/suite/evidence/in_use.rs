@@ -1,10 +1,10 @@
-//! A raft.db and a write-ahead log that another process writes to while they are read: what is accepted is whole.
+//! Reads a raft.db and a write-ahead log while they are being written. Every read that succeeds must be whole.
 
 use std::fs;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
 
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, LogType};
@@ -14,11 +14,12 @@ use raftscope::evidence::{EvidenceError, Scanned};
 use raftscope::replay;
 use raftscope::types::Index;
 
-/// The writer below runs only when this names its file.
-const TARGET: &str = "RAFTSCOPE_TEST_LIVE";
-
 /// Entries that a compaction leaves.
 const TRAILING: u64 = 500;
+/// The writer waits for the reader after each round, so it cannot get arbitrarily far ahead on a busy machine.
+const WRITES_PER_ROUND: usize = 25;
+/// This many rounds include a compaction of either kind of log.
+const ROUNDS: usize = 32;
 
 /// Everything about an entry follows from its index, so that each read can be judged by itself.
 fn payload(index: u64) -> Vec<u8> {
@@ -30,17 +31,16 @@ fn entry(index: u64) -> Entry {
     Entry { index, term: 1 + index / 1000, kind: LogType::Command, data: payload(index), appended_at: None }
 }
 
-/// Appends, and now and then compacts, as a busy server does, until the file `stop` is there.
-#[test]
-#[ignore = "the tests below run it as another process"]
-fn writer() {
-    let Some(path) = std::env::var_os(TARGET).map(PathBuf::from) else { return };
-    let stop = path.with_extension("stop");
-    let mut db = Db::open(&path).unwrap();
+/// Creates a raft.db. Each call of the result appends a few entries, and compacts the log if it has grown long.
+fn bolt_writer(path: &Path) -> impl FnMut() + Send {
+    let mut db = Db::create(path, Layout::default()).unwrap();
     db.syncs = false;
-    let (mut first, mut next) = (1, TRAILING + 1);
-    let start = Instant::now();
-    while !stop.exists() && start.elapsed() < Duration::from_secs(60) {
+    let mut transaction = Transaction::default();
+    (1..=TRAILING).for_each(|index| put(&mut transaction, &entry(index)));
+    db.commit(transaction).unwrap();
+    let mut first = 1;
+    let mut next = TRAILING + 1;
+    move || {
         let mut transaction = Transaction::default();
         for index in next..next + 1 + next % 5 {
             put(&mut transaction, &entry(index));
@@ -51,31 +51,20 @@ fn writer() {
             first = next - TRAILING;
         }
         let pending = db.write_pages(transaction).unwrap();
-        // A server waits for the disk here, with pages written and no meta page that tells of them.
-        std::thread::sleep(Duration::from_millis(2));
+        // A server waits for the disk here, when the pages are written but no meta page refers to them.
+        thread::sleep(Duration::from_millis(1));
         pending.finish().unwrap();
-        std::thread::sleep(Duration::from_millis(2));
     }
 }
 
-/// As [`writer`], for a write-ahead log: of more segments than are kept open, which come and go. Now and then a new
-/// leader replaces the end by the same entries.
-#[test]
-#[ignore = "the tests below run it as another process"]
-fn wal_writer() {
-    let Some(path) = std::env::var_os(TARGET).map(PathBuf::from) else { return };
-    let stop = path.with_extension("stop");
-    let mut wal = Wal::create(&path, 8 << 10).unwrap();
-    let append = |wal: &mut Wal, n: u64| {
-        let next = wal.bounds().1;
-        wal.append(&(next..next + n).map(entry).collect::<Vec<_>>()).unwrap();
-    };
+/// Creates a write-ahead log with more segments than a reader keeps open. Each call of the result appends a few entries.
+/// Some calls also compact the log, or replace its end with the same entries, as a new leader does.
+fn wal_writer(path: &Path) -> impl FnMut() + Send {
+    let mut wal = Wal::create(path, 8 << 10).unwrap();
     while wal.bounds().1 <= TRAILING {
         append(&mut wal, 5);
     }
-    fs::write(path.with_extension("ready"), "").unwrap();
-    let start = Instant::now();
-    while !stop.exists() && start.elapsed() < Duration::from_secs(60) {
+    move || {
         let (first, next) = wal.bounds();
         append(&mut wal, 1 + next % 5);
         if next - first > 4 * TRAILING {
@@ -85,65 +74,19 @@ fn wal_writer() {
             wal.drop_after(next - 20).unwrap();
             append(&mut wal, 20);
         }
-        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
-struct Live {
-    dir: tempfile::TempDir,
-    name: &'static str,
-    child: std::process::Child,
+fn append(wal: &mut Wal, count: u64) {
+    let next = wal.bounds().1;
+    wal.append(&Vec::from_iter((next..next + count).map(entry))).unwrap();
 }
 
-impl Live {
-    fn start() -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("raft.db");
-        let mut db = Db::create(&path, Layout::default()).unwrap();
-        let mut transaction = Transaction::default();
-        (1..=TRAILING).for_each(|index| put(&mut transaction, &entry(index)));
-        db.commit(transaction).unwrap();
-        drop(db);
-        Live::run(dir, "raft.db", "evidence::in_use::writer")
-    }
-
-    fn start_wal() -> Self {
-        let live = Live::run(tempfile::tempdir().unwrap(), "wal", "evidence::in_use::wal_writer");
-        let start = Instant::now();
-        while !live.path().with_extension("ready").exists() {
-            assert!(start.elapsed() < Duration::from_secs(40), "the writer does not begin");
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        live
-    }
-
-    fn run(dir: tempfile::TempDir, name: &'static str, writer: &str) -> Self {
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        command
-            .args(["--ignored", "--exact", writer])
-            .env(TARGET, dir.path().join(name))
-            .stdout(std::process::Stdio::null());
-        Live { child: command.spawn().unwrap(), dir, name }
-    }
-
-    fn path(&self) -> PathBuf {
-        self.dir.path().join(self.name)
-    }
-}
-
-impl Drop for Live {
-    fn drop(&mut self) {
-        fs::write(self.path().with_extension("stop"), "").unwrap();
-        let _ = self.child.wait();
-    }
-}
-
-/// Reads everything once; the last index, or why the server was too fast.
-fn read_all(path: &Path) -> Result<(u64, usize), EvidenceError> {
+/// Reads and checks every entry once, and returns the first index.
+fn read_all(path: &Path) -> Result<Index, EvidenceError> {
     let evidence = replay::open(path)?;
     let (first, last) = evidence.log.bounds().unwrap();
     let mut next = first.0;
-    let mut count = 0;
     evidence.log.scan(Index(0)..=Index(u64::MAX), &mut |met| {
         match met {
             Scanned::Entry(record) => {
@@ -151,7 +94,6 @@ fn read_all(path: &Path) -> Result<(u64, usize), EvidenceError> {
                 assert_eq!(record.term.0, 1 + next / 1000);
                 assert!(record.data == payload(next), "entry {next}");
                 next += 1;
-                count += 1;
             }
             Scanned::Damaged(damage) => panic!("{damage:?} in {:?}", evidence.window),
         }
@@ -164,42 +106,52 @@ fn read_all(path: &Path) -> Result<(u64, usize), EvidenceError> {
             assert!(data == payload(index), "entry {index}");
         }
     }
-    Ok((last.0, count))
+    Ok(first)
 }
 
-/// Reads for some seconds beside a writer.
-fn read_beside(live: &Live) {
-    let (mut accepted, mut refused, mut newest, mut entries) = (0, 0, 0, 0);
-    let start = Instant::now();
-    // On a busy machine few reads fit into the time; each of them counts.
-    while start.elapsed() < Duration::from_secs(3) || (accepted < 3 && start.elapsed() < Duration::from_secs(40)) {
-        match read_all(&live.path()) {
-            Ok((last, count)) => {
-                entries += count;
-                newest = last.max(newest);
-                accepted += 1;
-            }
-            // A compaction may overtake a slow reader: an error, and no half answer.
-            Err(EvidenceError::Unreadable { detail, .. }) => {
-                assert!(detail.contains("server"), "{detail}");
-                refused += 1;
-            }
-            Err(error) => panic!("{error}"),
-        }
+/// Returns false if the writer overtook the read, which must give an error and not half an answer.
+fn is_read_accepted(path: &Path) -> bool {
+    match read_all(path) {
+        Ok(_) => true,
+        Err(EvidenceError::Unreadable { detail, .. }) if detail.contains("server") => false,
+        Err(error) => panic!("{error}"),
     }
-    println!("{accepted} reads of {entries} entries accepted, {refused} overtaken; the log grew to {newest}");
-    assert!(accepted >= 3, "{accepted} accepted, {refused} refused");
-    assert!(newest > TRAILING, "{newest}");
+}
+
+fn read_beside(path: &Path, mut write: impl FnMut() + Send) {
+    let mut accepted = 0;
+    for _ in 0..ROUNDS {
+        thread::scope(|scope| {
+            let writer = scope.spawn(|| {
+                for _ in 0..WRITES_PER_ROUND {
+                    write();
+                    thread::sleep(Duration::from_millis(1));
+                }
+            });
+            loop {
+                accepted += usize::from(is_read_accepted(path));
+                if writer.is_finished() {
+                    break;
+                }
+            }
+        });
+    }
+    assert!(accepted >= 3, "only {accepted} reads were accepted");
+    assert!(read_all(path).unwrap() > Index(1), "the log was never compacted");
 }
 
 #[test]
 fn every_accepted_read_beside_a_writer_is_whole() {
-    read_beside(&Live::start());
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("raft.db");
+    read_beside(&path, bolt_writer(&path));
 }
 
 #[test]
 fn every_accepted_read_of_segments_that_come_and_go_is_whole() {
-    read_beside(&Live::start_wal());
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("wal");
+    read_beside(&path, wal_writer(&path));
 }
 
 #[test]

@@ -150,11 +150,16 @@ pub struct Cost {
     pub took: Duration,
 }
 
-/// Runs the program as [`raftscope`] does, with `input` as standard input, and looks on.
+/// The system ends a measured run after this much CPU time. Unlike wall time, that does not grow on a busy machine.
+const MAX_CPU_SECONDS: u32 = 300;
+
+/// Runs the program with `input` as standard input, and measures it. Fails if the program is stuck in a loop.
 #[track_caller]
 pub fn cost(arguments: &[&str], input: Option<&Path>) -> Cost {
     let input = input.map_or_else(Stdio::null, |path| File::open(path).unwrap().into());
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    let script = format!("ulimit -t {MAX_CPU_SECONDS}; exec \"$@\"");
+    let mut command = Command::new("sh");
+    command.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_raftscope")]);
     command.args(arguments).stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped());
     let start = Instant::now();
     let mut child = command.spawn().unwrap();
@@ -171,13 +176,13 @@ pub fn cost(arguments: &[&str], input: Option<&Path>) -> Cost {
         };
         most_memory = most_memory.max(kib("VmHWM:").saturating_sub(kib("RssFile:")) << 10);
         match child.try_wait().unwrap() {
-            Some(status) => break status.code().unwrap_or(-1),
+            Some(status) => break status.code().unwrap_or_else(|| panic!("{arguments:?}: {status}")),
             None => std::thread::sleep(Duration::from_millis(2)),
         }
     };
     let took = start.elapsed();
     let (stdout, stderr) = (stdout.join().unwrap(), stderr.join().unwrap());
-    let line = format!("{command:?}");
+    let line = format!("raftscope {arguments:?}");
     assert!(!stderr.contains("panicked at"), "{line}\n{stderr}");
     Cost { output: Output { line, code, stdout, stderr }, most_memory, took }
 }

@@ -1,7 +1,6 @@
 //! Tests the limits of the rules for incidents with small sets of problems, in the form in which a ledger stores them.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use raftscope::doctor::{DoctorReport, Problem};
@@ -142,19 +141,22 @@ fn an_operation_leads_the_headline_only_if_it_explains_every_job() {
     assert_eq!(with_second(with_error(crash("b", 20), "no space left on device")), (false, false));
 }
 
+/// Returns the bytes that are allocated to group the crashes of 30 jobs on each node into one incident for that node.
+fn bytes_to_group(nodes: i64) -> u64 {
+    let problems = Vec::from_iter((1..=30 * nodes).map(|number| {
+        let node = format!("node-{}", number % nodes);
+        let traits = json!([{"text": "datacenter = dc1", "nodes": 2 * nodes}]);
+        let place = json!({"node": node, "nodes": [node], "traits": traits, "works_elsewhere": true, "cluster_size": 2 * nodes});
+        with(crash(&format!("job-{number}"), number), [("links.place", place)])
+    }));
+    allocation_counter::measure(|| assert_eq!(report(problems).incidents(true).len() as i64, nodes)).bytes_total
+}
+
+/// `cargo bench --bench growth -- crashing_jobs` measures how the time grows.
 #[test]
 #[ignore = "slow"]
-fn tens_of_thousands_of_problems_are_grouped_quickly() {
-    const JOBS: i64 = 30_000;
-    const NODES: i64 = 1_000;
-    let problems = (1..=JOBS).map(|number| {
-        let node = format!("node-{}", number % NODES);
-        let traits = json!([{"text": "datacenter = dc1", "nodes": 2 * NODES}]);
-        let place = json!({"node": node, "nodes": [node], "traits": traits, "works_elsewhere": true, "cluster_size": 2 * NODES});
-        with(crash(&format!("job-{number}"), number), [("links.place", place)])
-    });
-    let problems = Vec::from_iter(problems);
-    let start = Instant::now();
-    assert_eq!(report(problems).incidents(true).len() as i64, NODES);
-    assert!(start.elapsed() < Duration::from_secs(30), "{:?}", start.elapsed());
+fn grouping_allocates_in_proportion_to_the_problems() {
+    let small = bytes_to_group(100);
+    let large = bytes_to_group(1_000);
+    assert!(large < 12 * small, "ten times the problems take {large} bytes in place of {small}");
 }
