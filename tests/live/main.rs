@@ -38,6 +38,7 @@ mod seeds;
 #[path = "../suite/support/served_ui.rs"]
 mod served_ui;
 mod serving;
+mod smoke;
 mod system_jobs;
 #[path = "../suite/support/table_judge.rs"]
 mod table_judge;

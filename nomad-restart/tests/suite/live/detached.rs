@@ -4,15 +4,10 @@ use std::io::Write;
 
 use super::lab::{Lab, until};
 use super::probe::keeps;
-use super::web;
+use super::{restart_counts, web};
 use crate::program::{Detached, IN_TERMINAL, PROGRAM, Running, has};
 
 pub const SCENARIOS: &[fn(&Lab)] = &[closed_terminal, killed_driver];
-
-fn restart_counts(lab: &Lab, job: &str) -> Vec<u64> {
-    let allocs = lab.list(&format!("job/{job}/allocations"));
-    allocs.iter().map(|alloc| alloc["TaskStates"]["srv"]["Restarts"].as_u64().unwrap()).collect()
-}
 
 fn closed_terminal(lab: &Lab) {
     lab.deploy(&web("detached", 5));

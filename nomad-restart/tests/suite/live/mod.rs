@@ -12,6 +12,7 @@ mod drains;
 mod lab;
 mod overlaps;
 mod probe;
+mod smoke;
 mod unreplaced;
 
 use lab::{Lab, job_file};
@@ -39,6 +40,11 @@ fn scenarios_on_one_cluster() {
 /// The job `web` with another ID and count.
 fn web(id: &str, count: usize) -> String {
     job_file("web").replace("job \"web\"", &format!("job \"{id}\"")).replace("= 3", &format!("= {count}"))
+}
+
+fn restart_counts(lab: &Lab, job: &str) -> Vec<u64> {
+    let allocs = lab.list(&format!("job/{job}/allocations"));
+    allocs.iter().map(|alloc| alloc["TaskStates"]["srv"]["Restarts"].as_u64().unwrap()).collect()
 }
 
 fn system_job() -> String {
