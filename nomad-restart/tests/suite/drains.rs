@@ -1,6 +1,6 @@
 //! Drains that are under way before a batch, against the stand-in server.
 
-use crate::options::{run, start};
+use crate::options::{interrupt, run, start};
 use crate::program::{has, lacks};
 use crate::stand_in::{Cluster, Drain, Stop};
 
@@ -40,20 +40,22 @@ fn no_batch_begins_until_the_drain_has_moved_everything() {
 fn a_drain_that_waits_for_our_replacement_goes_first_even_if_the_token_cannot_see_it() {
     let cluster = cluster("service", 3, 1);
     cluster.state().can_read_nodes = false;
-    let driver = start(&cluster, "-batch-size=1 -replace");
-    cluster.until("the first stop", |state| state.calls.len() == 1);
-    cluster.state().drain = Some(Drain::Moving);
-    has(&driver.exits(0), "done: 2 of 3 restarted");
+    cluster.state().drain_after_stop = Some(Drain::Moving);
+    has(&start(&cluster, "-batch-size=1 -replace").exits(0), "done: 2 of 3 restarted");
     assert_eq!(cluster.state().lowest, 2);
 }
 
 #[test]
 fn a_drain_between_batches_holds_up_the_run_and_its_resumption_until_it_is_cancelled() {
     let cluster = cluster("service", 2, 1);
-    let driver = start(&cluster, "-batch-size=1 -healthy-deadline=5s");
+    cluster.hold(0);
+    let driver = start(&cluster, "-batch-size=1");
     cluster.until("the first restart", |state| state.calls.len() == 1);
     cluster.state().drain = Some(Drain::Stuck);
+    cluster.release(0);
     let wait = "waiting for the drain of node n2, which has 1 allocation of front";
+    interrupt(driver.until(wait));
+    let driver = run(&cluster, "-yes -resume -healthy-deadline=1s web");
     has(&driver.exits(1), &format!("s of {wait}; let the drain finish, or cancel it"));
     let driver = run(&cluster, "-yes -resume -healthy-deadline=1m web").until(wait);
     assert_eq!(cluster.state().calls.len(), 1);

@@ -23,7 +23,7 @@ pub fn start(cluster: &Cluster, args: &str) -> Running {
     run(cluster, &format!("-yes=true -min-healthy-time=0 {args} web"))
 }
 
-fn interrupt(driver: Running) {
+pub fn interrupt(driver: Running) {
     signal(&driver.child, "-INT");
     driver.exits(4);
 }
@@ -145,7 +145,7 @@ fn every_released_option_is_still_offered() {
     let help = run(&Cluster::new("service", 1), "--help").exits(0);
     let words: Vec<_> = help.split([' ', ',', ']', '\n']).collect();
     let released = "--batch-size --batch-wait --min-running --min-healthy-time --healthy-deadline --on-error
-        --group --task --all-tasks --replace --no-shutdown-delay --attach --pause --resume --cancel
+        --group --task --all-tasks --replace --no-shutdown-delay --attach --pause --resume --cancel --detach
         --yes --json --verbose --help --version --address --namespace --region --token --ca-cert
         --ca-path --client-cert --client-key --tls-server-name --tls-skip-verify --reschedule";
     for option in released.split_whitespace() {

@@ -2,9 +2,8 @@ use std::io::Read;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
-use jiff::Timestamp;
-
-use crate::program::{PROGRAM, Running, has, signal};
+use crate::options::{self, interrupt};
+use crate::program::{PROGRAM, Running, has, lacks, signal};
 use crate::stand_in::{Cluster, Fault};
 
 pub fn command(cluster: &Cluster, args: &[&str]) -> Command {
@@ -65,10 +64,12 @@ fn batches_and_options_with_one_dash() {
 /// A cluster whose driver was killed at the second of four allocations.
 fn abandoned() -> Cluster {
     let cluster = Cluster::new("service", 4);
+    cluster.hold(1);
     let mut child = start(&cluster, &[]);
     cluster.until("the second restart", |state| state.calls.len() == 2);
     child.kill().unwrap();
     child.wait().unwrap();
+    cluster.release(1);
     has(&run(&cluster, &["--yes", "web"]).1, "use --attach to follow it");
     cluster.state().age(50);
     has(&run(&cluster, &["--yes", "web"]).1, "lost its driver (1 of 4 restarted); use --resume or --cancel");
@@ -97,9 +98,11 @@ fn killed_and_attached_from_elsewhere() {
 #[test]
 fn a_suspended_driver_comes_back_too_late() {
     let cluster = Cluster::new("service", 3);
+    cluster.hold(0);
     let child = start(&cluster, &[]);
     cluster.until("the first restart", |state| state.calls.len() == 1);
     signal(&child, "-STOP");
+    cluster.release(0);
     cluster.state().age(50);
     let (code, text) = run(&cluster, &["--resume", "web"]);
     assert_eq!(code, 0, "{text}");
@@ -113,6 +116,8 @@ fn a_suspended_driver_comes_back_too_late() {
 #[test]
 fn paused_resumed_and_cancelled_from_elsewhere() {
     let cluster = Cluster::new("service", 4);
+    cluster.hold(0);
+    cluster.hold(1);
     let child = start(&cluster, &[]);
     cluster.until("the first restart", |state| state.calls.len() == 1);
     let (code, text) = run(&cluster, &["--pause", "web"]);
@@ -124,6 +129,7 @@ fn paused_resumed_and_cancelled_from_elsewhere() {
     assert_eq!(cluster.record()["status"], "paused");
     has(&run(&cluster, &["--yes", "web"]).1, "a restart of web is paused");
     assert_eq!(run(&cluster, &["--attach", "web"]).0, 4);
+    cluster.release(0);
 
     let child = command(&cluster, &["--resume", "web"]).spawn().unwrap();
     cluster.until("the second restart", |state| state.calls.len() == 2);
@@ -140,6 +146,7 @@ fn paused_resumed_and_cancelled_from_elsewhere() {
 #[test]
 fn interrupted() {
     let cluster = Cluster::new("service", 3);
+    cluster.hold(0);
     let child = start(&cluster, &[]);
     cluster.until("the first restart", |state| state.calls.len() == 1);
     signal(&child, "-INT");
@@ -147,6 +154,7 @@ fn interrupted() {
     assert_eq!(code, 4, "{text}");
     has(&text, "00000000 still restarting; Nomad finishes that by itself");
     assert_eq!(cluster.record()["status"], "paused");
+    cluster.release(0);
     let (code, text) = run(&cluster, &["--resume", "web"]);
     assert_eq!(code, 0, "{text}");
     assert!(cluster.is_each_restarted_once());
@@ -156,7 +164,9 @@ fn interrupted() {
 fn one_never_gets_healthy() {
     let cluster = Cluster::new("service", 4);
     cluster.state().allocs[1].is_broken = true;
-    let (code, text) = end(start(&cluster, &["--healthy-deadline", "10s"]));
+    // The first allocation restarts without the short deadline, which it could miss on a busy machine.
+    interrupt(options::start(&cluster, "-batch-wait=1h").until("between batches"));
+    let (code, text) = run(&cluster, &["--resume", "--batch-wait=0", "--healthy-deadline=10s", "web"]);
     assert_eq!(code, 1, "{text}");
     has(&text, "00000001 is not healthy after 10s: service: \"web\" check is failure: nomad: connection refused");
     has(&text, " srv: Task started by client");
@@ -165,7 +175,7 @@ fn one_never_gets_healthy() {
     assert_eq!(cluster.record()["status"], "failed");
     // Somebody repairs it, and the rest follows.
     cluster.state().allocs[1].is_broken = false;
-    let (code, text) = run(&cluster, &["--resume", "web"]);
+    let (code, text) = run(&cluster, &["--resume", "--healthy-deadline=5m", "web"]);
     assert_eq!(code, 0, "{text}");
     assert!(cluster.is_each_restarted_once());
 }
@@ -215,11 +225,13 @@ fn any_request_can_fail_while_replacing() {
 #[test]
 fn a_shutdown_delay_hides_a_restart() {
     let cluster = Cluster::new("service", 1);
+    cluster.hold(0);
     cluster.state().shutdown_delay = Duration::from_secs(6);
     let mut child = start(&cluster, &[]);
     cluster.until("the restart", |state| state.calls.len() == 1);
     child.kill().unwrap();
     child.wait().unwrap();
+    cluster.release(0);
     cluster.state().age(50);
     let (code, text) = run(&cluster, &["--resume", "web"]);
     assert_eq!(code, 0, "{text}");
@@ -255,15 +267,20 @@ fn an_allocation_that_ends_first_is_left_alone() {
 #[test]
 fn an_election_and_a_conflict_in_between() {
     let cluster = Cluster::new("service", 2);
-    let child = start(&cluster, &[]);
+    cluster.hold(0);
+    cluster.hold(1);
+    let driver = Running::new(command(&cluster, &["--yes", "--min-healthy-time=100ms", "web"]));
     cluster.until("the first restart", |state| state.calls.len() == 1);
-    cluster.state().no_leader_until = Some(Timestamp::now() + Duration::from_secs(2));
+    cluster.state().has_leader = false;
+    let driver = driver.until("No cluster leader (HTTP 500); trying again");
+    cluster.state().has_leader = true;
+    cluster.release(0);
     cluster.until("the second restart", |state| state.calls.len() == 2);
     cluster.state().pause_first = true;
-    let (code, text) = end(child);
-    assert_eq!(code, 4, "{text}");
-    has(&text, "No cluster leader (HTTP 500); trying again");
+    cluster.release(1);
+    let text = driver.exits(4);
     has(&text, "Nomad answers again");
+    lacks(&text, "secret-token");
     assert_eq!(run(&cluster, &["--resume", "web"]).0, 0);
     assert!(cluster.is_each_restarted_once());
 }
@@ -271,12 +288,14 @@ fn an_election_and_a_conflict_in_between() {
 #[test]
 fn a_server_that_has_just_started_knows_no_token() {
     let cluster = Cluster::new("service", 2);
+    cluster.hold(0);
     let driver = Running::new(command(&cluster, &["--yes", "--min-healthy-time=0", "web"]));
     cluster.until("the first restart", |state| state.calls.len() == 1);
-    cluster.state().no_leader_until = Some(Timestamp::MAX);
+    cluster.state().has_leader = false;
     let driver = driver.until("trying again");
     cluster.state().denials = 3;
-    cluster.state().no_leader_until = None;
+    cluster.state().has_leader = true;
+    cluster.release(0);
     driver.exits(0);
     assert_eq!(cluster.state().denials, 0);
 }
@@ -284,6 +303,7 @@ fn a_server_that_has_just_started_knows_no_token() {
 #[test]
 fn it_waits_while_others_are_down() {
     let cluster = Cluster::new("service", 3);
+    cluster.hold(1);
     cluster.state().deployment = Some("running");
     let child = start(&cluster, &[]);
     cluster.until("a note", |state| {
@@ -292,10 +312,10 @@ fn it_waits_while_others_are_down() {
     });
     assert!(cluster.state().calls.is_empty());
     cluster.state().deployment = Some("successful");
-    cluster.until("the first restart", |state| state.calls.len() == 1);
     // The one that was just restarted crashes while another has its turn.
     cluster.until("the second restart", |state| state.calls.len() == 2);
     cluster.state().allocs[0].is_down = true;
+    cluster.release(1);
     cluster.until("a note", |state| {
         let note = &state.variables["nomad-restart/web"].items["note"];
         note.starts_with("waiting: front: 2 of 3 are healthy, and 2 must stay so (00000000: service: \"web\" check is")

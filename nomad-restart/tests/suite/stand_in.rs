@@ -105,7 +105,7 @@ pub struct State {
     pub requests: usize,
     /// Somebody pauses just before the driver writes the record.
     pub pause_first: bool,
-    pub no_leader_until: Option<Timestamp>,
+    pub has_leader: bool,
     /// How many of the next requests are denied despite their token.
     pub denials: usize,
     /// Of the `Date` header.
@@ -121,6 +121,8 @@ pub struct State {
     /// The group's count, if it is not the number of its allocations.
     pub count: Option<usize>,
     pub drain: Option<Drain>,
+    /// This drain begins as soon as the program has stopped an allocation.
+    pub drain_after_stop: Option<Drain>,
     pub can_read_nodes: bool,
     pub service: Service,
     /// How long a restart waits before it ends the old process.
@@ -374,7 +376,7 @@ impl Cluster {
             fault: None,
             requests: 0,
             pause_first: false,
-            no_leader_until: None,
+            has_leader: true,
             denials: 0,
             clock_ahead: Duration::ZERO,
             login: None,
@@ -385,6 +387,7 @@ impl Cluster {
             is_job_stopped: false,
             count: None,
             drain: None,
+            drain_after_stop: None,
             can_read_nodes: true,
             service: if kind == "service" { Service::OfGroup } else { Service::None },
             shutdown_delay: Duration::ZERO,
@@ -402,6 +405,16 @@ impl Cluster {
 
     pub fn record(&self) -> BTreeMap<String, String> {
         self.state().variables["nomad-restart/web"].items.clone()
+    }
+
+    /// Keeps an allocation unhealthy after its restart. The driver then cannot go on before a slow test has acted.
+    pub fn hold(&self, alloc: usize) {
+        self.state().allocs[alloc].is_broken = true;
+    }
+
+    /// Lets a held allocation become healthy.
+    pub fn release(&self, alloc: usize) {
+        self.state().allocs[alloc].is_broken = false;
     }
 
     /// Waits until something is true, for a minute at most.
@@ -484,7 +497,7 @@ impl Cluster {
         let query: BTreeMap<&str, &str> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
         let parts: Vec<&str> = path.strip_prefix("/v1/").unwrap().split('/').collect();
         let mut state = self.state();
-        if state.no_leader_until.is_some_and(|until| Timestamp::now() < until) {
+        if !state.has_leader {
             return refused(500, "No cluster leader");
         }
         if state.denials > 0 {
@@ -541,6 +554,7 @@ impl Cluster {
             ("PUT", ["allocation", id, "stop"]) => {
                 let i = state.allocs.iter().position(|alloc| alloc.id == *id)?;
                 state.stop(i, Stop::Migration);
+                state.drain = state.drain_after_stop.take().or(state.drain);
                 state.calls.push((*id).to_owned());
                 found(json!({ "EvalID": "2dbf554a", "Index": state.index }))
             }
