@@ -1,7 +1,7 @@
 //! Checks JSON answers against their schemas.
 //!
-//! The validator takes long to compile, so these checks need `--features schema-checks`, which `.ci/run` passes. A test
-//! that asserts nothing else must be ignored without that feature.
+//! The validator takes long to compile, so these checks need `--features schema-checks`, which `.ci/run --full` passes.
+//! A test that asserts nothing else must be ignored without that feature.
 
 use serde_json::Value;
 
@@ -38,7 +38,7 @@ fn compile(file: &str) -> jsonschema::Validator {
     jsonschema::validator_for(&serde_json::from_str(&text).unwrap()).unwrap()
 }
 
-/// `.ci/run` includes the ignored tests, so this one also fails if it stops passing the feature.
+/// `.ci/run --full` includes the ignored tests, so this one also fails if it stops passing the feature.
 #[test]
 #[cfg_attr(not(feature = "schema-checks"), ignore = "needs --features schema-checks")]
 fn an_answer_without_its_keys_is_refused() {
