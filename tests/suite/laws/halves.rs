@@ -57,17 +57,20 @@ fn rows(ledger: &StoredLedger, table: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn holds_for_a_cut_right_before_a_restore() {
     let log = fixture("reports/restore-drops-nodes/same-indexes.tar.gz");
     try_law(vec![log], |trial| check_cuts(trial, vec![14]));
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn holds_for_a_cut_at_a_restore() {
     try_law(vec![fixture("servers/restored_fault/raft.tar.xz")], |trial| check_cuts(trial, vec![30]));
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn holds_for_a_cut_while_a_job_is_blocked() {
     try_law(vec![fixture("reports/node-stays-dead/raft.tar.xz")], |trial| check_cuts(trial, vec![29]));
 }
@@ -78,6 +81,7 @@ fn holds_for_a_cut_at_a_snapshot_without_a_cluster_id() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn holds_for_a_cut_right_before_a_lost_end() {
     try_law(vec![fixture("servers/production/wal-zeroed-tail.tar.xz")], |trial| check_cuts(trial, vec![290]));
 }

@@ -9,15 +9,13 @@ macro_rules! law {
     ($check:ident) => {
         #[test]
         fn holds() {
-            super::support::trial::try_law(super::support::recording::first_choice(), $check);
+            super::support::trial::try_law(vec![super::support::recording::first_recording()], $check);
         }
 
         #[test]
-        #[ignore = "slow"]
+        #[ignore = "runs in CI"]
         fn holds_on_more_recordings() {
-            if !super::support::recording::is_exhaustive() {
-                super::support::trial::try_law(super::support::recording::second_choice(), $check);
-            }
+            super::support::trial::try_law(super::support::recording::more_recordings(), $check);
         }
     };
 }

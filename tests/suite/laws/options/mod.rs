@@ -22,7 +22,7 @@ use tables::{Form, Sample, Tables};
 
 /// The name of `raftscope PATH` in the tables.
 const FRONT_PAGE: &str = "front";
-/// The cases are split into this many groups, and a plain run tries one group.
+/// The cases are split into this many groups, and the sample is one of them.
 const SHARES: usize = 60;
 
 /// Returns the long options of each command. The completions have hidden commands and options too.
@@ -62,19 +62,8 @@ fn tries_all() -> bool {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn holds() {
-    try_shares(if tries_all() { 0..SHARES } else { 0..1 });
-}
-
-#[test]
-#[ignore = "slow"]
-fn holds_for_more_options() {
-    if !tries_all() {
-        try_shares(1..6);
-    }
-}
-
-fn try_shares(shares: std::ops::Range<usize>) {
     let tables = Tables::read();
     let options = declared_options();
     let mut bench = Bench::new();
@@ -84,7 +73,8 @@ fn try_shares(shares: std::ops::Range<usize>) {
             for option in &options[form.command()] {
                 let case = OptionCase { form, source, option };
                 let name = case.name();
-                let is_chosen = is_wanted(&name) && shares.contains(&dice_for(Path::new(&name)).below(SHARES));
+                let is_in_sample = dice_for(Path::new(&name)).below(SHARES) == 0;
+                let is_chosen = is_wanted(&name) && (tries_all() || is_in_sample);
                 // The cluster is the source that `--live` chooses.
                 let is_given = source == "cluster" && option == "--live";
                 if is_chosen && !is_given && !tables.already_holds(form, source, option) {

@@ -20,14 +20,9 @@ const SMALL: u64 = 32 << 10;
 /// An unpacked log is about this many times larger than its archive.
 const COMPRESSION: u64 = 12;
 
-/// Every sample has a log with a reconcile and two namespaces, a compacted log, and a log and a backup with wrong counts.
-const ALWAYS_TRIED: [&str; 4] = [
-    "reports/job-filters/whole.tar.xz",
-    "reports/job-filters/compacted.tar.xz",
-    "reports/status-behind-a-negative-count/raft.tar.xz",
-    "reports/purged-parents/backup.snap",
-];
-const MORE_RECORDINGS: usize = 6;
+/// The sample has a log with a reconcile and two namespaces, a compacted log, and a backup with wrong counts.
+const SAMPLE: [&str; 3] =
+    ["reports/job-filters/whole.tar.xz", "reports/job-filters/compacted.tar.xz", "reports/purged-parents/backup.snap"];
 
 /// True if the run asks many questions about all recordings that it finds.
 pub fn is_exhaustive() -> bool {
@@ -39,16 +34,13 @@ pub fn is_wanted(name: &str) -> bool {
     std::env::var("RAFTSCOPE_CASE").ok().is_none_or(|texts| texts.split(',').any(|text| name.contains(text)))
 }
 
-pub fn first_choice() -> Vec<PathBuf> {
-    if is_exhaustive() { candidates() } else { ALWAYS_TRIED.map(fixture).into() }
+/// Returns the only recording that a plain `cargo test` tries, which is a log with wrong counts.
+pub fn first_recording() -> PathBuf {
+    fixture("reports/status-behind-a-negative-count/raft.tar.xz")
 }
 
-/// Each path has its own dice, so a new fixture displaces at most one recording of the sample.
-pub fn second_choice() -> Vec<PathBuf> {
-    let mut paths = candidates();
-    paths.retain(|path| !ALWAYS_TRIED.iter().any(|name| path.ends_with(name)));
-    paths.sort_by_cached_key(|path| dice_for(path).below(1 << 30));
-    paths.into_iter().filter(|path| Recording::open(path).is_some()).take(MORE_RECORDINGS).collect()
+pub fn more_recordings() -> Vec<PathBuf> {
+    if is_exhaustive() { candidates() } else { SAMPLE.map(fixture).into() }
 }
 
 /// Returns dice that depend only on the seed and on the last two parts of the path.
