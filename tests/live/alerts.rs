@@ -47,7 +47,7 @@ fn the_documented_route_keeps_only_dev_from_the_pager() {
 
 /// The metrics of a single run become the input of a rule test, as if each of three servers had reported them.
 #[test]
-#[ignore = "needs promtool"]
+#[ignore = "runs in CI; needs promtool"]
 fn the_three_harmful_incidents_of_a_hundred_nodes_are_three_pages_also_under_the_released_rules() {
     let (root, dir) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_raftscope"));

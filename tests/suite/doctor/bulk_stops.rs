@@ -38,6 +38,7 @@ fn only_working_services_count_and_only_a_start_ends_the_warning() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_burst_is_one_incident_and_routine_stops_are_none() {
     let all = all_problems("mass-stop/raft.tar.zst");
     let jobs = ["archive", "comments", "exports", "gateway", "maps", "orders", "uploads", "webhooks"];

@@ -19,6 +19,7 @@ fn an_incident_counts_each_job_by_its_own_harm() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_dead_node_is_harmless_only_until_a_job_waits_for_a_node() {
     assert_prints("doctor --until 34", OUT_OF_MEMORY, &["node oak is down, but no job lacks allocations"]);
     assert_says_only("doctor", OUT_OF_MEMORY, "node oak is down", "no job lacks");
@@ -32,6 +33,7 @@ fn a_provider_that_is_down_is_mentioned_beside_the_revert() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_cause_that_nomad_noticed_late_is_not_dated_after_its_effects() {
     assert_prints("doctor", TWO_CLIENTS, &["since 23:02:57, entry 126 (the cause was noticed at 23:03:15"]);
 }
@@ -47,6 +49,7 @@ fn a_task_that_ran_out_of_memory_has_its_limit() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_ended_problem_has_its_setting_only_on_request() {
     let setting = "so Nomad does not replace a failed allocation";
     assert_says_only("doctor --all migrate", TWO_CLIENTS, setting, "Nomad replaces");
@@ -63,6 +66,7 @@ fn one_hint_has_the_retry_of_every_job() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_named_job_has_its_incident_only_if_that_says_more_than_a_number() {
     assert_says_only("doctor panel", TWO_CLIENTS, "panel cannot be placed", "Part of an incident");
     assert_prints("doctor postgres", TWO_CLIENTS, &["Part of an incident: node nas"]);
@@ -70,6 +74,7 @@ fn a_named_job_has_its_incident_only_if_that_says_more_than_a_number() {
 
 /// The scheduler of this backup is paused, which only its settings and its evaluations show.
 #[test]
+#[ignore = "runs in CI"]
 fn a_repair_needs_a_sign_that_the_scheduler_works() {
     let printed = run(&["state", "--json", "--unsafe-show-secrets", &fixture("incidents/night-2/backup.snap")]);
     let mut state: serde_json::Value = serde_json::from_str(&printed.stdout).unwrap();

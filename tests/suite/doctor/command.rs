@@ -94,7 +94,7 @@ fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn no_output_has_a_secret() {
     for (evidence, job) in
         [("incidents/night-2/many-jobs/server.tar.xz", "shard-001"), ("incidents/night-3/server.tar.gz", "fetch")]
@@ -111,6 +111,7 @@ fn no_output_has_a_secret() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_log_with_a_gap_gets_no_all_clear() {
     let log = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(NIGHT_1)]).stdout;
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -7,6 +7,7 @@ use crate::support::commands::{fixture, run};
 const BEFORE_REPAIRS: u64 = 1067;
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_prestart_task_that_runs_is_not_a_working_service() {
     says(&problems("incidents/frozen-server/raft.tar.xz", &["stuck"])[0], "0 of 1 working");
 }
@@ -34,6 +35,7 @@ fn the_failure_that_ends_a_crash_loop_counts() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_history_has_each_exit_once() {
     let table = run(&["history", "thumbs", &format!("--until={BEFORE_REPAIRS}"), &fixture(DOCKER)]).stdout;
     let exits = Vec::from_iter(table.lines().filter(|line| line.contains("ran out of memory")));
@@ -44,6 +46,7 @@ fn a_history_has_each_exit_once() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_worst_count_of_a_backup_is_a_bound() {
     let report = run(&["report", "--format=markdown", &fixture("incidents/late-arrival/final.snap")]).stdout;
     for words in ["at least 8 of them had no", "| prod/search | at most 2 of 7 |", "| prod/gateway | 0 of 3 |"] {

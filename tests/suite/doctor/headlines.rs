@@ -48,7 +48,7 @@ fn the_reason_has_the_end_of_a_long_error_and_json_has_all_of_it() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_url_of_a_failed_request_is_no_secret() {
     says(&problem(VAULT_NIGHT, "cannot_start geo"), "Get \"http://127.0.0.1:23060/v1/kv/geo/db?stale=&wait=30000ms\"");
 }

@@ -31,6 +31,7 @@ fn text(value: &Value) -> &str {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn deploying_the_repair_changes_no_id() {
     let ids = |until: &str| {
         let all = problems(REPAIR, &["--all", "--until", until]);
@@ -86,6 +87,7 @@ fn a_page_stands_for_the_latest_incident_of_its_job_unless_all_are_wanted() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn without_the_incident_a_page_gets_the_verdict_on_its_job() {
     let page = page(&["--until", "140", "checkout"], POST_MORTEM);
     let ran = run_to(0, &["doctor", &page, &fixture("post-mortem/before.snap")]);

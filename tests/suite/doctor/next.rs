@@ -93,6 +93,7 @@ fn no_logs_are_suggested_for_a_collected_allocation_or_a_task_that_never_started
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_update_leads_to_the_fields_that_it_changed() {
     // The deployment has stalled by entry 330, and its allocation has yet to miss its deadline.
     let changes = output_of(&next(FIRST_WEEK, &["cart", "--until", "330"]));

@@ -38,6 +38,7 @@ fn an_outage_begins_with_the_kill_of_the_running_task() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_deployment_that_fails_in_an_outage_and_its_rollback_are_stages() {
     let [ended] = &all_of("reverted", all_problems(VERDICTS))[..] else { panic!("reverted has had one outage") };
     assert!(stages(ended).contains(&"deployment_reverted"), "{ended}");

@@ -29,6 +29,7 @@ fn with_volume(job: JobSpec, kind: &str, source: &str) -> JobSpec {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn each_need_comes_with_what_the_nodes_have() {
     let mut story = Story::new();
     for node in ["ash", "birch"] {
@@ -63,6 +64,7 @@ fn each_need_comes_with_what_the_nodes_have() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_constraint_that_a_node_meets_is_no_reason_and_joins_no_jobs() {
     let mut story = Story::new();
     story.change_node("ash", json!({"Meta": {"storage": "true"}}));
@@ -189,6 +191,7 @@ fn a_node_that_has_just_become_eligible_gets_time_for_its_evaluation() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn real_clients_show_dynamic_volumes_and_limits() {
     for (job, expected) in [
         ("books", "the host volume ledger is held by allocation 24cae87b of clerk"),

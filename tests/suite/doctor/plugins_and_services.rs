@@ -9,6 +9,7 @@ const SERVICES: &str = "reports/service-not-registered/raft.tar.xz";
 const SICK_PLUGINS: &str = "--until=161";
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_stop_of_a_controller_is_the_cause_for_its_plugin_and_the_users_of_that() {
     let [plugin, job] = ["plugin:disk", "job:db"].map(|name| problems(CSI, &[SICK_PLUGINS, name]).remove(0));
     for problem in [&plugin, &job] {
@@ -19,6 +20,7 @@ fn the_stop_of_a_controller_is_the_cause_for_its_plugin_and_the_users_of_that() 
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_job_is_not_healthy_while_its_plugin_is_unhealthy() {
     let answer = report(CSI, &[SICK_PLUGINS, "nfs-nodes"]);
     assert_eq!(answer["condition"], "error");
@@ -27,6 +29,7 @@ fn a_job_is_not_healthy_while_its_plugin_is_unhealthy() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_stuck_claim_names_its_controller_and_is_an_error_of_the_job_that_waits() {
     let claim = problems(CSI, &["db-data"]).remove(0);
     says(&claim, "the controller of CSI plugin disk (provided by disk-controller) has not");
@@ -35,6 +38,7 @@ fn a_stuck_claim_names_its_controller_and_is_an_error_of_the_job_that_waits() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_stale_registration_is_an_error_of_its_job_and_has_a_repair() {
     let answer = report(SERVICES, &["job:redis"]);
     assert_eq!(answer["condition"], "error");

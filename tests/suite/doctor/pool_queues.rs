@@ -39,6 +39,7 @@ fn other_waits_remain_errors() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_launches_and_evaluations_behind_a_queued_run_are_warnings() {
     let mut story = waiting(periodic("train", "0 * * * *").schedule(json!({"ProhibitOverlap": true})), queue());
     let run = story.launch("train");

@@ -96,6 +96,7 @@ fn an_update_that_has_reached_every_node_does_not_wait_for_its_stagger() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_verdict_names_the_stagger_and_a_replaced_allocation_that_may_still_run() {
     let (old, new) = (fixture("settings/copies-1.7.7.tar.xz"), fixture("settings/copies-1.11.3.tar.xz"));
     let stagger = run(&["doctor", "stagger", &old]).stdout;
@@ -110,6 +111,7 @@ fn a_verdict_names_the_stagger_and_a_replaced_allocation_that_may_still_run() {
 
 /// Each job `mix-N` has other lifecycle tasks, and asks for more allocations than its node can hold.
 #[test]
+#[ignore = "runs in CI"]
 fn room_is_counted_as_the_scheduler_counts_it() {
     for (version, jobs) in [("1.7.7", 9), ("1.11.3", 10)] {
         let path = format!("settings/room-{version}.tar.xz");

@@ -33,6 +33,7 @@ fn a_failed_deployment_says_that_nomad_has_stopped_trying() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn only_a_verbose_answer_has_defaults_and_repetitions() {
     for (evidence, job, words) in [
         (OUTAGES_AFTER_12M, "billing", "reschedule.delay = 30s"),

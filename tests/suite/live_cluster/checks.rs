@@ -44,6 +44,7 @@ fn place_just_now(alloc: &mut Value) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_grace_of_a_new_allocation_ends_with_its_deadline_or_once_it_was_healthy() {
     let is_error = |report: Value| problem(&report, "web")["check"] == "check_failing";
     assert!(is_error(web_with("failure", place_just_now)));
@@ -83,6 +84,7 @@ fn an_update_in_place_gives_no_new_grace_to_an_allocation_that_was_healthy() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_check_of_an_allocation_that_was_stopped_meanwhile_does_not_count() {
     let with = |field: &'static str, value: Value| {
         PlayedCluster::changed(Token::Recommended, move |path, answer| {
@@ -124,6 +126,7 @@ fn checks_in_consul_are_unknown_without_its_address() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn task_logs_quote_the_reason_without_the_secrets_of_the_job() {
     let cluster = PlayedCluster::new(Token::Recommended);
     cluster.run(1, "doctor");

@@ -8,6 +8,7 @@ use super::server::{Answer, Delivery, PlayedCluster, Token, recorded};
 use crate::support::run::run_with_variables;
 
 #[test]
+#[ignore = "runs in CI"]
 fn only_get_is_sent_and_never_for_the_content_of_a_variable() {
     let cluster = PlayedCluster::new(Token::Recommended);
     for (code, line) in [(1, "doctor --task-logs"), (1, "audit"), (0, "state --tables Variables"), (0, "report -o -")] {
@@ -20,6 +21,7 @@ fn only_get_is_sent_and_never_for_the_content_of_a_variable() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn without_the_option_no_cluster_is_contacted_but_it_is_suggested() {
     let cluster = PlayedCluster::new(Token::Recommended);
     let run = |line: &[&str]| {

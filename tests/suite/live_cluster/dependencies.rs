@@ -59,6 +59,7 @@ fn each_chain_is_one_incident_that_leads_with_its_root() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_answer_about_one_job_has_its_chain() {
     let cluster = cluster();
     for (job, steps) in [
@@ -82,6 +83,7 @@ fn the_search_for_providers_reads_nothing_twice_and_no_unrelated_job() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_provider_is_found_outside_the_namespace_of_the_question() {
     let output = cluster().run_with(&[("NOMAD_NAMESPACE", "shop")], "doctor --json accounts");
     assert_eq!(root_of(&diagnosis(&output), "accounts"), "ledger-db");

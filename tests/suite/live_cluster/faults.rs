@@ -50,6 +50,7 @@ fn assert_recovery(faults: &[(&'static str, Fault)]) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn one_failed_request_changes_nothing() {
     assert_recovery(&[
         ("namespaces", |answer| answer.set(500, "rpc error: failed to get conn: connection refused")),
@@ -68,6 +69,7 @@ fn a_request_that_times_out_is_sent_again() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_denial_or_an_unknown_object_is_not_asked_for_again() {
     let faults: [Fault; 3] =
         [|answer| answer.set(403, "no"), |answer| answer.set(404, "no"), |answer| answer.set(500, "Permission denied")];

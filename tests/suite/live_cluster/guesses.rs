@@ -73,7 +73,7 @@ fn a_guess_with_one_meaning_is_answered() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn any_other_guess_gets_a_command_that_answers() {
     let user = NewUser::new();
     let mut tried = std::collections::HashSet::new();

@@ -27,6 +27,7 @@ fn cluster_with(change: impl Fn(&str, &mut Answer) + Send + Sync + 'static) -> P
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_named_answer_does_not_speak_for_the_cluster() {
     let cluster = cluster_with(|path, answer| {
         // The recording lacks the search for a job with the name of the variable.
@@ -52,6 +53,7 @@ fn a_named_answer_does_not_speak_for_the_cluster() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_last_line_of_the_text_names_the_cluster_and_other_formats_have_a_note() {
     let cluster = cluster();
     let origin = format!("the namespace default from {}", cluster.address);
@@ -80,6 +82,7 @@ fn unread_root_keys_do_not_make_a_report_incomplete() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_history_without_a_log_is_in_the_order_of_time() {
     let cluster = cluster();
     let backup = fixture("servers/live-named/backup.snap");
@@ -98,6 +101,7 @@ fn a_history_without_a_log_is_in_the_order_of_time() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_earlier_run_is_quoted_by_its_name_its_parent_or_its_allocation() {
     let cluster = cluster();
     for (name, alloc) in [(FAILED_RUN, "0fbb7b45"), ("prices", "0fbb7b45"), ("1989da24", "1989da24")] {
@@ -109,6 +113,7 @@ fn an_earlier_run_is_quoted_by_its_name_its_parent_or_its_allocation() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_named_job_without_a_quotation_gets_the_reason() {
     for (status, name, reason) in [
         (404, FAILED_RUN, "the client no longer has it"),

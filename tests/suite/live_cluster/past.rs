@@ -34,6 +34,7 @@ fn of_backup(line: &str) -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_cluster_gives_the_answers_of_its_backup() {
     let cluster = cluster();
     for question in ["history", "history shop/api", "history web", "why shop/api", "why web"] {

@@ -34,6 +34,7 @@ fn assert_has(printed: &str, words: &str) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_failures_of_a_system_job_need_no_right_to_read_nodes() {
     let cluster = case("system-job-team-token");
     for (job, words) in [("ingress", "| FATAL no db"), ("half", "exit code 3"), ("patch", "exit code 1")] {
@@ -43,6 +44,7 @@ fn the_failures_of_a_system_job_need_no_right_to_read_nodes() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_whole_id_of_a_job_needs_no_right_to_list_jobs() {
     let cluster = case("token-without-list-jobs");
     for line in ["doctor shop/crash", "doctor crash", "doctor --wait 0s shop/crash"] {
@@ -68,6 +70,7 @@ fn a_policy_is_taken_as_nomad_has_parsed_it() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_dead_client_is_named_and_is_not_asked_again() {
     let (cluster, words) = (case("dead-client"), "the client on node birch does not answer");
     assert_has(&cluster.run(1, "doctor --task-logs far").stderr, words);

@@ -16,6 +16,7 @@ fn by_reading(change: impl Fn(usize, &mut Answer) + Send + Sync + 'static) -> Pl
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_failed_deploy_ends_with_its_diagnosis_and_the_output_of_its_task() {
     let cluster = PlayedCluster::new(Token::Recommended);
     let report = diagnosis(&cluster.run(1, "doctor --wait 0s --task-logs --json shop/api"));

@@ -104,6 +104,7 @@ fn the_metrics_say_what_the_json_says() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
     let [log, backup] = ["night-1/server.tar.gz", "night-1/backup.snap"].map(|path| Metrics::of(&[&fixture(path)]));
     let by_error = |metrics: &Metrics, label: &str| {
@@ -117,6 +118,7 @@ fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_broken_job_keeps_its_incident_and_its_page_when_a_drain_hits_it() {
     let log = fixture("reports/drain-during-crash-loop/raft.tar.gz");
     let [before, after] = [&["--until", "57", &log][..], &[&log]].map(Metrics::of);

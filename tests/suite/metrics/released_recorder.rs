@@ -71,6 +71,7 @@ fn has_planted_secret(folder: &Path) -> bool {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_audit_continues_the_ledger_with_its_ids_and_starts() {
     let (dir, ledger) = released(11, "recorder");
     assert_released_ids(&ledger, END_OF_LEDGER);
@@ -80,7 +81,7 @@ fn an_audit_continues_the_ledger_with_its_ids_and_starts() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_recorder_continues_the_ledger_with_its_ids_and_starts() {
     let (dir, ledger) = released(11, "recorder");
     let server = tempfile::tempdir().unwrap();

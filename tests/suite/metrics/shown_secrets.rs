@@ -24,7 +24,7 @@ fn assert_names_change_without_value(text: &str) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_shown_value_reaches_neither_printed_metrics_nor_a_ledger() {
     let log = fixture(RECORDING);
     let dir = tempfile::tempdir().unwrap();
@@ -40,7 +40,7 @@ fn a_shown_value_reaches_neither_printed_metrics_nor_a_ledger() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_follower_shows_the_value_but_serves_none() {
     let [dir, out] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let mut server = StandInServer::new(dir.path(), Backend::Bolt);

@@ -144,6 +144,7 @@ fn the_table_of_a_ledger_has_the_causes_that_doctor_prints() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_node_that_was_purged_twice_took_its_allocations_with_the_second_purge() {
     let all = problems("replay/tables/simulated-1.9.7/raft.tar.xz", &["--until", "750", "job:plug2"]);
     let mut stages = all.iter().flat_map(|problem| problem["stages"].as_array().into_iter().flatten());
@@ -151,6 +152,7 @@ fn a_node_that_was_purged_twice_took_its_allocations_with_the_second_purge() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn four_jobs_that_got_one_wrong_password_do_not_clear_each_other() {
     assert_prints(
         "doctor --all billing",

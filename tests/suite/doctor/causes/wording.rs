@@ -61,6 +61,7 @@ fn what_is_known_takes_the_place_of_unknown() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_ended_problem_does_not_claim_that_its_job_has_never_worked() {
     let text = run(&["doctor", "--all", "admin-ui", &fixture("night-1/server.tar.gz")]).stdout;
     assert!(text.contains("The job had not worked before.") && !text.contains("never worked"), "{text}");

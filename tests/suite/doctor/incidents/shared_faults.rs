@@ -60,6 +60,7 @@ fn sixty_nodes_have_six() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn unrelated_faults_on_one_node_stay_apart() {
     let (truth, report) = (truth("incidents/dependencies"), report(DEPENDENCIES, &[]));
     assert_eq!(list(&report["incidents"]).len(), list(&truth["open_incidents"]).len());
