@@ -62,6 +62,7 @@ fn standing(document: &Value, path: &str) -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_servers_of_a_real_cluster_are_the_same_where_they_overlap() {
     let (paths, _unpacked) = servers("oracles/real-2.0.5");
     let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
@@ -82,6 +83,7 @@ fn the_servers_of_a_real_cluster_are_the_same_where_they_overlap() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn logs_of_different_clusters_are_not_called_corrupted() {
     let (new, old) = (fixture("oracles/real-2.0.5/s1"), fixture("oracles/real-1.0.4/s2"));
     for other in [old, fixture("horizontal_hey")] {
@@ -92,6 +94,7 @@ fn logs_of_different_clusters_are_not_called_corrupted() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_tail_of_another_term_is_one_divergence_and_refuted_by_a_majority() {
     let dir = tempdir().unwrap();
     let mut all = history(1_200);
@@ -132,6 +135,7 @@ fn a_majority_of_an_older_term_is_no_proof_while_a_later_one_may_win() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn other_content_under_one_term_is_corruption_except_in_the_bootstrap_entry() {
     let dir = tempdir().unwrap();
     let mut all = history(600);
@@ -203,6 +207,7 @@ fn each_server_is_given_once() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_agree() {
     let dir = tempdir().unwrap();
     // One server keeps its whole log and no snapshot, the other starts from what 1.0.3 had counted.

@@ -71,6 +71,7 @@ fn logs_and_info_name_enterprise_entries() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_write_ahead_log_that_ends_before_its_snapshot_is_incomplete() {
     let path = fixture("servers/production/wal-zeroed-tail.tar.xz");
     for command in ["audit", "info", "logs", "state"] {

@@ -113,6 +113,7 @@ fn lists_of_millions_of_nils_are_too_large() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn values_nested_a_million_deep_are_undecodable() {
     let entries: Vec<Entry> = [0x91_u8, 0x81]
         .iter()

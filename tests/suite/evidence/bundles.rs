@@ -43,6 +43,7 @@ fn a_bundle_of_all_namespaces_has_the_wrong_count_of_the_backup() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_bundle_of_default_names_the_namespace_that_it_lacks() {
     for release in RELEASES {
         let path = recorded(release, "debug-default.tgz");
@@ -55,6 +56,7 @@ fn a_bundle_of_default_names_the_namespace_that_it_lacks() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn lists_from_different_moments_give_no_finding() {
     let bundles = Vec::from_iter(fs::read_dir(cases::fixture("servers/prints-and-bundles/dispatching")).unwrap());
     assert_eq!(bundles.len(), 10);

@@ -36,6 +36,7 @@ fn write(dir: &TempDir, name: &str, entries: &[Entry]) -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_majority_of_servers_proves_what_one_log_leaves_open() {
     let case = cases::named("oracles/real-2.0.5");
     let (paths, _unpacked): (Vec<_>, Vec<_>) = ["s1", "s2", "s3"].iter().map(|s| case.evidence(Some(s))).unzip();

@@ -203,6 +203,7 @@ fn compare(a: &Value, b: &Value, path: &str, differ: &mut dyn FnMut(&str)) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_json_of_raft_logs_gives_the_entries_of_the_raft_db_but_for_bytes() {
     for (json, db) in [
         ("oracles/real-1.0.4/logs.json.gz", "oracles/real-1.0.4/s2"),

@@ -118,6 +118,7 @@ macro_rules! bounded {
 bounded! {
     #[ignore = "slow"]
     no_entry_breaks_the_state_machine: apply 12_000,
+    #[ignore = "runs in CI"]
     no_archive_breaks_its_reader: archive 9_000,
     #[ignore = "slow"]
     no_bolt_file_breaks_its_reader: bolt 9_000,
@@ -127,10 +128,12 @@ bounded! {
     no_expression_breaks_jq: jq 3_000,
     #[ignore = "slow"]
     no_json_breaks_its_reader: json 15_000,
+    #[ignore = "runs in CI"]
     no_print_or_bundle_breaks_its_reader: listed 6_000,
     no_payload_breaks_its_decoder: msgpack 60_000,
-    #[ignore = "slow"]
+    #[ignore = "runs in CI"]
     no_output_of_a_task_breaks_its_excerpt: output 1_500,
+    #[ignore = "runs in CI"]
     no_state_of_a_snapshot_breaks_its_reader: snapshot 12_000,
     #[ignore = "slow"]
     no_segment_breaks_its_reader: wal 24_000,

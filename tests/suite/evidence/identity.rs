@@ -66,6 +66,7 @@ fn a_server_with_a_new_node_id_gets_a_warning() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_node_id_is_compared_only_with_a_newest_configuration_of_uuids() {
     const OWN: &str = "0eb2faaa-0000-0000-0000-000000000001";
     const OTHER: &str = "6d4af0f1-0000-0000-0000-000000000002";

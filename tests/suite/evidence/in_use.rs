@@ -141,6 +141,7 @@ fn read_beside(path: &Path, mut write: impl FnMut() + Send) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_accepted_read_beside_a_writer_is_whole() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
@@ -148,6 +149,7 @@ fn every_accepted_read_beside_a_writer_is_whole() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_accepted_read_of_segments_that_come_and_go_is_whole() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("wal");

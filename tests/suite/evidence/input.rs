@@ -137,6 +137,7 @@ fn other_files_are_called_what_they_are() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn commands_read_standard_input_like_a_file() {
     let path = fixture("servers/production/small.tar.xz");
     for line in [
@@ -161,6 +162,7 @@ fn commands_read_standard_input_like_a_file() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn moments_are_read_as_people_type_them() {
     for (meant, spellings) in [
         ("1609", &["1,609", "1_609", " 1609 "][..]),
@@ -197,6 +199,7 @@ fn moments_are_read_as_people_type_them() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn filters_ignore_case_and_refuse_what_cannot_match() {
     let hey = fixture("horizontal_hey");
     assert!(run_to(1, &["audit", "--filter", "STATUS=RUNNING", &hey]).stdout.contains("-18"));

@@ -74,6 +74,7 @@ fn write_other_forms(entries: &[Entry], path: &dyn Fn(&str) -> PathBuf) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn json_that_does_not_end_is_not_held() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("logs.json");

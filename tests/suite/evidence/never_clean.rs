@@ -322,6 +322,7 @@ fn bolt_files() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn write_ahead_logs() {
     sample(&wal("oracles/wal_and_stale_db", &fixture("oracles/wal_and_stale_db/wal")), 400);
     let dir = unpack("oracles/real-2.0.5/s3.tar.gz");
@@ -329,6 +330,7 @@ fn write_ahead_logs() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn json() {
     let array = unpacked("oracles/real-1.0.4/logs.json.gz");
     // Its last entries, in an array of their own.
@@ -353,6 +355,7 @@ fn packed_logs() {
 
 /// Damage that once passed for a whole log: what was done, how many entries must still be read, and a word of what is told.
 #[test]
+#[ignore = "runs in CI"]
 fn known_damage_is_told() {
     let read = |source: &Source, files: &[(String, Vec<u8>)]| read(source, files, tempfile::tempdir().unwrap().path());
     let check = |source: &Source, files: &[(String, Vec<u8>)], entries: usize, word: &str| {
@@ -442,6 +445,7 @@ fn known_damage_is_told() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn text_with_a_byte_order_mark_is_read() {
     let lines = String::from_utf8(unpacked("oracles/real-2.0.5/s1.logs.ndjson.gz")).unwrap();
     let marked = format!("\u{feff}{lines}");

@@ -75,6 +75,7 @@ fn a_file_that_is_cut_before_its_root_gives_the_entries_before_the_cut() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_page_size_and_byte_order_is_made_out() {
     for (page_size, order) in [(1024, Order::Big), (4096, Order::Little), (65_536, Order::Little)] {
         let dir = tempfile::tempdir().unwrap();

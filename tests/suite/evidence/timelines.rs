@@ -29,6 +29,7 @@ fn behind(rows: &[Value], index: u64, last: u64) -> Vec<&Value> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn bolt_a_compacted_log_and_a_write_ahead_log_of_one_cluster_give_the_same_timeline() {
     let [s1, s2, s3] =
         ["s1", "s2.tar.gz", "s3.tar.gz"].map(|server| rows(&[&fixture(&format!("oracles/real-2.0.5/{server}"))]));
@@ -61,7 +62,7 @@ fn bolt_a_compacted_log_and_a_write_ahead_log_of_one_cluster_give_the_same_timel
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
     let dir = tempfile::tempdir().unwrap();
     for (json, db) in [

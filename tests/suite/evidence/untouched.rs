@@ -155,6 +155,7 @@ fn a_read_only_directory_is_enough() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "runs in CI"]
 fn only_earlier_files_of_raftscope_are_replaced() {
     use std::os::unix::fs::symlink;
 

@@ -36,6 +36,7 @@ fn logs_prints_each_entry_once_and_warns_of_overwritten_ones() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn restarts_prints_the_steps_of_every_restart_once() {
     let name = "oracles/real-2.0.5/s1";
     let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
@@ -54,6 +55,7 @@ fn restarts_prints_the_steps_of_every_restart_once() {
 /// The reader of the output stalls, as a pager does, while the server replaces its whole log.
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "runs in CI"]
 fn a_listing_outlasts_a_compaction() {
     use std::io::{BufRead, BufReader};
     use std::process::Stdio;

@@ -34,6 +34,7 @@ fn it_waits_for_a_server_and_prints_the_last_entries_before_sigterm_ends_it() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn overwritten_acts_are_retracted_also_after_a_pause() {
     for backend in BACKENDS {
         let ((dir, mut server), mut log) = (server(backend), Dispatches::new(100));
@@ -54,6 +55,7 @@ fn overwritten_acts_are_retracted_also_after_a_pause() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn since_resumes_after_an_id_at_an_index_or_with_a_gap() {
     let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
     server.append(&log.take(5));
@@ -85,6 +87,7 @@ fn a_directory_that_is_away_for_a_while_is_followed_on() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn what_cannot_be_followed_is_refused() {
     let log = fixture("oracles/healthy");
     for command in ["history", "logs", "restarts"] {

@@ -69,6 +69,7 @@ fn run_through(backend: Backend, term: u64) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn each_act_of_both_clusters_is_printed_once_whatever_the_new_term() {
     std::thread::scope(|scope| {
         for (backend, term) in BACKENDS.into_iter().flat_map(|backend| [2, 3, 4].map(|term| (backend, term))) {

@@ -76,6 +76,7 @@ impl Lab {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn rows_outlive_compactions_and_old_evidence_is_released() {
     for mut lab in BACKENDS.map(Lab::new) {
         for round in 0..15 {
@@ -189,6 +190,7 @@ fn committed_only_holds_back_what_nothing_proves() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "runs in CI"]
 fn a_step_reads_only_what_is_new() {
     let bytes_read = || {
         let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();

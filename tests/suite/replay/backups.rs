@@ -80,7 +80,7 @@ fn state_at(source: ReplaySource, at: u64, purpose: Purpose) -> (Value, Version)
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_backup_and_a_compacted_log_give_the_states_of_the_whole_log() {
     let mut dice = Dice(seed(0x5eed_bac0));
     for folder in ["live-1.7.7", "live-1.11.3", "simulated-1.5.6", "simulated-1.9.7", "host-volume-states"] {

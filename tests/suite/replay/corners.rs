@@ -26,6 +26,7 @@ const OUTCOMES: &[(&str, u64, &str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "runs in CI"]
 fn entries_come_to_what_real_servers_made_of_them() {
     for (case, index, rules, outcome) in OUTCOMES {
         let path = fixture(&format!("replay/corners/{case}"));

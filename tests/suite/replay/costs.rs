@@ -100,7 +100,7 @@ fn an_entry_that_changes_nothing_allocates_nothing() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn memory_follows_what_is_alive_and_not_the_length_of_the_log() {
     let peak = |entries| replayed(&log(entries).1, &mut []).bytes_max;
     let (short, long) = (peak(4_000), peak(16_000));

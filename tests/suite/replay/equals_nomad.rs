@@ -47,13 +47,13 @@ impl Subscriber for Watch {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn built_cases_and_real_clusters_replay_as_recorded() {
     compare_all(&cases::all());
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn random_histories_replay_as_recorded() {
     let random = cases::random();
     compare_all(&cases::below(random.path()));

@@ -109,7 +109,7 @@ impl raftscope::replay::notes::Notes for Warnings {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_recording_reproduces_its_snapshots() {
     let root = std::env::var_os("RAFTSCOPE_RECORDINGS").map_or_else(fixtures, PathBuf::from);
     let verdicts: Vec<Verdict> = logs(&root).iter().map(|path| judge(path)).collect();

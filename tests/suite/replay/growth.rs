@@ -91,6 +91,7 @@ fn recorder_bytes(entries: &[Entry], entry_type: u8) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_rows_of_a_large_plan_read_it_once() {
     let entries = cluster_entries(ClusterSize { allocs_of_job: 150, ..ClusterSize::IDLE });
     let dir = tempdir().unwrap();
@@ -113,6 +114,7 @@ fn the_rows_of_a_large_plan_read_it_once() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_report_during_a_deployment_does_not_visit_the_other_allocations() {
     let [small, large] = [150, 600].map(|allocs_of_job| {
         let entries = cluster_entries(ClusterSize { allocs_of_job, ..ClusterSize::IDLE });
@@ -122,6 +124,7 @@ fn a_report_during_a_deployment_does_not_visit_the_other_allocations() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_node_without_news_does_not_describe_the_blocked_jobs_again() {
     let [few, many] = [3, 30].map(|blocked_jobs| {
         median(recorder_bytes(&cluster_entries(ClusterSize { blocked_jobs, ..ClusterSize::IDLE }), NODE_REGISTER))
@@ -147,6 +150,7 @@ fn a_ledger_describes_a_blocked_job_again_when_a_node_goes_down() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_lost_node_does_not_compare_a_blocked_job_with_all_nodes() {
     let [few, many] = [10, 100].map(|nodes| {
         let entries = cluster_entries(ClusterSize { nodes, blocked_jobs: 2, dead_nodes: 9, ..ClusterSize::IDLE });

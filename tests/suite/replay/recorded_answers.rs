@@ -18,7 +18,7 @@ const SHOWN: usize = 5;
 static FIRST_RECONCILES: Memo<Option<u64>> = Memo::new();
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn timeline_equals_the_recorded_answers() {
     compare_all(cases::all());
 }

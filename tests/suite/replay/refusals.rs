@@ -11,7 +11,7 @@ use crate::support::run::raftscope;
 const KINDS: [&str; 3] = ["rejected_entry", "undecodable_entry", "unknown_type"];
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn refused_and_undecodable_entries_are_those_of_the_recorded_state_machines() {
     compare_all(cases::all());
 }

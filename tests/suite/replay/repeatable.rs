@@ -12,14 +12,14 @@ fn assert_same_in(runs: usize, arguments: &[&str], phrase: &str) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_purge_lists_its_allocations_in_the_same_order_in_every_run() {
     let log = fixture("nomad_restart/overlaps.tar.xz");
     assert_same_in(2, &["history", "--all", &log], "deleted by the purge");
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn evaluations_of_a_purged_job_are_reported_in_the_same_order_in_every_run() {
     let log = fixture("replay/tables/simulated-1.5.6/raft.tar.xz");
     assert_same_in(8, &["audit", "--all", "--json", &log], "its job has been gone");

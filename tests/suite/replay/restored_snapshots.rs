@@ -76,6 +76,7 @@ fn base_of(recording: &Recording) -> Option<(String, Option<String>)> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_replay_from_a_snapshot_is_the_recorded_one() {
     let (mut compared, mut failures) = (0, Vec::new());
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {
@@ -153,6 +154,7 @@ fn hold(of: &Path, with: &Path, version: &str) -> usize {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_row_of_a_snapshot_is_that_of_a_replay_to_its_index() {
     let mut held = 0;
     for (name, of, with, version) in [

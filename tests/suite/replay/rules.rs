@@ -38,7 +38,7 @@ fn what_is_no_version_is_refused() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_differently() {
     let hey = fixture("horizontal_hey");
     assert_eq!(run_to(1, &["audit", &hey]).stderr, "", "the last line of an audit has the version");
@@ -57,6 +57,7 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_version_that_differs_only_in_a_status_is_mentioned_where_the_status_is_shown() {
     let log = fixture("reports/group-down/raft.tar.xz");
     let has_note = |args: &[&str]| run(&[args, &[&log]].concat()).stderr.contains("replaying as");

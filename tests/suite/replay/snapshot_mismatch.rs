@@ -64,6 +64,7 @@ fn named_tables(stderr: &str) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn missing_rows_are_named_by_table_and_the_exit_code_stays() {
     let server = Server::unpack();
     let before = run(&["audit", &server.path()]);
@@ -77,7 +78,7 @@ fn missing_rows_are_named_by_table_and_the_exit_code_stays() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn another_index_in_a_row_is_named_by_every_command_that_passes_the_snapshot() {
     let server = Server::unpack();
     server.alter(&[11], |policy| {
@@ -117,6 +118,7 @@ fn a_host_volume_outlives_its_node_unless_the_node_asks_otherwise() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn services_stay_until_the_client_reports_their_end() {
     let count = ["state", "--until", "933", "--jq", ".ServiceRegistrations | length"];
     assert_eq!(run_to(0, &[&count[..], &[&fixture("replay/tables/stopped-service.tar.xz")]].concat()).stdout, "2\n");

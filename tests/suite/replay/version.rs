@@ -103,7 +103,7 @@ fn each_release_is_recognised_by_its_log_and_by_its_snapshot() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn real_servers_get_the_answers_of_their_own_version() {
     for (name, version) in [
         ("history/real-1.10.5/raft.db.xz", "1.10.5"),
@@ -184,7 +184,7 @@ fn a_disagreement_on_a_refusal_is_mentioned_if_the_answer_includes_it() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_fitting_version_that_answers_differently_is_reported() {
     let random = cases::random();
     let step = if crate::support::full() { 1 } else { 5 };
@@ -256,7 +256,7 @@ fn three_upgrades_are_three() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_range_of_versions_is_true_wherever_the_log_ends() {
     for (name, truth) in UPGRADED {
         for command in ["info", "audit"] {
@@ -271,7 +271,7 @@ fn every_range_of_versions_is_true_wherever_the_log_ends() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_range_of_versions_is_true_wherever_the_log_begins() {
     let dir = tempdir().unwrap();
     let tail = dir.path().join("tail.ndjson");
@@ -287,6 +287,7 @@ fn every_range_of_versions_is_true_wherever_the_log_begins() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_range_of_versions_stays_true_while_following() {
     for (name, truth) in UPGRADED {
         let dir = tempdir().unwrap();
@@ -374,7 +375,7 @@ fn append_to_snapshots(raft: &Path, bytes: &[u8]) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_snapshot_that_cannot_be_decoded_in_full_makes_answers_incomplete() {
     let (job_with_a_list_as_id, cut_off) = (&b"\x01\x81\xa2ID\x91\x01"[..], &b"\x01\x82\xa2ID"[..]);
     // The replay starts from a snapshot in the first, and only passes one in the second.

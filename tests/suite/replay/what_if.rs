@@ -108,7 +108,7 @@ fn logs() -> Vec<(String, Box<dyn Log>)> {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn bodies_that_went_to_json_and_back_replay_alike() {
     for (label, log) in logs() {
         let real = label.starts_with("real-");
@@ -130,7 +130,7 @@ fn bodies_that_went_to_json_and_back_replay_alike() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_patch_that_changes_nothing_keeps_every_byte() {
     let same = Expression::compile(".", |_| {}).unwrap();
     for (label, log) in logs().into_iter().filter(|(label, _)| label.starts_with("real-")) {
@@ -176,6 +176,7 @@ fn with_the_status_of_each_register_emptied_the_investigation_is_clean() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_audit_of_an_altered_log_lists_what_was_altered() {
     let patches: Vec<String> = REGISTERS.iter().map(|index| format!("{index}: .Job.Status = \"\"")).collect();
     let hey = fixture("horizontal_hey");
@@ -207,6 +208,7 @@ fn without_the_purge_the_parent_keeps_its_counts() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn altered_output_says_so_and_what_cannot_be_altered_is_told() {
     let hey = fixture("horizontal_hey");
     let ran = run(&["timeline", "--skip", "1609", "--patch", "1668: .Job.Status = \"\"", "--last-index", "5", &hey]);
@@ -221,7 +223,7 @@ fn altered_output_says_so_and_what_cannot_be_altered_is_told() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_command_that_replays_takes_a_history_that_did_not_happen() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();

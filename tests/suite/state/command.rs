@@ -16,7 +16,7 @@ fn children(args: &[&str]) -> Value {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_state_of_any_index_can_be_asked_for() {
     for args in [&["--last-index", "1608"][..], &["-last-index=1608"], &["--last-index", "-1437"]] {
         assert_eq!(children(args), json!([0, 0, 12]), "{args:?}");
@@ -41,7 +41,7 @@ fn counting_back_leaves_jobs_out() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_job_that_is_one_of_its_versions_is_printed_as_it_is_alone() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
@@ -55,7 +55,7 @@ fn a_job_that_is_one_of_its_versions_is_printed_as_it_is_alone() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_formats_hold_the_same_rows() {
     for case in ["oracles/real-2.0.5/s1", "oracles/real-1.0.4/s2", "oracles/healthy", "oracles/secrets"] {
         let case = fixture(case);
@@ -81,7 +81,7 @@ fn run_jobs_csv(case: &str) -> usize {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn tables_filters_and_limits_choose_rows() {
     let hey = fixture("horizontal_hey");
     let run = |args: &[&str]| run_to(0, &[&["state", "--rules", "1.0.4"], args, &[&hey]].concat()).json();

@@ -14,6 +14,7 @@ fn info(code: i32, path: &str) -> Value {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_window_of_a_compacted_log_begins_at_the_snapshot_that_leads_to_its_end() {
     let path = fixture("oracles/real-2.0.5/s2.tar.gz");
     let document = info(0, &path);
@@ -72,6 +73,7 @@ fn a_snapshot_alone_is_told_and_a_truncated_one_is_told_to_be() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn types_name_what_floods_the_servers() {
     let document = run_to(0, &["info", "--types", "--json", &fixture("horizontal_hey")]).json();
     check_schema("info", &document);

@@ -13,6 +13,7 @@ use crate::support::synth::write_entries;
 const EXTENT: &str = "[.store, .first_index, .last_index, .gaps, .restores]";
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_server_that_went_back_uses_raft_db_and_the_write_ahead_log_fills_its_gap() {
     let path = recording("back-to-bolt-rename-early");
     let ran = run_to(3, &["info", "--jq", EXTENT, &path]);
@@ -26,6 +27,7 @@ fn a_server_that_went_back_uses_raft_db_and_the_write_ahead_log_fills_its_gap() 
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn terms_do_not_decide() {
     for way in [WayBack::OLD_DB, WayBack::NEW_DB] {
         let mut server = Migrating::new();
@@ -56,6 +58,7 @@ fn a_raft_db_that_is_only_the_beginning_supplies_what_the_write_ahead_log_has_co
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_new_raft_db_gets_its_past_only_from_the_log_of_its_own_cluster() {
     let dir = unpacked("back-to-bolt-rename-early");
     let raft = dir.path().join("raft");
@@ -75,6 +78,7 @@ fn a_new_raft_db_gets_its_past_only_from_the_log_of_its_own_cluster() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_log_of_another_cluster_fills_no_gap() {
     let dir = unpacked("invented-restore");
     let raft = dir.path().join("raft");

@@ -107,6 +107,7 @@ fn history_and_recorder(way: WayBack) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn history_and_the_recorder_take_back_what_the_way_back_undid_and_go_on() {
     std::thread::scope(|scope| {
         WayBack::ALL.into_iter().for_each(|way| _ = scope.spawn(move || history_and_recorder(way)))

@@ -10,6 +10,7 @@ use crate::support::synth::history::LogType;
 use crate::support::synth::msgpack::Encode;
 
 #[test]
+#[ignore = "runs in CI"]
 fn no_command_takes_the_gap_of_an_outdated_store_for_a_restore() {
     let (path, dir) = (recording("invented-restore"), tempfile::tempdir().unwrap());
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
@@ -23,6 +24,7 @@ fn no_command_takes_the_gap_of_an_outdated_store_for_a_restore() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn nor_once_its_snapshots_are_gone() {
     let dir = unpacked("invented-restore");
     for snapshot in ["3-172-1798226863179", "3-231-1798226870915"] {

@@ -10,6 +10,7 @@ use crate::support::commands::refused;
 const EXTENT: &str = "[.first_index, .last_index, .gaps, .damage]";
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_empty_newest_segment_and_a_copied_database_are_whole() {
     assert_eq!(info(0, recording("wal-just-rotated"), EXTENT), json!([1, 129, [], []]));
     assert_eq!(info(0, recording("bolt-copy-odd-txid"), EXTENT), json!([1, 129, [], []]));

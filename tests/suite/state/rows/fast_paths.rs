@@ -91,7 +91,7 @@ fn group_with(task: Value) -> Value {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn recorded_tables_print_as_their_whole_rows_do() {
     for log in LOGS {
         assert_prints_as_whole_rows(&replayed(&cases::fixture(log)));
@@ -145,7 +145,7 @@ fn shared_task_groups_hide_a_secret_once_it_is_known() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn task_groups_that_outgrow_the_cache_print_the_same() {
     let large = |n: usize| job(&n.to_string(), &group_with(json!({"Name": "t", "User": "x".repeat(n * 50_000)})));
     let dir = TempDir::new().unwrap();
@@ -155,6 +155,7 @@ fn task_groups_that_outgrow_the_cache_print_the_same() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_outline_has_the_fields_that_filters_read() {
     let fields = "ID Namespace JobID ParentID Status EvalID AllocID NodeID DeploymentID Target CreateIndex ModifyIndex";
     let read = |row: &Row| fields.split(' ').map(|field| row[field].clone()).collect::<Vec<_>>();
@@ -187,7 +188,7 @@ fn a_look_up_finds_what_a_scan_does() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn jq_answers_as_it_does_on_the_whole_state() {
     let log = fixture("oracles/secrets");
     for expression in [
@@ -207,6 +208,7 @@ fn jq_answers_as_it_does_on_the_whole_state() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn table_and_csv_have_the_values_of_the_json() {
     let log = fixture("horizontal_hey");
     let print = |format| run_to(0, &["state", "--tables", "Evals", "--format", format, &log]);
