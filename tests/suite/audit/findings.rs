@@ -16,7 +16,7 @@ use raftscope::types::{Index, Term};
 use serde_json::{Value, json};
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn audit_finds_what_each_case_expects_and_nothing_else() {
     compare_all(
         |_| true,
@@ -31,7 +31,7 @@ fn audit_finds_what_each_case_expects_and_nothing_else() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_audit_itself_finds_them_under_every_recorded_version() {
     compare_all(|recording| recording.stores == [Store::Bolt], audited);
 }
@@ -50,7 +50,7 @@ fn shared_audit(recording: &Recording) -> Arc<Output> {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn of_a_case_in_which_nothing_is_wrong_nothing_is_said() {
     let mut healthy = 0;
     for case in cases::all() {
@@ -126,7 +126,7 @@ fn wrong_in(state: &Value) -> Counts {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn open_faults_are_exactly_the_counts_that_differ_at_the_end_and_come_first() {
     let mut open = 0;
     let step = if crate::support::full() { 1 } else { 8 };

@@ -32,11 +32,13 @@ fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_finding_is_told_once_when_its_entry_comes_and_ctrl_c_ends_with_the_summary() {
     prints_each_new_finding_once(&["audit", "--follow"]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn watch_follows_a_growing_log() {
     prints_each_new_finding_once(&["watch", "--interval", "50ms"]);
 }

@@ -64,6 +64,7 @@ fn told(findings: &[Finding]) -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn of_a_healthy_history_nothing_is_said() {
     let versions = ["1.0.4", "1.9.5", "1.11.2", "2.0.5"];
     for seed in 0..how_many(1_000) {

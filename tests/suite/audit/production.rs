@@ -27,7 +27,7 @@ fn text_and_page_name_the_cause_and_the_first_negative_count() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn collected_allocations_explain_wrong_group_counts() {
     let report = report(1, &["--prove", &fixture("history/real-1.10.5/raft.db.xz")]);
     let causes: Vec<&Value> = report["faults"].as_array().unwrap().iter().map(|fault| &fault["causes"][0]).collect();
@@ -65,6 +65,7 @@ fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_audit_of_nothing_is_no_all_clear_in_any_format() {
     let path = fixture("oracles/hidden_behind_sibling");
     for (args, reason) in
@@ -84,6 +85,7 @@ fn an_audit_of_nothing_is_no_all_clear_in_any_format() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_filter_does_not_clear_the_jobs_that_it_hides() {
     let args = ["audit", "--filter", "parent=invoice_mailer", &fixture("horizontal_hey")];
     assert!(

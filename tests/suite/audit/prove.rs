@@ -26,7 +26,7 @@ fn proved(log: &dyn evidence::Log, rules: &Rules, findings: &mut [Finding]) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_cause_of_every_case_is_confirmed() {
     let mut confirmed = std::collections::BTreeMap::new();
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {
@@ -54,7 +54,7 @@ fn every_cause_of_every_case_is_confirmed() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_cause_is_confirmed_behind_a_snapshot_and_out_of_a_write_ahead_log_too() {
     let mut confirmed = 0;
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {
@@ -111,6 +111,7 @@ fn a_cause_that_is_planted_wrongly_is_refuted() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_remedy_was_replayed_and_does_what_the_next_entry_of_the_log_did() {
     // The log of the case has a reconcile at 22.
     let case = fixture("oracles/healed_by_reconcile");
@@ -128,6 +129,7 @@ fn the_remedy_was_replayed_and_does_what_the_next_entry_of_the_log_did() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_command_prints_the_proof() {
     let hey = fixture("horizontal_hey");
     let report = run_to(1, &["audit", "--prove", "--rules", "1.0.4", "--json", &hey]).json();

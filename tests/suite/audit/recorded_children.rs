@@ -76,7 +76,7 @@ fn compare(recording: &Recording, with_ledger: bool) -> usize {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_named_children_have_the_recorded_statuses() {
     let random = cases::random();
     // Every audit is compared with the recorded rows. A ledger costs far more, so only a sample of the random histories

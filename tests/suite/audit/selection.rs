@@ -20,6 +20,7 @@ fn baseline_of(arguments: &[&str]) -> (TempDir, String) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_limit_keeps_the_totals_and_the_failure() {
     let log = fixture(ETL);
     let (_dir, file) = baseline_of(&["etl", &log]);
@@ -45,6 +46,7 @@ fn a_baseline_names_the_new_count_and_does_not_list_its_job() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_line_is_stale_only_if_the_audit_has_checked_it() {
     let log = fixture(HEALED);
     let (_dir, file) = baseline_of(&[&log]);

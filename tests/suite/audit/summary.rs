@@ -23,6 +23,7 @@ fn a_parent_counts_its_collected_children_since_the_last_reconcile() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_wrong_count_has_its_true_value() {
     let audit = text(1, &["audit", "horizontal_hey", &fixture("horizontal_hey")]);
     assert!(audit.contains("Running -18 current, but should be 0"), "{audit}");

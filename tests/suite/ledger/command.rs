@@ -11,7 +11,7 @@ fn ask(path: &str, sql: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn an_audit_keeps_entries_counts_and_findings_and_a_second_run_adds_nothing() {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
@@ -43,7 +43,7 @@ fn a_ledger_of_another_log_or_of_a_history_that_did_not_happen_is_refused() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn what_is_printed_does_not_depend_on_what_the_ledger_knows() {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
@@ -57,7 +57,7 @@ fn what_is_printed_does_not_depend_on_what_the_ledger_knows() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn state_timeline_and_report_save_the_whole_log_and_answer_as_without_a_ledger() {
     let log = fixture("oracles/real-2.0.5/s1");
     for command in [&["state"][..], &["timeline", "--limit", "2"], &["report", "-o", "-"]] {

@@ -63,6 +63,7 @@ fn the_ledger_of_every_recording_answers_as_its_log() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_ledgers_of_some_recordings_answer_as_their_logs() {
     for case in cases::all().iter().step_by(9) {
         case.recordings().iter().take(1).for_each(compare);
@@ -70,6 +71,7 @@ fn the_ledgers_of_some_recordings_answer_as_their_logs() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn options_select_the_same_from_a_ledger() {
     let log = fixture(REAL);
     let (_dir, db) = ledger_of(&[&log]);
@@ -128,6 +130,7 @@ fn a_gap_makes_the_answers_that_touch_it_incomplete() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_fault_outlives_the_retention_of_its_entry() {
     let (_dir, db) = ledger_of(&["--retention", "10min", &fixture("horizontal_hey")]);
     let text = run_to(1, &["audit", &db]).stdout;
@@ -148,7 +151,7 @@ fn the_oldest_schema_has_the_counts_and_knows_children() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_released_ledger_gives_its_faults_and_its_timeline() {
     for (schema, name) in super::migration::every_ledger() {
         let (_dir, db) = released(schema, &name);

@@ -92,6 +92,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_keeps_what_a_compacted_log_has_lost() {
     let evidence = replay::open(Path::new(&fixture("horizontal_hey"))).unwrap();
     let log = &*evidence.log;
@@ -141,6 +142,7 @@ fn a_gap_between_ledger_and_log_is_marked_and_the_state_after_it_is_right() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn after_an_upgrade_other_rules_apply_from_the_next_entry() {
     let dir = tempdir().unwrap();
     let evidence = raft_db(dir.path(), 9, 900);
@@ -157,6 +159,7 @@ fn after_an_upgrade_other_rules_apply_from_the_next_entry() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_copy_that_is_whole_replaces_what_a_damaged_one_left_and_never_the_other_way_round() {
     let (dir, other) = (tempdir().unwrap(), tempdir().unwrap());
     let good = raft_db(dir.path(), 5, 800);
@@ -173,6 +176,7 @@ fn a_copy_that_is_whole_replaces_what_a_damaged_one_left_and_never_the_other_way
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn entries_that_a_new_leader_replaced_are_removed() {
     let dir = tempdir().unwrap();
     let (log, path) = (dir.path().join("a"), dir.path().join("ledger.db"));
@@ -200,6 +204,7 @@ fn refused(result: Result<(Ledger, Option<(Index, Index)>), LedgerError>, with: 
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn another_cluster_is_refused_and_changes_nothing() {
     let dir = tempdir().unwrap();
     let path = dir.path().join("ledger.db");

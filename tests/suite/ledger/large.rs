@@ -83,7 +83,7 @@ fn times_select_their_own_entries() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_released_reader_has_the_events_of_all_pages() {
     let (_dir, path) = ledger();
     let reader = LedgerReader::open(path.as_ref()).unwrap().unwrap();

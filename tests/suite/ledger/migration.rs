@@ -45,6 +45,7 @@ fn shape(conn: &Connection) -> [String; 2] {
 
 /// A released ledger of today's schema is not migrated, so this also fails if the schema changes without a new number.
 #[test]
+#[ignore = "runs in CI"]
 fn a_migrated_ledger_of_each_schema_has_the_tables_columns_indexes_and_views_of_a_new_one() {
     let new = shape(Ledger::temporary().unwrap().connection());
     assert!(new[0].contains("closed_idx") && new[1].contains("health_by_idx"));
@@ -55,7 +56,7 @@ fn a_migrated_ledger_of_each_schema_has_the_tables_columns_indexes_and_views_of_
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_migrated_ledger_has_the_shape_of_a_new_one_and_keeps_every_stored_value() {
     let new = shape(Ledger::temporary().unwrap().connection());
     let selects = "SELECT format('SELECT %s FROM %s', group_concat('quote(' || c.name || ')'), t.name)
@@ -88,7 +89,7 @@ fn every_migrated_ledger_has_the_shape_of_a_new_one_and_keeps_every_stored_value
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn an_older_ledger_answers_alike_before_and_after_its_migration() {
     for schema in every_schema().into_iter().filter(|schema| *schema < SCHEMA_VERSION) {
         let (_dir, db) = released(schema, "real-2.0.5-s1");

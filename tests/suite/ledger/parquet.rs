@@ -1,6 +1,6 @@
 //! `export`: the files of many clusters are one table, for the `parquet` crate and for DuckDB.
 //!
-//! What asks DuckDB wants a `python3` that can import it, which `.ci/run` makes; elsewhere it says that it is skipped.
+//! The tests that query DuckDB need a `python3` that can import it. `.ci/tools` installs one in `target/tools/bin`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -156,6 +156,7 @@ fn the_parquet_files_are_such_as_every_engine_reads() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_is_exported_with_its_gaps_and_without_hashes_of_secrets() {
     let (dir, db) = crate::ledger::file::released(8, "run-1-and-4");
     let exported = |table: &str| {
@@ -201,6 +202,7 @@ fn an_export_to_parquet_leaves_a_file_for_each_table_and_replaces_only_its_own()
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn parquet_rows_are_named_by_the_path_and_the_cluster_or_not_at_all() {
     let dir = tempfile::tempdir().unwrap();
     let fleet = dir.path().join("fleet");

@@ -34,6 +34,7 @@ fn overlapping_copies_lose_no_act_and_keep_the_better_detail() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_specification_before_the_base_is_kept() {
     let (_dir, db) = ledger_of(&["run-1", "run-4"]);
     let spec = |path: &str| run_to(0, &["spec", "job1", "--until", "1020", path]).stdout;
@@ -50,6 +51,7 @@ fn tokens_keep_their_accessors() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_restore_brings_a_job_back() {
     let (_dir, db) = ledger_of(&["before-restore", "after-restore", "after-restore"]);
     assert_eq!(lines(&["one", &db]).last().unwrap(), "92 | one | brought back by a snapshot restore: version 0");
@@ -62,6 +64,7 @@ fn a_restore_brings_a_job_back() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
     let (_dir, db) = released(7, "real-2.0.5-s1");
     let number = |sql: &str| Connection::open(&db).unwrap().query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap();
@@ -82,6 +85,7 @@ fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_follows_the_restore_of_another_clusters_backup() {
     let (_dir, db) = ledger_of(&[]);
     for name in ["restore-deleted", "other-backup", "other-backup"] {

@@ -64,6 +64,7 @@ fn answers(db: &str, queries: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn reading_changes_nothing_and_says_what_was_not_recorded() {
     for (schema, name, _) in ledgers(..=7) {
         let (_dir, db) = released(schema, name);
@@ -106,7 +107,7 @@ fn audit_and_compare_views(db: &str, schema: i64, name: &str, log: &str) {
 
 /// `assert_keeps_views_acts_and_ids` checks the later schemas.
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_plain_audit_migrates_schemas_4_to_9_and_every_view_answers_as_before() {
     for (schema, name, log) in ledgers(..=9) {
         let (_dir, db) = released(schema, name);
@@ -115,7 +116,7 @@ fn a_plain_audit_migrates_schemas_4_to_9_and_every_view_answers_as_before() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
     let longer_logs = tempfile::tempdir().unwrap();
     for (schema, name, log) in ledgers(4..) {
@@ -147,6 +148,7 @@ fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
     let (_dir, db) = released(9, "real-2.0.5-s1");
     let bytes = fs::read(&db).unwrap();
@@ -170,7 +172,7 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_new_ledger_has_every_table_view_and_column_since_schema_10() {
     let dir = tempfile::tempdir().unwrap();
     let new = dir.path().join("new.db");
@@ -185,37 +187,37 @@ fn a_new_ledger_has_every_table_view_and_column_since_schema_10() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn schema_10_keeps_its_views_acts_and_ids() {
     assert_keeps_views_acts_and_ids(10);
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn schema_11_keeps_its_views_acts_and_ids() {
     assert_keeps_views_acts_and_ids(11);
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn schema_12_keeps_its_views_acts_and_ids() {
     assert_keeps_views_acts_and_ids(12);
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn schema_13_keeps_its_views_acts_and_ids() {
     assert_keeps_views_acts_and_ids(13);
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn schema_14_keeps_its_views_acts_and_ids() {
     assert_keeps_views_acts_and_ids(14);
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on() {
     let (_dir, db) = released(14, "recorder");
     let fields = r#".problems[] | select(.severity == "error") | "\(.object) \(.id) \(.since.index)""#;
@@ -277,6 +279,7 @@ fn a_negative_count_of_schema_14_keeps_its_cause_when_the_log_has_lost_it() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_open_errors_of_schema_13_keep_their_ids_and_starts_when_the_log_goes_on() {
     let (_dir, db) = released(13, "recorder");
     let assert_errors = |ended: &[&str]| {
@@ -304,6 +307,7 @@ fn the_open_errors_of_schema_13_keep_their_ids_and_starts_when_the_log_goes_on()
 
 /// `fixtures/README.md` describes the recording.
 #[test]
+#[ignore = "runs in CI"]
 fn a_recorders_ledger_of_schema_12_keeps_its_ids_senders_and_review() {
     let (_dir, db) = released(12, "recorder");
     let assert_answers = || {
@@ -375,7 +379,7 @@ fn assert_keeps_views_acts_and_ids(schema: i64) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
     for schema in SCHEMAS.into_iter().filter(|schema| *schema != 8) {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
@@ -388,6 +392,7 @@ fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn what_the_log_has_lost_stays_not_recorded_after_a_migration() {
     for (schema, what) in [(4, "events"), (7, "accessors")] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
@@ -409,14 +414,14 @@ fn what_the_log_has_lost_stays_not_recorded_after_a_migration() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_fault_that_schema_4_knew_is_not_new() {
     let (_dir, db) = released(4, "horizontal_hey");
     run_to(0, &["audit", "--fail-on", "new", "--db", &db, &fixture("horizontal_hey")]);
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_kill_during_a_migration_loses_nothing() {
     for (schema, name, log) in ledgers(..=8) {
         let (_dir, db) = released(schema, name);
@@ -438,6 +443,7 @@ fn a_kill_during_a_migration_loses_nothing() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn another_clusters_log_migrates_nothing() {
     let (_dir, db) = released(4, "real-2.0.5-s1-until-180");
     let before = fs::read(&db).unwrap();

@@ -98,7 +98,7 @@ fn v_timeline(conn: &Connection) -> Vec<Value> {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn v_timeline_is_the_timeline() {
     for (label, path) in logs() {
         for rules in ["1.0.4", "2.0.5"] {
@@ -114,6 +114,7 @@ fn v_timeline_is_the_timeline() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn v_groups_at_the_end_are_those_that_the_timeline_told_last() {
     let at_the_end = "SELECT namespace, job, task_group, json_object(
                              'Queued', queued, 'Complete', complete, 'Failed', failed, 'Running', running,
@@ -142,7 +143,7 @@ fn v_groups_at_the_end_are_those_that_the_timeline_told_last() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn v_children_at_any_index_is_the_summary_there() {
     let at = "SELECT namespace, parent, pending, running, dead FROM children
                WHERE from_idx <= ?1 AND (until_idx IS NULL OR until_idx > ?1)";

@@ -75,6 +75,7 @@ fn where_entries_have_no_times_of_their_own() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn where_the_clock_steps_back() {
     let mut dice = Dice(seed(0x5eed_c10c));
     let mut entries: Vec<_> = History::new(Plot::default()).take(300).collect();

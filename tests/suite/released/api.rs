@@ -86,7 +86,7 @@ fn guard(code: i32, json: &Path, options: &[&str]) -> String {
 }
 
 #[test]
-#[ignore = "needs python3 and rustdoc"]
+#[ignore = "runs in CI; needs python3 and rustdoc"]
 fn breaks_fail_and_compatible_changes_pass() {
     let dir = tempfile::tempdir().unwrap();
     let json = document(dir.path(), |change| change.0);
@@ -103,7 +103,7 @@ fn breaks_fail_and_compatible_changes_pass() {
 }
 
 #[test]
-#[ignore = "needs python3 and rustdoc"]
+#[ignore = "runs in CI; needs python3 and rustdoc"]
 fn what_it_cannot_read_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let json = document(dir.path(), |change| change.0);

@@ -181,7 +181,7 @@ impl Promise {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn released_command_lines_keep_their_exit_codes_and_keys() {
     let promises = promises();
     assert!(promises.len() >= 726);

@@ -57,6 +57,7 @@ fn an_impossible_plan_is_refused() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_rejected_fix_corrects_the_counts() {
     let log = fixture("horizontal_hey");
     let running = r#".JobSummaries[] | select(.JobID == "horizontal_hey") | .Children.Running"#;
@@ -74,6 +75,7 @@ fn the_rejected_fix_differs_from_the_newest_release_in_one_switch() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_keeps_the_rejected_fix_apart_from_a_release() {
     let (log, dir) = (fixture("horizontal_hey"), tempfile::tempdir().unwrap());
     for (first, second) in [(RESET, "2.0.5"), ("2.0.5", RESET)] {

@@ -119,7 +119,7 @@ fn unclassified_in(path: &Path) -> (Unclassified, usize) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_field_of_every_recording_has_a_class() {
     let random = cases::random();
     let paths = match std::env::var_os("RAFTSCOPE_RECORDINGS") {

@@ -353,7 +353,7 @@ impl Said {
 const HANG: Duration = Duration::from_secs(120);
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn no_secret_is_in_anything_that_any_command_says_or_writes() {
     let (scene, prefixes) = (Scene::new(), prefixes());
     let required = required_lines(&scene);
@@ -384,6 +384,7 @@ fn no_secret_is_in_anything_that_any_command_says_or_writes() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_search_finds_secrets_on_both_streams_and_in_files() {
     let log = fixture("oracles/secrets/planted.ndjson");
     for (line, place) in [
@@ -404,7 +405,7 @@ fn the_search_finds_secrets_on_both_streams_and_in_files() {
 
 /// A real server's log and backup. Its secrets begin with `canary`, which is also the name of a job.
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
     let (log, backup) = (fixture("oracles/secrets/canaries.tar.xz"), fixture("oracles/secrets/canary.snap"));
     let whole = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
@@ -436,7 +437,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn no_checkpoint_has_a_secret_that_a_client_quoted() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/secrets/canaries.tar.xz"));
     let ledger = dir.path().join("ledger.db");

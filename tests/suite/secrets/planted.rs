@@ -71,7 +71,7 @@ fn assert_hidden(log: &str, job: &str, entries: &[u64], secrets: &[String]) -> S
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_token_in_the_path_of_a_check_is_hidden() {
     let log = fixture("reports/token-in-check-path/raft.tar.xz");
     let history = assert_hidden(&log, "api", &[], &["512c17b8ed411fa6", "08e360ddfcfc69e2"].map(String::from));
@@ -79,7 +79,7 @@ fn a_token_in_the_path_of_a_check_is_hidden() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
     let secrets = [RECORDED_TOKENS[0], RECORDED_TOKENS[1], "Cedarstre596"].map(String::from);
     let history = assert_hidden(&fixture(ARTIFACTS), "art-slash", &DEPLOY_AND_FAILURE, &secrets);
@@ -87,7 +87,7 @@ fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_variable_stays_hidden_after_its_job_is_purged() {
     let mut entries = recorded_entries();
     let purge = json!({
@@ -195,7 +195,7 @@ impl Credentials {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn random_credentials_that_a_deploy_changes_are_hidden() {
     let recorded = recorded_entries();
     let mut dice = Dice(seed(72));

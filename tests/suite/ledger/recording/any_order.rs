@@ -140,6 +140,7 @@ fn copies_whose_states_overlap_give_the_ledger_of_the_whole_log() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_copy_that_saw_a_cause_supplies_it_in_either_order() {
     let [early, late] = [Cut { first: 1, base: 0, last: 162 }, Cut { first: 119, base: 158, last: 187 }];
     let causes = "SELECT cause_idx FROM fault UNION SELECT cause_idx FROM finding WHERE kind IN ('drift', 'negative')";

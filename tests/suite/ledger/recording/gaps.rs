@@ -94,7 +94,7 @@ fn a_run_without_keep_specs_does_not_leave_an_outdated_file_unremarked() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn older_schemas_know_their_gaps_and_can_be_filled() {
     let whole = TestLedger::of(&["run-1", "run-2-missed", "run-3", "run-4"]);
     for (schema, gap) in [(7, "766 to 1038"), (8, "766 to 942")] {

@@ -85,13 +85,14 @@ fn merged_copies_are_the_same() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_rebuilt_cluster_is_the_same() {
     let logs = ["servers/disasters/one-server-old.tar.xz", "servers/disasters/one-server-new.tar.xz"];
     assert_handovers_change_nothing(TestLedger::new, &logs.map(fixture));
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_migrated_ledger_is_the_same() {
     let start = || {
         let (dir, path) = released(9, "real-2.0.5-s1-until-180");

@@ -27,6 +27,7 @@ fn real_copies_give_one_ledger_in_any_order() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_restore_is_the_same_in_either_order() {
     let ledger = TestLedger::of(&["after-restore", "before-restore"]);
     ledger.assert_like(&TestLedger::of(&["before-restore", "after-restore"]), &[ACTS, GAPS, TIMELINE]);
@@ -78,6 +79,7 @@ fn the_steps_of_a_restart_are_stored_once_and_folded_only_for_their_job() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_token_that_only_another_copy_knows_is_named() {
     // The token sends entry 18. A real log up to there is followed by its deletion.
     let accessor = history(&["--by", "9eb97794", &copy("small")])[0]["accessor"].as_str().unwrap().to_owned();
@@ -104,6 +106,7 @@ fn a_token_that_only_another_copy_knows_is_named() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_deleted_token_and_a_purged_node_are_found_by_name() {
     let (ledger, log) = (TestLedger::new(), fixture("history/acts/1.11.3.tar.xz"));
     ledger.add(&[&log]);

@@ -69,6 +69,7 @@ fn open_problems_continue_in_a_compacted_copy() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn what_no_run_examined_is_no_all_clear() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
     for (args, is_complete) in [

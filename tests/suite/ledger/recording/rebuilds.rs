@@ -52,6 +52,7 @@ fn both_histories_stay_whether_the_new_term_is_higher_or_lower() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_time_can_fall_among_the_undone_acts() {
     let Rebuild { ledger, raft, .. } = rebuild("deletes");
     ledger.add(&[&raft]);
@@ -95,6 +96,7 @@ fn one_server(name: &str) -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_old_servers_disk_adds_the_acts_that_the_recorder_missed() {
     let ledger = TestLedger::new();
     ledger.add(&["--until", "50", &one_server("old")]);

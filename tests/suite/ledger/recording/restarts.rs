@@ -137,7 +137,7 @@ fn errors_go_on_if_the_next_log_has_the_missed_entries_but_no_state_for_them() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_damaged_checkpoint_and_that_of_another_release_are_passed_over() {
     let playback = Playback::of(&[COLLECTIONS]);
     let stops = [playback.snapshot_indexes()[5] + 9, playback.snapshot_indexes()[7]];
@@ -167,6 +167,7 @@ fn open_problems(path: &str) -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_upgrade_continues_the_problems_whose_evidence_was_collected() {
     let (_dir, path) = upgraded("collected");
     let expected = "862686345eda pay error 543 release-bot\n8cf5a83c9e17 flappy warning 2891 null\n\

@@ -53,6 +53,7 @@ fn a_token_that_no_evidence_has_is_unknown_until_another_copy_brings_it() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_completes_an_act_with_the_token_that_an_earlier_copy_knew_last() {
     // Entry 23 creates the token that sends entry 24, and entry 27 deletes it.
     let [early, late] = [Cut { first: 22, base: 21, last: 23 }, Cut { first: 24, base: 28, last: 29 }];

@@ -49,7 +49,7 @@ fn the_number_of_other_runs_is_exact() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_whole_descriptions_of_schema_11_are_read_before_and_after_a_migration() {
     let (dir, path) = released(11, "backlog");
     let ledger = TestLedger { dir, path };
