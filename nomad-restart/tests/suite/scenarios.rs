@@ -213,11 +213,13 @@ fn with_each_fault(args: &[&str]) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn any_request_can_fail_in_place() {
     with_each_fault(&[]);
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn any_request_can_fail_while_replacing() {
     with_each_fault(&["--replace"]);
 }

@@ -12,6 +12,7 @@ use crate::support::commands::planted_secrets;
 const NIGHT: &str = "night-1/backup.snap";
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_summary_is_that_of_the_moment() {
     for (index, running) in [("1608", 0), ("1609", -1)] {
         let api = Served::start(&mut at(index, "horizontal_hey"));
@@ -33,6 +34,7 @@ fn lists_follow_namespaces_and_prefixes() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn pages_add_up_to_the_list() {
     let api = Served::start(&mut at("-1", NIGHT));
     for list in ["jobs?", "allocations?", "evaluations?reverse=true&", "deployments?", "nodes?"] {

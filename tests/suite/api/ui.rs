@@ -144,6 +144,7 @@ fn moments_in_any_order_have_the_state_that_at_serves() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_bar_has_the_acts_and_incidents_around_its_moment() {
     let site = Site::start("night-1/server.tar.gz", &["--until", "166", "--tz", "+01:00"]);
     assert!(site.ui.url.contains("?at=166&"));
@@ -171,6 +172,7 @@ fn the_bar_has_the_acts_and_incidents_around_its_moment() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_bar_accepts_the_moments_that_pages_show() {
     let site = Site::start("night-1/server.tar.gz", &["--tz", "Europe/Berlin"]);
     let now = |typed: &str| {
@@ -199,6 +201,7 @@ fn the_bar_accepts_the_moments_that_pages_show() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_page_learns_what_the_log_has_of_a_variable_and_of_a_hidden_file() {
     let site = Site::start(VAULT_NIGHT, &[]);
     let path = "/v1/var/nomad%2Fjobs%2Fkafka-bridge?namespace=data";
@@ -226,6 +229,7 @@ fn the_bar_says_that_a_log_was_altered() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn secrets_are_hidden_unless_asked_for() {
     let found = |flags: &[&str]| {
         let site = Site::start("oracles/secrets/raft.db", flags);

@@ -102,6 +102,7 @@ fn each_link_leads_to_a_job_or_node_with_the_verdict_of_doctor() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_log_with_a_gap_gets_no_all_clear() {
     let gapped = "servers/production/wal-zeroed-tail.tar.xz";
     let site = Site::start(gapped, &[]);

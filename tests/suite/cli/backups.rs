@@ -48,6 +48,7 @@ fn a_moment_without_a_state_names_the_reason_and_the_option() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_replaying_command_starts_from_the_backup() {
     let (log, backups) = (hidden("raft.tar.gz"), hidden("backups"));
     for line in
@@ -62,6 +63,7 @@ fn every_replaying_command_starts_from_the_backup() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn suggested_commands_carry_the_option_and_run() {
     let (log, backups) = (hidden("raft.tar.gz"), hidden("backups"));
     let of_problems = ["doctor", "--all", "--raw-output", "--jq", r#".problems[] | " " + .next"#, &log];
@@ -102,6 +104,7 @@ fn a_backup_that_the_log_does_not_reach_is_not_used() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_backup_serves_its_own_side_of_a_restore() {
     let (log, before) = (log("restored"), backup("61"));
     assert_eq!(versions_at("67", &before, &log), "api 0, web 3");
@@ -131,6 +134,7 @@ fn a_folder_can_hold_other_files_and_bad_backups() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_gains_from_a_backup_but_takes_none_itself() {
     let dir = tempfile::tempdir().unwrap();
     let (ledger, log, backups) = (text(&dir.path().join("ledger.db")), hidden("raft.tar.gz"), hidden("backups"));

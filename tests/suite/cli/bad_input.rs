@@ -116,6 +116,7 @@ fn a_log_behind_a_damaged_meta_page_is_not_taken_for_an_empty_one() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_file_cut_short_is_read_as_far_as_it_goes() {
     let (bytes, _) = log(600);
     for tenths in [3, 6, 9] {
@@ -144,6 +145,7 @@ fn with_a_page_of_zeros() -> (TempDir, PathBuf) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn around_a_page_of_zeros_the_rest_is_still_printed() {
     let (_dir, path) = with_a_page_of_zeros();
     let path = path.to_str().unwrap();
@@ -203,6 +205,7 @@ fn an_entry_whose_body_ends_early_is_a_finding_that_leaves_the_audit_unsure() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn flipped_bytes_never_end_in_a_panic() {
     let (bytes, _) = log(300);
     let used = bytes.iter().rposition(|byte| *byte != 0).unwrap();

@@ -13,6 +13,7 @@ fn run_in(dir: impl AsRef<Path>, line: &str) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_advice_works_with_and_without_a_path() {
     for (typed, working) in [
         ("state --index 19", "state --until 19"),

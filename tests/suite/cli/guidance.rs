@@ -72,6 +72,7 @@ fn a_report_says_its_format_if_its_name_does_not() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_cut_archive_is_to_be_copied_again_and_a_huge_entry_names_the_limit() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str, bytes: &[u8]| {
@@ -108,6 +109,7 @@ fn the_tables_of_a_state_begin_with_the_moment_and_the_counts() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn diff_takes_the_job_before_or_after_the_moments() {
     let log = fixture("post-mortem/acl.tar.xz");
     let first = run_to(1, &["diff", "search", "345", "346", &log]);

@@ -98,6 +98,7 @@ fn help_begins_with_three_worked_examples_that_work() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_manual_has_the_examples_of_the_help() {
     for command in declared::commands() {
         let page = raftscope(["man", &command.name]).expect_code(0).stdout;
@@ -117,6 +118,7 @@ fn the_manual_has_the_examples_of_the_help() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_narrow_terminal_breaks_no_example() {
     let program = Path::new(env!("CARGO_BIN_EXE_raftscope"));
     for command in declared::commands() {
@@ -127,6 +129,7 @@ fn a_narrow_terminal_breaks_no_example() {
 
 /// The tests of these commands run them to the end. Here each gets as far as the first file that is missing.
 #[test]
+#[ignore = "runs in CI"]
 fn the_endless_examples_have_valid_options() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("bin")).unwrap();
@@ -146,6 +149,7 @@ fn the_endless_examples_have_valid_options() {
 
 #[cfg(feature = "live")]
 #[test]
+#[ignore = "runs in CI"]
 fn the_examples_that_read_a_cluster_work() {
     let cluster = crate::live_cluster::past::cluster();
     let all = declared::commands().into_iter().flat_map(|command| examples_of(&command.name));

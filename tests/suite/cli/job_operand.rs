@@ -34,6 +34,7 @@ fn the_operand_selects_what_a_filter_by_job_selects() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_job_includes_its_children() {
     let log = fixture("horizontal_hey");
     let indexes =
@@ -68,6 +69,7 @@ fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_path_wins_over_a_job_of_the_same_name() {
     let dir = tempfile::tempdir().unwrap();
     let log = fixture("oracles/real-2.0.5/s1/raft.db");
@@ -83,6 +85,7 @@ fn a_path_wins_over_a_job_of_the_same_name() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_mistyped_path_is_not_taken_for_the_beginning_of_a_job() {
     let log = fixture("horizontal_hey");
     for args in

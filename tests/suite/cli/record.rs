@@ -37,6 +37,7 @@ fn contents(dir: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn record_prints_and_saves_what_audit_follow_db_does() {
     let dir = scene("raft");
     let options: [&[&str]; 2] =
@@ -59,6 +60,7 @@ fn record_prints_and_saves_what_audit_follow_db_does() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn mistaken_operands_are_explained_and_change_no_file() {
     let dir = scene("raft");
     assert_eq!(run_in(&dir, "audit --exit-zero --db ledger.db raft").0, Some(0));
@@ -88,6 +90,7 @@ fn mistaken_operands_are_explained_and_change_no_file() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_log_named_record_is_still_a_path() {
     let dir = scene("record");
     for line in ["record", "-q record --until 200 --json", "info record", "history etl record"] {

@@ -20,6 +20,7 @@ fn a_mistyped_option_or_value_is_told_its_likeness() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn without_arguments_the_log_here_is_shown_or_else_the_help() {
     let empty = tempfile::tempdir().unwrap();
     let run_in =
@@ -71,6 +72,7 @@ fn the_first_screen_of_the_help_has_the_main_commands() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_command_describes_its_main_options_and_help_describes_all() {
     let described = |args: &[&str]| -> Vec<String> {
         let help = run_to(0, args).stdout;
@@ -124,6 +126,7 @@ fn a_closed_pipe_ends_quietly_with_success() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "runs in CI"]
 fn a_full_disk_is_an_error() {
     use std::process::Command;
 

@@ -55,6 +55,7 @@ fn overlapping_restarts_are_not_one_at_a_time() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_forced_reschedule_that_placed_nothing_says_why() {
     let lines = [
         "allocation 1008903d was marked for a forced reschedule",

@@ -154,6 +154,7 @@ fn text(row: &Value, key: &str) -> String {
 const REFUSED: (&str, u64) = ("history/real-1.10.5/raft.db.xz", 356);
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_act_of_a_real_cluster_is_one_line() {
     let servers = ["oracles/real-2.0.5/s1", "oracles/real-1.0.4/s2", "history/real-1.10.5/raft.db.xz"];
     for server in &servers[..if crate::support::full() { 3 } else { 2 }] {
@@ -201,6 +202,7 @@ fn an_update_is_told_in_the_words_of_an_audit_log() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn anything_at_hand_names_what_is_asked_for() {
     let path = fixture("oracles/real-2.0.5/s1");
     assert_eq!(lines(&["prod/etl", &path]), lines(&["etl", "--namespace", "prod", &path]));
@@ -251,6 +253,7 @@ fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_ledger_keeps_the_history() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();

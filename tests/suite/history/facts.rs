@@ -85,6 +85,7 @@ fn a_snapshot_shows_the_tag_of_a_version() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_run_says_that_it_timed_out() {
     let expected = [
         "616 | slow2 | allocation 791e2f88 timed out: it exceeded max_run_duration | client",

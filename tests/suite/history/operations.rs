@@ -40,6 +40,7 @@ fn the_clusters_history_has_one_line_for_each_operation() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn routine_work_is_no_operation() {
     let of = |name: &str| history(&[], &fixture(&format!("{name}/raft.tar.zst")));
     assert_operations(&of("incidents/client-upgrade"), &["24 nodes came back with nomad.version 1.11.3"]);

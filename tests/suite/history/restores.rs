@@ -12,6 +12,7 @@ fn restores(arguments: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_log_and_its_ledger_name_the_nodes_that_a_restore_removed_and_brought_back() {
     let (log, dir) = (fixture(NEW_CLUSTER), tempfile::tempdir().unwrap());
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();

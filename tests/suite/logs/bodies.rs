@@ -89,6 +89,7 @@ fn bodies_are_what_nomad_2_0_5_printed() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn bodies_are_what_nomad_1_0_4_printed() {
     let printed: Value = serde_json::from_str(&unzipped(&fixture("oracles/real-1.0.4/logs.json.gz"))).unwrap();
     same_as_printed(&fixture("oracles/real-1.0.4/s2"), printed.as_array().unwrap().clone());

@@ -19,7 +19,7 @@ fn the_list_of_the_investigation_is_printed() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn the_jq_filter_of_the_investigation_prints_the_same_list() {
     let hey = fixture("horizontal_hey");
     let filter = r#".[] | select(.CommandType == "JobRegisterRequestType") | select(.Body.Job.ParentID == "horizontal_hey") | [.Term, .Index, .Body.Job.Status]"#;
@@ -82,6 +82,7 @@ fn a_message_type_can_be_named() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn ranges_mean_what_nomad_documents() {
     let case = fixture("oracles/last_index");
     let indexes = |args: &[&str], code: i32| -> Vec<u64> {
@@ -143,6 +144,7 @@ fn secrets_are_markers_unless_they_are_asked_for() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn mistakes_are_told_what_to_type_instead() {
     let hey = fixture("horizontal_hey");
     refused(&["log", &hey], &["`logs`"]);
@@ -230,7 +232,7 @@ fn info_tells_what_a_log_is() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn entries_that_name_only_ids_are_resolved_through_the_state() {
     let hey = fixture("horizontal_hey");
     let list = |args: &[&str]| -> Vec<(u64, String)> {

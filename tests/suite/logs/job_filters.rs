@@ -154,6 +154,7 @@ fn a_filter_finds_each_entry_that_changes_a_row_of_its_jobs() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_filter_finds_no_entry_that_neither_names_nor_changes_its_job() {
     let (log, expected) = (fixture(WHOLE), expected(WHOLE));
     let entries = run_to(0, &["logs", "--format", "ndjson", &log]).ndjson();
@@ -290,6 +291,7 @@ fn following_prints_the_entries_of_a_new_leader_again() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn find_filters_by_the_same_jobs() {
     let query = r#".JobSummaries[] | select(.JobID == "horizontal_hey") | .Children.Dead == 13"#;
     let filter = "parent=horizontal_hey";

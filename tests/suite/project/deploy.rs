@@ -209,6 +209,7 @@ fn while_recording<T>(command: &mut Command, action: impl FnOnce() -> T) -> T {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_audit_unit_runs_beside_the_recorder() {
     let scratch = tempfile::tempdir().unwrap();
     let [mut audit, mut recorder] =
@@ -235,6 +236,7 @@ fn with_usual_umask() -> Command {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_nomad_job_protects_new_and_existing_ledgers() {
     let file = "nomad/raftscope-record.nomad.hcl";
     let job: Value = hcl::from_str(&read(file)).unwrap();
@@ -257,6 +259,7 @@ fn the_nomad_job_protects_new_and_existing_ledgers() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_audit_script_protects_its_ledger_even_if_it_fails() {
     let reports = tempfile::tempdir().unwrap();
     let ledger = reports.path().join("ledger.db");

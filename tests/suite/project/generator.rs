@@ -51,6 +51,7 @@ fn history(seed: u64) -> History {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_layout_reads_back_entry_by_entry() {
     let generated = Vec::from_iter(history(3).take(700));
     let entries = Vec::from_iter(generated.iter().map(expected));
@@ -187,6 +188,7 @@ fn watch(mut history: History, count: u64) -> (Watch, History) {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_history_is_valid_every_entry_takes_effect_and_every_count_is_right() {
     for seed in 0..6 {
         let (watch, _) = watch(history(seed), 500);
@@ -196,6 +198,7 @@ fn a_history_is_valid_every_entry_takes_effect_and_every_count_is_right() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_planted_fault_makes_counts_wrong_at_the_entry_that_is_named() {
     let mechanisms = [
         "register_with_status",
@@ -241,6 +244,7 @@ impl Subscriber for Seen {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn wild_histories_hold_what_a_log_can_hold_at_worst() {
     let mut seen = Seen::default();
     for seed in 0..12 {

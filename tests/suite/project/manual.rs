@@ -87,7 +87,7 @@ fn session(block: &str, page: &Path) -> String {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_session_in_the_manual_is_what_the_program_prints() {
     let mut sessions = 0;
     for page in manual() {
@@ -189,7 +189,7 @@ fn parses(arguments: &[String]) -> bool {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_command_line_in_the_manual_parses() {
     let mut parsed = 0;
     let mut tried = BTreeSet::new();
@@ -241,7 +241,7 @@ fn runs_alone(arguments: &[String]) -> bool {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn every_example_that_needs_no_cluster_gets_an_answer() {
     let scene = scene();
     let mut ran = 0;
@@ -266,6 +266,7 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_query_for_counts_finds_the_entry() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("counts.db");
@@ -361,6 +362,7 @@ fn source_text() -> String {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_message_of_the_troubleshooting_page_is_in_the_program() {
     let (source, page) = (source_text(), read("docs/troubleshooting.md"));
     let mut messages = 0;
@@ -407,6 +409,7 @@ fn the_index_of_fixtures_describes_every_recording() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_manual_has_the_right_number_of_recorded_logs() {
     let cases = crate::support::cases::folders().len();
     let random = crate::support::cases::random();

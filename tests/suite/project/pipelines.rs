@@ -167,6 +167,7 @@ fn pipeline(name: &str) -> Value {
 
 /// `tests/live/gate/pipelines.rs` runs the other commands of these pipelines.
 #[test]
+#[ignore = "runs in CI"]
 fn each_pipeline_installs_raftscope_and_quotes_no_task() {
     for name in ["github", "github-deploy", "gitlab", "gitlab-deploy"] {
         let pipeline = pipeline(name);
@@ -190,6 +191,7 @@ fn the_page_shows_the_commands_of_the_deploy_pipeline() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_command_of_the_pipeline_on_a_server_runs() {
     let job = &pipeline("gitlab-server")["nomad-audit"];
     let (runner, data) = (Runner::new(), data_dir("oracles/healthy"));

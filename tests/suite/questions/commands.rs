@@ -75,7 +75,7 @@ fn why_explains_every_kind_of_entry() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn why_names_the_sender_and_hides_its_token() {
     let case = fixture("oracles/secrets");
     let mut senders = 0;
@@ -91,6 +91,7 @@ fn why_names_the_sender_and_hides_its_token() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn why_follows_an_allocation_from_the_request_to_its_replacement() {
     let path = fixture("oracles/real-2.0.5/s1");
     let state = run_to(0, &["state", "--tables", "Allocs", "--last-index", "250", &path]).json();
@@ -174,6 +175,7 @@ fn a_diff_applied_to_one_state_gives_the_other() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_diff_of_equal_states_is_empty_and_ends_with_0() {
     assert_eq!(on_hey(0, &["diff", "5", "5", "--json"]).json(), json!([]));
     let rows =
@@ -192,7 +194,7 @@ fn a_diff_of_equal_states_is_empty_and_ends_with_0() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn rule_books_part_where_the_recordings_do() {
     let path = fixture("horizontal_hey");
     let args = ["diff", "--rules", "1.0.3", "--rules", "1.0.4"];
@@ -299,6 +301,7 @@ fn an_expression_may_call_itself_thousands_of_times() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn endless_recursion_is_an_error_that_the_expression_cannot_catch() {
     let output =
         run_to(2, &["state", "--jq", "def f($x): try (1 + f([$x])) catch f(0); f(0)", &fixture("oracles/healthy")]);

@@ -34,6 +34,7 @@ fn indexes(what: &str, path: &str) -> Value {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_panic_leads_to_its_entry_and_is_not_repeated() {
     let (log, folder) = (report("panic-after-downgrade"), tempfile::tempdir().unwrap());
     let (ledger, data) = (ledger_of(&log, &folder), payload(&log, 100));
@@ -63,6 +64,7 @@ fn a_short_beginning_lists_all_entries_that_fit() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_stack_trace_has_the_index_in_hexadecimal() {
     let (log, folder) = (report("reconnect-kills-1.10"), tempfile::tempdir().unwrap());
     let size = payload(&log, 41).len() - 1;
@@ -78,6 +80,7 @@ fn a_stack_trace_has_the_index_in_hexadecimal() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn an_error_is_found_in_the_words_of_the_server() {
     let (log, folder) = (report("csi-stuck-claim"), tempfile::tempdir().unwrap());
     let logged = r#"[ERROR] nomad.fsm: CSIVolumeDeregister failed: error="volume in use: orders-data""#;

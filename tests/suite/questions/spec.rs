@@ -56,6 +56,7 @@ fn a_file_comes_back_byte_for_byte_until_the_job_is_changed_beside_it() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn json_says_what_the_register_said_and_nothing_that_servers_write() {
     let path = fixture("oracles/real-1.0.4/s2");
     let mut compared = 0;
@@ -99,6 +100,7 @@ fn a_job_keeps_its_secrets_and_loses_those_of_its_submitter() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_job_with_markers_is_said_not_to_run() {
     let path = fixture("oracles/real-2.0.5/s1");
     for (args, is_said) in [

@@ -14,6 +14,7 @@ fn a_report_on_a_printed_state_speaks_of_no_log() {
 
 #[test]
 #[cfg(feature = "live")]
+#[ignore = "runs in CI"]
 fn a_report_on_a_cluster_says_that_it_has_only_the_present_and_which_checks_it_read() {
     use crate::live_cluster::server::{PlayedCluster, Token};
 

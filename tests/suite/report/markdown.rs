@@ -40,6 +40,7 @@ pub fn rows(markdown: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
     let report = markdown(&["--tz", "Europe/Berlin", &fixture(DRAIN)]);
     let summary = section(&report, "Summary");
@@ -90,6 +91,7 @@ fn the_time_at_the_fewest_is_that_of_the_states() {
 
 /// While the server is frozen, `slow` seems to recover. Its crashes before and after still add up.
 #[test]
+#[ignore = "runs in CI"]
 fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task() {
     let report = markdown(&[&fixture("incidents/frozen-server/raft.tar.xz")]);
     let slow = rows(section(&report, "Impact by job")).into_iter().find(|row| row[0] == "slow").unwrap();
@@ -118,6 +120,7 @@ fn a_ledger_gives_the_same_report_as_its_log() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn it_says_what_a_backup_and_a_gap_leave_unknown() {
     let backup = markdown(&[&fixture("incidents/long-night/backup.snap")]);
     let unknown = section(&backup, "What is unknown");
@@ -134,6 +137,7 @@ fn it_says_what_a_backup_and_a_gap_leave_unknown() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn every_open_error_comes_before_anything_that_has_ended() {
     let report = markdown(&[&fixture("night-1/server.tar.gz")]);
     let summary = section(&report, "Summary");
@@ -154,6 +158,7 @@ fn a_report_on_one_incident_says_each_thing_once() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn symptoms_have_their_own_column() {
     let impact = rows(section(&markdown(&[&fixture("night-1/server.tar.gz")]), "Impact by job"));
     let batch = impact.iter().find(|row| row[0] == "data/import-ledger").unwrap();
@@ -195,6 +200,7 @@ fn routine_acts_fold_and_a_large_report_fits_a_comment() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_report_that_cuts_its_lists_says_so() {
     let real = &run_to(1, &["doctor", "--json", "search", &fixture(DRAIN)]).json()["problems"][0];
     let problems = Vec::from_iter((0..300).map(|number| {

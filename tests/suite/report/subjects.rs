@@ -54,6 +54,7 @@ fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_report_on_a_sender_has_the_acts_that_caused_no_problem() {
     let report = markdown(&["--by", "contractor", &fixture("night-1/server.tar.gz")]);
     assert!(title(&report).starts_with("2 incidents followed acts of contractor"), "{report}");

@@ -111,6 +111,7 @@ fn statuses<'d>(document: &'d Value, job: &str) -> Vec<&'d Value> {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn a_run_without_labels_has_a_sender_and_only_a_proven_ending() {
     let log = fixture("nomad_restart/unlabelled.tar.xz");
     let ran = run_to(0, &["restarts", "--json", &log]);
@@ -221,6 +222,7 @@ fn a_log_that_ends_within_a_restart_says_so() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn the_formats_say_the_same_and_the_table_fits_a_hundred_columns() {
     let real = fixture("oracles/real-2.0.5/s1");
     let json = run_to(0, &["restarts", "--json", &real]).json();
@@ -257,6 +259,7 @@ fn one_restart_is_told_step_by_step() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
 fn filters_and_ranges_choose_restarts() {
     let real = fixture("oracles/real-2.0.5/s1");
     let ids = |args: &[&str]| {

@@ -60,7 +60,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_lane_has_the_acts_on_its_object_and_the_causes_of_its_problems() {
     let page = page(0, &fixture(REPAIRED), &[]);
     for (name, line) in [
