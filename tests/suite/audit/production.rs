@@ -102,3 +102,16 @@ fn the_audit_names_enterprise_entries_and_the_releases_that_fit() {
     assert!(text.contains("a Nomad Enterprise entry (type 71)") && text.contains(" to 1.7.7 fit)"), "{text}");
     assert_eq!(report(3, &[&path])["versions"][0]["newest"], "1.7.7");
 }
+
+#[test]
+fn each_counter_of_a_group_is_checked_in_the_first_state() {
+    let printed = std::fs::read_to_string(fixture("servers/production/snapshot-state.json")).unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for counter in ["Starting", "Running", "Unknown"] {
+        let mut state: Value = printed.parse().unwrap();
+        state["JobSummaries"][0]["Summary"]["g"][counter] = json!(1);
+        std::fs::write(&file, state.to_string()).unwrap();
+        let report = report(0, &["--exit-zero", file.path().to_str().unwrap()]);
+        assert_eq!(report["faults"][0]["groups"]["g"], json!({counter: {"now": 1, "should_be": 0, "worst": 1}}));
+    }
+}

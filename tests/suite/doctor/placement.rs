@@ -289,3 +289,14 @@ fn only_json_has_the_holders_for_a_job_that_is_larger_than_every_node() {
     assert!(text.contains("4096 MB in all") && !text.contains("filler"), "{text}");
     assert_eq!(open_problems(&story)[0]["room"]["holders"][0]["job"], "filler");
 }
+
+#[test]
+fn reserved_memory_is_not_free() {
+    let mut story = Story::new();
+    for node in ["ash", "birch"] {
+        story.change_node(node, json!({"ReservedResources": {"Memory": {"MemoryMB": 1024}}}));
+    }
+    story.submit(&service("web").memory(3500)).find_no_memory("web");
+    let text = story.ask(&["doctor", "-v", "web"]).stdout;
+    assert!(text.contains("3072 MB") && !text.contains("4096 MB"), "{text}");
+}

@@ -5,3 +5,4 @@ mod classified;
 mod docker;
 mod hidden;
 mod planted;
+mod task_errors;

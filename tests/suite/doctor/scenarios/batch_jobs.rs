@@ -78,6 +78,15 @@ pub fn launches_missed(check: &mut Scenario) {
     check.ends(&story, "missed 1 launch");
 }
 
+#[test]
+fn a_live_run_excuses_no_missed_launch_if_runs_may_overlap() {
+    let mut story = Story::new();
+    story.submit(&periodic("backup", HOURLY)).wait(1.hour());
+    start_run(&mut story, "backup");
+    let checks = story.wait(61.minutes()).ask(&["doctor", "--jq", "[.problems[].check]"]).json();
+    assert_eq!(checks, json!(["launches_missed"]));
+}
+
 pub fn schedule_unreadable(check: &mut Scenario) {
     let mut story = Story::new();
     story.submit(&periodic("backup", HOURLY).schedule(json!({"TimeZone": "Local"})));

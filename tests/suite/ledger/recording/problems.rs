@@ -1,12 +1,14 @@
 //! A ledger keeps doctor's problems and the results of runs.
 
-use serde_json::Value;
+use jiff::ToSpan;
+use serde_json::{Value, json};
 
 use super::{PROBLEMS, TestLedger};
 use crate::history::command::history;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::run::stamps;
+use crate::support::story::Story;
 use crate::support::synth::bolt::{Db, Transaction};
 
 const NIGHT: &str = "night-1/server.tar.gz";
@@ -82,4 +84,14 @@ fn what_no_run_examined_is_no_all_clear() {
         assert!(ran.json() == is_complete && (is_complete || ran.code != 0), "{args:?}: {}", ran.stderr);
     }
     assert!(run_to(3, &["doctor", &released(8, "real-2.0.5-s1").1]).stderr.contains("not recorded"));
+}
+
+#[test]
+fn a_problem_has_ended_at_the_entry_that_closes_it() {
+    let mut story = Story::new();
+    story.make_ineligible("ash").wait(1.hour()).make_eligible("ash");
+    let ledger = TestLedger::new();
+    story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
+    let problems = ledger.run(0, &["doctor", "--all", "--jq", "[.problems[] | [.object, .open]]"]).json();
+    assert_eq!(problems, json!([["ash", false]]));
 }

@@ -1,7 +1,10 @@
 //! `--retention` bounds the file, and keeps what still holds.
 
+use jiff::ToSpan;
+
 use super::{FAULTS, TestLedger, copy};
 use crate::support::commands::{fixture, refused};
+use crate::support::story::Story;
 
 #[test]
 #[ignore = "slow"]
@@ -68,4 +71,14 @@ fn an_unclear_period_is_refused() {
     for period in ["6m", "0s", "90", "5d ago"] {
         refused(&["audit", "--db", &TestLedger::new().path, "--retention", period, &copy("small")], &["try 90d"]);
     }
+}
+
+#[test]
+fn a_problem_is_kept_if_it_ended_within_the_period() {
+    let mut story = Story::new();
+    story.make_ineligible("ash").make_ineligible("birch").wait(1.hour()).make_eligible("ash");
+    story.wait(3.hours()).make_eligible("birch").wait(1.hour());
+    let ledger = TestLedger::new();
+    story.ask(&["audit", "--db", &ledger.path, "--retention", "2h"]).expect_code(0);
+    assert_eq!(ledger.ask("SELECT object FROM problem"), "birch\n");
 }
