@@ -94,7 +94,7 @@ fn the_driver_keeps_no_pipe_open_and_shows_no_secret() {
     let cluster = Cluster::new("service", 2);
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"exec "$0" "$@" 3>&1 7>&2"#, PROGRAM]).env_clear();
-    shell.args(["-detach", "-yes", "-batch-wait=1m", "-token", "secret-token", "web", "-address"]);
+    shell.args(["-detach", "-yes", "-batch-wait=1h", "-token", "secret-token", "web", "-address"]);
     shell.arg(cluster.address.replace("://", "://user:secret-password@"));
     let driver = Detached::new(shell);
     assert_eq!(cluster.record()["status"], "running");

@@ -264,7 +264,8 @@ impl State {
     /// Like Nomad's, the drain does not notice restarts in place.
     fn advance_drain(&mut self) {
         let is_settled = |alloc: &Alloc| ago(alloc.starts[0]) >= SLOW_START + DRAIN_LAG;
-        if self.drain != Some(Drain::Moving) {
+        // The drain waits for the driver's first record, so that a driver that starts late sees the same allocations.
+        if self.drain != Some(Drain::Moving) || self.variables.is_empty() {
             return;
         }
         match self.allocs.iter().position(|alloc| alloc.node == "n2" && !alloc.is_stopped) {

@@ -118,7 +118,6 @@ fn logs_print_the_list_of_the_investigation() {
 }
 
 #[test]
-#[ignore = "runs in CI"]
 fn state_at_an_index_has_the_counts_of_that_index() {
     let path = fixture("horizontal_hey");
     // Under Nomad 1.0.4's rules as under the newest: the counts of the public report.

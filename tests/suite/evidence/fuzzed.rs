@@ -101,7 +101,10 @@ fn nothing_that_fuzzing_found_comes_back() {
         let name = path.file_name().unwrap().to_str().unwrap();
         let target = TARGETS.iter().find(|(target, _)| name.split('-').next() == Some(target));
         let (_, body) = target.unwrap_or_else(|| panic!("{name} is of no target"));
-        tried(*body, name, &fs::read(&path).unwrap());
+        let input = fs::read(&path).unwrap();
+        // Some of these inputs caused exponential work and no crash.
+        let allocated = allocation_counter::measure(|| tried(*body, name, &input)).bytes_total;
+        assert!(allocated < 256 << 20, "{name} allocates {allocated} bytes");
     }
 }
 

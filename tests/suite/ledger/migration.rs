@@ -40,7 +40,8 @@ fn migrate(db: &str) {
 fn shape(conn: &Connection) -> [String; 2] {
     let columns = "SELECT t.name, t.wr, c.* FROM pragma_table_list t, pragma_table_info(t.name) c ORDER BY 1, c.cid";
     let definitions = rows(conn, "SELECT name, sql FROM sqlite_schema WHERE type != 'table' ORDER BY 1");
-    [rows(conn, columns), definitions.split_inclusive('\n').filter(|line| !line.starts_with("-- ")).collect()]
+    let comment = regex_lite::Regex::new(r"\s*--.*").unwrap();
+    [rows(conn, columns), comment.replace_all(&definitions, "").into_owned()]
 }
 
 /// A released ledger of today's schema is not migrated, so this also fails if the schema changes without a new number.

@@ -158,5 +158,5 @@ fn bytes_to_group(nodes: i64) -> u64 {
 fn grouping_allocates_in_proportion_to_the_problems() {
     let small = bytes_to_group(100);
     let large = bytes_to_group(1_000);
-    assert!(large < 12 * small, "ten times the problems take {large} bytes in place of {small}");
+    assert!(large < 12 * small, "ten times the problems take {large} bytes, up from {small}");
 }

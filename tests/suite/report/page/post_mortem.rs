@@ -133,7 +133,7 @@ fn a_gap_before_the_incidents_gives_no_all_clear() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "runs in CI"]
 fn a_dead_node_with_200_jobs_is_one_incident() {
     let page = page(0, &fixture("incidents/night-2/many-jobs/server.tar.xz"), &[]);
     assert_eq!(incidents(&page).len(), 1);
