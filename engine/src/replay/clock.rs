@@ -84,6 +84,18 @@ impl EntryRef {
         EntryRef { index, term, entry: "snapshot".into(), time: None }
     }
 
+    /// Returns a reference to the state after this entry, for something that the entry need not have done itself.
+    #[doc(hidden)]
+    pub fn or_earlier(&self) -> Self {
+        EntryRef { time: self.time, ..EntryRef::snapshot(self.index, self.term) }
+    }
+
+    /// Returns true if this refers to a state, and so only shows that something had happened by its index.
+    #[doc(hidden)]
+    pub fn is_state(&self) -> bool {
+        *self.entry == *"snapshot"
+    }
+
     pub fn of(record: &Record<'_>, types: &MessageTypes) -> Self {
         let time = EntryTime::of_record(record);
         EntryRef { index: record.index, term: record.term, entry: entry_name(record, types), time }

@@ -36,6 +36,8 @@ mod backups;
 pub mod base;
 pub mod clock;
 pub mod committed;
+#[doc(hidden)]
+pub mod counts;
 mod doubts;
 pub mod follow;
 mod infer;
