@@ -16,7 +16,7 @@ use crate::entry::wire::Wire;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::outcome::RowChange;
-use crate::fsm::row::{Job, Origin, Source};
+use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName, token_key};
 use crate::model::statuses::NodeStatus;
@@ -279,15 +279,16 @@ impl<'b> Senders<'b> {
         token(entry.record.data).map(|token| self.by_secret(&token))
     }
 
-    /// The sender of the entry that last submitted or stopped a job, if the log still has that entry.
-    pub(crate) fn of_last_change(&self, job: &Job) -> Option<&TokenOwner> {
-        let source = Source::Entry(job.job_modify_index);
-        let data = self.bodies?.body(Origin { source, offset: 0 }).ok()?.bytes;
+    /// The sender of an entry that submitted or stopped a job, if the log still has that entry.
+    pub(crate) fn of_job_change(&self, index: Index, job: &JobKey) -> Option<&TokenOwner> {
+        let data = self.bodies?.body(Origin { source: Source::Entry(index), offset: 0 }).ok()?.bytes;
         // A restored job has the indexes of another log.
-        if job.origin.source != source && *text_field(&data, b"JobID")? != *job.key.id {
-            return None;
-        }
-        self.by_secret(&token(&data)?)
+        let is_about_job = match Message::read(&data)?.ok()? {
+            Message::JobRegister(request) => *request.job?.id == *job.id,
+            Message::JobDeregister(request) => *request.job_id == *job.id,
+            _ => false,
+        };
+        if is_about_job { self.by_secret(&token(&data)?) } else { None }
     }
 
     pub fn by_accessor(&self, accessor: &str) -> Option<&TokenOwner> {

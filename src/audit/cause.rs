@@ -1,57 +1,55 @@
-//! Which part of an entry moved a parent's counters away from its children, and by what mechanism
-//! (docs/nomad/fsm.md 2.15).
+//! Builds the causes of wrong counts, and has the phrases that several explanations share.
 
 use std::sync::Arc;
 
-use super::children::{is_child_of, slot};
 use super::finding::{Cause, Rule};
 use super::mechanism::Mechanism;
-use super::negative::child_name;
-use super::remedy::REPAIRED;
-use super::removal::ParentRemoval;
-use super::restore;
 use crate::acts::senders::TokenOwner;
-use crate::entry::body::job::JobRegister;
-use crate::entry::message::Message;
-use crate::fsm::id::Word;
-use crate::fsm::outcome::CountMove;
-use crate::fsm::row::{Alloc, Job, Summary};
-use crate::fsm::state::State;
-use crate::replay::Replayed;
+use crate::entry::message_type::short;
+use crate::evidence::coverage::PartialSource;
+use crate::fsm::row::Alloc;
 use crate::replay::clock::EntryRef;
-use crate::replay::net::NetRow;
-use crate::types::{Index, JobKey, JobName, Version};
+use crate::types::{Index, JobKey};
 
-/// A part of an entry.
-pub(super) struct Contribution {
-    pub(super) cause: Cause,
-    /// The change of stored minus counted: `[pending, running, dead]`.
-    pub(super) delta: [i64; 3],
+/// The clause that follows the statement that an entry is older than the log.
+pub(super) const OLDER_EVIDENCE: &str =
+    "an older copy or another server's log may have it, and --backup gives such a log an earlier state to start from";
+
+/// Why the audit has not seen the entry behind a count that is wrong in a state.
+#[derive(Clone, Copy)]
+pub(super) enum BaseReason {
+    Partial(PartialSource),
+    Restored,
+    /// The replay of the entries before the snapshot led to another state.
+    ReplayDisagrees,
+    /// The log has entries before the snapshot, but no state to apply them to.
+    EntriesWithoutState,
+    NoEarlierEntries,
 }
 
-/// `was_right` says that the replay of the entries before the snapshot had led elsewhere.
-pub(super) fn base(at: &EntryRef, was_right: bool, state: &State) -> Cause {
+pub(super) fn base(at: &EntryRef, reason: BaseReason) -> Cause {
     let index = at.index;
-    let detail = if let Some(source) = state.coverage().map(|coverage| coverage.source) {
-        format!(
+    let detail = match reason {
+        BaseReason::Partial(source) => format!(
             "The count was already wrong at entry {index}. The {source} does not show the entry that caused it; a \
              server's log may still have that entry."
-        )
-    } else if restore::is_at(at) {
-        format!(
+        ),
+        BaseReason::Restored => format!(
             "The snapshot restore at index {index} brought back a wrong count. It was already wrong when the backup was \
              taken."
-        )
-    } else if was_right {
-        format!(
+        ),
+        BaseReason::ReplayDisagrees => format!(
             "The count is wrong in the snapshot at entry {index}, but the replay up to there had it right. The servers may \
              have run another version of Nomad then; see --rules."
-        )
-    } else {
-        format!(
+        ),
+        BaseReason::EntriesWithoutState => format!(
+            "The count was already wrong in the snapshot at entry {index}. The log has earlier entries, but they do not \
+             prove what caused it; a backup from before them, given with --backup, can show that."
+        ),
+        BaseReason::NoEarlierEntries => format!(
             "The count was already wrong in the snapshot at entry {index}. The entry that caused it is not in this log; \
-             another server's log, or an older snapshot, may still have it."
-        )
+             {OLDER_EVIDENCE}."
+        ),
     };
     of(Rule::Base, at, None, detail)
 }
@@ -85,146 +83,14 @@ pub(super) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&Jo
     Cause { at: at.clone(), namespace, job, detail, ..Cause::default() }.with_mechanism(mechanism.into())
 }
 
-/// An entry that moved a parent's offsets.
-pub(super) struct Suspect<'e> {
-    pub(super) parent: &'e JobKey,
-    pub(super) entry: &'e Replayed<'e>,
-    pub(super) at: &'e EntryRef,
-    /// The sender, if the entry registered a parent again that had been removed.
-    pub(super) registrant: Option<&'e TokenOwner>,
+/// True if the entry is a garbage collection of jobs. The entry's type decides, so this also works for stored causes.
+pub(super) fn is_collection(at: &EntryRef) -> bool {
+    short(&at.entry) == "JobBatchDeregister"
 }
 
-impl Suspect<'_> {
-    /// The parts of the entry that moved the offsets to `now`: first what it did to the parent's own row, then child by
-    /// child. `before` counts the children before it.
-    pub(super) fn contributions(
-        &self,
-        removal: Option<&ParentRemoval>,
-        before: [i64; 3],
-        now: [i64; 3],
-    ) -> Vec<Contribution> {
-        let mut found = Vec::new();
-        let is_new = |row: &NetRow<'_, JobKey, Summary>| row.before.is_none_or(|s| s.children.is_none());
-        if self.entry.net.summaries.iter().any(|row| row.key == self.parent && is_new(row)) {
-            let has_live_children = before[0] > 0 || before[1] > 0;
-            let cause = removal.map_or_else(|| unexplained(self.at), |removal| removal.cause(self, has_live_children));
-            found.push(Contribution { cause, delta: before.map(|n| -n) });
-        }
-        if matches!(self.entry.message, Some(Ok(Message::ReconcileJobSummaries(_)))) {
-            found.push(Contribution { cause: self.reconcile(), delta: now });
-        }
-        for row in &self.entry.net.jobs {
-            let delta = self.child_delta(row);
-            if delta != [0; 3] {
-                found.push(Contribution { cause: self.child(row, delta), delta });
-            }
-        }
-        found
-    }
-
-    /// The counter moves for one child.
-    fn moves(&self, child: &JobKey) -> impl Iterator<Item = &CountMove> {
-        self.entry.step.moves.iter().filter(move |count| count.parent == *self.parent && count.child == *child)
-    }
-
-    /// What one child added to stored minus counted: the counter moves for it, minus its own change.
-    fn child_delta(&self, row: &NetRow<'_, JobKey, Job>) -> [i64; 3] {
-        let mut delta = [0; 3];
-        let mut add = |status: &str, step: i64| slot(status).into_iter().for_each(|slot| delta[slot] += step);
-        for count in self.moves(row.key) {
-            add(count.old.as_str(), -1);
-            add(count.new.as_str(), 1);
-        }
-        for (job, step) in [(row.before, 1), (row.after, -1)] {
-            if let Some(job) = job.filter(|j| is_child_of(j, self.parent)) {
-                add(job.status.as_str(), step);
-            }
-        }
-        delta
-    }
-
-    fn reconcile(&self) -> Cause {
-        let JobName { id, namespace } = &**self.parent;
-        let namesake = |job: &&Arc<Job>| job.parent_id == *id && job.key.namespace != *namespace;
-        let others = self.entry.state.jobs().filter(namesake).map(|job| job.key.namespace.clone());
-        let Some(other) = others.min() else { return unexplained(self.at) };
-        let detail = format!(
-            "Entry {} ran `nomad system reconcile summaries`, which also counted the children of {id:?} in namespace \
-             {other:?}. In all Nomad versions the command ignores the namespace when it looks for children.",
-            self.at.index
-        );
-        of(Rule::ReconcileMergedNamespaces, self.at, None, detail)
-    }
-
-    fn child(&self, row: &NetRow<'_, JobKey, Job>, delta: [i64; 3]) -> Cause {
-        let register = match self.entry.message {
-            Some(Ok(Message::JobRegister(m))) if m.job.as_ref().is_some_and(|job| *job.id == *row.key.id) => Some(m),
-            _ => None,
-        };
-        match (row.before, row.after, register) {
-            (None, Some(_), Some(register)) => self.new_child(row.key, register, delta),
-            (Some(before), Some(after), _) if is_child_of(before, self.parent) && !is_child_of(after, self.parent) => {
-                let why = if self.entry.rules.version < REPAIRED {
-                    "Nomad before 1.0.6 keeps the ParentID that a request carries, but this one carried none."
-                } else {
-                    "Since Nomad 1.0.6, the HTTP API drops the ParentID."
-                };
-                let detail = format!(
-                    "Entry {} registered the child {} again without its ParentID. The parent keeps counting it as {}. {why}",
-                    self.at.index,
-                    child_name(self.parent, &row.key.id),
-                    before.status
-                );
-                of(Rule::LostParent, self.at, Some(row.key), detail)
-            }
-            (Some(before), Some(after), _) if is_child_of(before, self.parent) => {
-                // The entry's own evaluation may move the status on, with a count, from where it silently was.
-                let to = self.moves(row.key).next().map_or(&after.status, |count| &count.old);
-                self.silent_change(row.key, &before.status, to, register.is_some())
-            }
-            _ => unexplained(self.at),
-        }
-    }
-
-    fn new_child(&self, key: &JobKey, register: &JobRegister<'_>, delta: [i64; 3]) -> Cause {
-        let (index, name) = (self.at.index, child_name(self.parent, &key.id));
-        let carried = register.job.as_ref().map(|job| &*job.status).unwrap_or_default();
-        let kept = self.entry.rules.new_job_status_kept;
-        let (rule, detail) = if kept && slot(carried).is_some_and(|slot| delta[slot] < 0) {
-            let detail = format!("Entry {index} {}. {}", registered_with_status(name, carried), never_counted(carried));
-            (Rule::RegisterWithStatus, detail)
-        } else if !kept && register.eval.is_some() && delta[0] > 0 {
-            let detail = format!(
-                "Entry {index} registered the child {name} together with its evaluation. Nomad up to 1.0.3 then counts the \
-                 child as pending twice."
-            );
-            (Rule::DoublePending, detail)
-        } else {
-            return unexplained(self.at);
-        };
-        Cause { status: Some(carried.into()), ..of(rule, self.at, Some(key), detail) }
-    }
-
-    /// An existing child got another status, and its parent's counters stayed.
-    fn silent_change(&self, key: &JobKey, from: &Word, to: &Word, registered: bool) -> Cause {
-        let (index, name, net) = (self.at.index, child_name(self.parent, &key.id), &self.entry.net);
-        let made_now = net.evals.iter().filter(|e| e.before.is_none() && e.after.is_some_and(|e| e.job == *key));
-        let collected = self.entry.state.evals_of(key).count() == made_now.count();
-        let unfixed = format!("No version up to {} fixes this.", Version::NEWEST);
-        // A child that never had an evaluation is pending; what it was dead by has been collected.
-        if registered && collected && from.as_str() == "dead" {
-            let detail = format!(
-                "Entry {index} registered the finished child {name} again, after its evaluations had been garbage-collected. \
-                 The child went from {from} to {to}, and Nomad did not update the parent's counters. {unfixed}"
-            );
-            return of(Rule::ChildReregistered, self.at, Some(key), detail);
-        }
-        let detail = format!(
-            "Entry {index} changed the child {name} from {from} to {to}. Nomad did not update the parent's counters. \
-             {unfixed}"
-        );
-        of(Rule::StatusWithoutCount, self.at, Some(key), detail)
-    }
+/// Returns a phrase such as `2 too low`.
+pub(super) fn error_in_words(error: i64) -> String {
+    format!("{} too {}", error.unsigned_abs(), if error < 0 { "low" } else { "high" })
 }
 
 impl Cause {

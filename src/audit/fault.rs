@@ -13,6 +13,7 @@ use super::restore;
 use crate::fsm::row::{Children, GroupSummary};
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime};
+use crate::replay::counts::ChildCounts;
 use crate::types::{Index, JobKey};
 
 /// One job and one unbroken stretch of entries in which its counts were wrong.
@@ -274,8 +275,7 @@ pub(super) fn counter_value(
 ) -> Option<i64> {
     let counter = finding.counter?;
     let Some(group) = &finding.group else {
-        let slot = Counter::ALL.iter().position(|known| known.name() == counter)?;
-        return Some(children?.as_array()[slot]);
+        return ChildCounts::from(children?)[finding.children_counter()?].exact();
     };
     let (_, group) = groups.iter().find(|(name, _)| name == group)?;
     named_counts(group).into_iter().find(|(name, _)| *name == counter).map(|(_, count)| count)

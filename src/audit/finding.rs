@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::fault::{Fault, FaultEnd, WrongCount};
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
+use crate::replay::counts::{Bounds, ChildCounts};
 use crate::types::{Index, JobKey};
 use crate::words::names::named_enum;
 
@@ -81,6 +82,18 @@ finding_enum! { Severity { Note = "note", Warning = "warning", Error = "error", 
 finding_enum! {
     /// A counter of a parent's children.
     Counter { Pending = "Pending", Running = "Running", Dead = "Dead", }
+}
+
+impl std::ops::Index<Counter> for ChildCounts {
+    type Output = Bounds;
+
+    fn index(&self, counter: Counter) -> &Bounds {
+        match counter {
+            Counter::Pending => &self.pending,
+            Counter::Running => &self.running,
+            Counter::Dead => &self.dead,
+        }
+    }
 }
 
 impl Counter {
@@ -281,6 +294,12 @@ impl Finding {
     /// `None` if it is not about a parent.
     pub fn parent_key(&self) -> Option<JobKey> {
         Some(JobKey::new(self.namespace.clone()?, self.parent.clone()?))
+    }
+
+    /// Returns the counter, if the finding is about a parent's count of children.
+    pub(crate) fn children_counter(&self) -> Option<Counter> {
+        self.parent.as_ref()?;
+        Counter::ALL.iter().copied().find(|counter| Some(counter.name()) == self.counter)
     }
 
     pub fn end(&self) -> Option<Index> {

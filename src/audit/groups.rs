@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use foldhash::fast::RandomState;
 
+use super::cause::BaseReason;
 use super::finding::{Cause, Finding, FindingKind};
 use super::survivors::{self, Survivors};
 use super::{Detector, FindingList, Lasting, cause};
@@ -157,8 +158,9 @@ impl GroupDetector {
 impl Detector for GroupDetector {
     fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         state.allocs().for_each(|alloc| self.count(alloc, 1));
-        let was_right = findings.has_mismatch(at);
-        let cause = cause::base(at, was_right, state);
+        let reason = findings.base_reason(at, state);
+        let was_right = matches!(reason, BaseReason::ReplayDisagrees);
+        let cause = cause::base(at, reason);
         let explain = |counter: &GroupCounter<'_>, error: i64| {
             survivors::suspect(counter, error.saturating_neg(), state, &cause)
                 .filter(|_| !was_right)

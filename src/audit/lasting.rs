@@ -5,28 +5,50 @@ use std::hash::Hash;
 
 use foldhash::fast::RandomState;
 
+use super::cause::BaseReason;
 use super::fault::{self, FaultEnd};
 use super::finding::{Finding, FindingKind, Until};
+use super::restore;
 use crate::acts::senders::Senders;
+use crate::fsm::state::State;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
 pub(super) struct FindingList<'b> {
     /// By the revision that added each.
-    pub list: BTreeMap<u64, Finding>,
+    pub list: BTreeMap<FindingId, Finding>,
     /// Grows whenever a finding may have changed.
     pub revision: u64,
     /// The first entry of the present leader, without its type.
     pub leader_change: Option<EntryRef>,
     pub senders: Senders<'b>,
+    /// The first entry of the log that the replay could not apply, for lack of a state.
+    pub first_unreplayed: Option<Index>,
 }
 
+/// The key of a finding in a [`FindingList`].
+pub(super) type FindingId = u64;
+
 impl FindingList<'_> {
-    /// Whether the replay disagreed with the snapshot `at`.
-    pub fn has_mismatch(&self, at: &EntryRef) -> bool {
+    /// Says why the audit has not seen the entries behind the counts of the state at `at`.
+    pub fn base_reason(&self, at: &EntryRef, state: &State) -> BaseReason {
         let mut here = self.list.values().rev().take_while(|finding| finding.at == *at);
-        here.any(|finding| finding.kind == FindingKind::SnapshotMismatch)
+        if let Some(coverage) = state.coverage() {
+            BaseReason::Partial(coverage.source)
+        } else if restore::is_at(at) {
+            BaseReason::Restored
+        } else if here.any(|finding| finding.kind == FindingKind::SnapshotMismatch) {
+            BaseReason::ReplayDisagrees
+        } else if self.has_unreplayed_entry_up_to(at.index) {
+            BaseReason::EntriesWithoutState
+        } else {
+            BaseReason::NoEarlierEntries
+        }
+    }
+
+    pub fn has_unreplayed_entry_up_to(&self, index: Index) -> bool {
+        self.first_unreplayed.is_some_and(|first| first <= index)
     }
 
     pub fn add(&mut self, finding: Finding) {
@@ -34,9 +56,16 @@ impl FindingList<'_> {
         self.revision += 1;
     }
 
-    fn change(&mut self, position: u64) -> Option<&mut Finding> {
+    /// Adds a finding that lasts until it is closed.
+    pub fn open(&mut self, finding: Finding) -> FindingId {
+        let id = self.revision;
+        self.add(Finding { until: Some(Until::Never), ..finding });
+        id
+    }
+
+    pub fn change(&mut self, id: FindingId) -> Option<&mut Finding> {
         self.revision += 1;
-        self.list.get_mut(&position)
+        self.list.get_mut(&id)
     }
 
     pub fn change_all(&mut self) -> impl Iterator<Item = &mut Finding> {
@@ -55,7 +84,7 @@ impl FindingList<'_> {
 }
 
 /// A detector's findings that still last, by what they are about: their positions in the list of all findings.
-pub(super) struct Lasting<K>(HashMap<K, u64, RandomState>);
+pub(super) struct Lasting<K>(HashMap<K, FindingId, RandomState>);
 
 impl<K> Default for Lasting<K> {
     fn default() -> Self {
@@ -80,8 +109,7 @@ impl<K: Eq + Hash> Lasting<K> {
         let key = key();
         let Some(position) = self.0.get(&key).copied() else {
             if is_wrong {
-                self.0.insert(key, findings.revision);
-                findings.add(Finding { until: Some(Until::Never), ..finding() });
+                self.0.insert(key, findings.open(finding()));
             }
             return None;
         };

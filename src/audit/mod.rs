@@ -28,14 +28,12 @@ pub mod words;
 
 mod cause;
 mod children;
-mod clues;
 mod commitment;
 mod entries;
 mod forecast;
 mod groups;
 mod jobs;
 mod lasting;
-mod removal;
 mod survivors;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,6 +52,7 @@ use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 use crate::words::counted;
+use children::ChildrenDetector;
 use commitment::CommitSigns;
 use fault::{Fault, FaultEnd, WrongCount};
 use finding::{Finding, FindingKind, Until};
@@ -70,10 +69,9 @@ trait Detector {
     fn damage(&mut self, _damage: &Damage, _findings: &mut FindingList) {}
 }
 
-/// Every detector, in the order in which they look at an entry.
+/// Returns the detectors that need a whole state, in the order in which they look at an entry.
 fn detectors() -> Vec<Box<dyn Detector>> {
     vec![
-        Box::new(children::ChildrenDetector::default()),
         Box::new(groups::GroupDetector::default()),
         Box::new(entries::EntryDetector::default()),
         Box::new(jobs::JobDetector::default()),
@@ -82,6 +80,7 @@ fn detectors() -> Vec<Box<dyn Detector>> {
 
 #[derive(Default)]
 pub struct Audit<'b> {
+    children: ChildrenDetector,
     detectors: Vec<Box<dyn Detector>>,
     findings: FindingList<'b>,
     types: MessageTypes,
@@ -168,6 +167,7 @@ impl<'b> Audit<'b> {
         self.findings.senders.base(state);
         self.commit_signs.skip_to(at.index);
         self.forecast.forget_jobs();
+        self.children.snapshot(state, at, &mut self.findings);
         for detector in &mut self.detectors {
             detector.base(state, at, &mut self.findings);
         }
@@ -310,6 +310,7 @@ impl Subscriber for Audit<'_> {
             entry: entry_name(record, &self.types),
             time: self.time,
         };
+        self.children.replayed(&entry, &at, &mut self.findings);
         for detector in &mut self.detectors {
             detector.entry(&entry, &at, &mut self.findings);
         }
@@ -340,6 +341,7 @@ impl Subscriber for Audit<'_> {
         }
         // The detectors know a history that led elsewhere.
         self.detectors = detectors();
+        self.children = ChildrenDetector::default();
         self.start(rebased.state, &at);
         self.restarts.iter_mut().for_each(|(collector, _)| collector.rebase(rebased));
     }
@@ -351,6 +353,7 @@ impl Subscriber for Audit<'_> {
         self.audited.rebased.push(at.index);
         (self.last, self.undated_restore) = (at.index, Some(at.index));
         self.detectors = detectors();
+        self.children = ChildrenDetector::default();
         self.start(restored.state, &at);
         self.restarts.iter_mut().for_each(|(collector, _)| collector.restore(restored));
     }

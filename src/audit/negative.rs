@@ -9,7 +9,10 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::finding::{Counter, Finding, FindingKind};
-use crate::fsm::row::{Job, Summary};
+use crate::fsm::id::Word;
+use crate::fsm::outcome::CountMove;
+use crate::fsm::row::Summary;
+use crate::replay::counts::{ChildCounts, CountEvent, KnownStatus, count_events};
 use crate::replay::{Replayed, Subscriber};
 use crate::types::{Index, JobKey, Position};
 use crate::words::{counted, joined};
@@ -53,29 +56,31 @@ impl SubtractedChild {
     }
 }
 
-/// Returns the children in order of their IDs. A child that the entry both added and subtracted is left out.
-fn subtracted_children(parent: &JobKey, counter: Counter, entry: &Replayed<'_>) -> Vec<SubtractedChild> {
-    let counted_as = counter.status();
-    let mut changes: BTreeMap<&JobKey, i64> = BTreeMap::new();
-    for step in entry.step.moves.iter().filter(|step| step.parent == *parent) {
-        let change = i64::from(step.new == counted_as) - i64::from(step.old == counted_as);
-        *changes.entry(&step.child).or_default() += change;
+/// Returns the children that an entry subtracted from a counter, in order of their IDs. Returns `None` unless all of
+/// them are known, with their statuses. A child that the entry both added and subtracted is left out.
+fn subtracted_children(counter: Counter, events: &[CountEvent]) -> Option<Vec<SubtractedChild>> {
+    if events.contains(&CountEvent::UnknownMoves) {
+        return None;
     }
-    changes.retain(|_, change| *change < 0);
-    let earlier: HashMap<_, _> = entry.net.jobs.iter().map(|row| (row.key, row.before)).collect();
-    let status = |job: &Arc<Job>| job.status.as_str().to_owned();
-    let children = changes.into_keys().map(|child| {
-        let after = entry.state.job(child);
-        let before = earlier.get(child).copied().unwrap_or(after);
-        SubtractedChild::new(child.id.clone(), [before.map(status), after.map(status)], counter)
-    });
-    children.collect()
+    let mut children = Vec::new();
+    for moved in events.iter().filter_map(CountEvent::child_move) {
+        if !moved.stored[counter].is_negative()? {
+            continue;
+        }
+        if moved.before == KnownStatus::Unknown || moved.after == KnownStatus::Unknown {
+            return None;
+        }
+        let statuses = [&moved.before, &moved.after].map(|status| status.word().map(Word::to_string));
+        children.push(SubtractedChild::new(moved.child.id.clone(), statuses, counter));
+    }
+    children.sort_by(|a, b| a.job.cmp(&b.job));
+    Some(children)
 }
 
-/// Says which children took the counter to `value`. Returns `None` if the entry subtracted no child from it.
-pub(super) fn clause(parent: &JobKey, counter: Counter, value: i64, entry: &Replayed<'_>) -> Option<String> {
-    let children = subtracted_children(parent, counter, entry);
-    clause_of(parent, counter.name(), value, (entry.record.index, entry.record.term), &children)
+/// Says which children took a counter below zero. Returns `None` unless the events show that they did.
+pub(super) fn clause(finding: &Finding, counter: Counter, events: &[CountEvent]) -> Option<String> {
+    let children = subtracted_children(counter, events)?;
+    clause_of(&finding.parent_key()?, counter.name(), finding.value?, (finding.at.index, finding.at.term), &children)
 }
 
 fn clause_of(parent: &JobKey, counter: &str, value: i64, at: Position, children: &[SubtractedChild]) -> Option<String> {
@@ -114,6 +119,24 @@ struct NegativeStart {
 pub struct NegativeTracker(HashMap<NegativeStart, Vec<SubtractedChild>>);
 
 impl NegativeTracker {
+    fn add_entry(
+        &mut self,
+        parent: &JobKey,
+        index: Index,
+        before: ChildCounts,
+        after: ChildCounts,
+        events: &[CountEvent],
+    ) {
+        for &counter in Counter::ALL {
+            if before[counter].min >= 0
+                && after[counter].exact().is_some_and(i64::is_negative)
+                && let Some(children) = subtracted_children(counter, events)
+            {
+                self.0.insert(NegativeStart { parent: parent.clone(), counter: counter.name(), index }, children);
+            }
+        }
+    }
+
     /// Adds a child that a ledger has stored.
     pub(crate) fn add(&mut self, parent: JobKey, counter: Counter, index: Index, child: SubtractedChild) {
         self.0.entry(NegativeStart { parent, counter: counter.name(), index }).or_default().push(child);
@@ -147,17 +170,14 @@ impl NegativeTracker {
 
 impl Subscriber for NegativeTracker {
     fn entry(&mut self, entry: Replayed<'_>) {
-        if entry.step.moves.is_empty() {
+        if !entry.step.moves.iter().any(CountMove::is_below_zero) {
             return;
         }
-        let counts = |row: Option<&Arc<Summary>>| row.and_then(|row| row.children).unwrap_or_default().as_array();
+        let counts = |row: Option<&Arc<Summary>>| row.and_then(|row| row.children).unwrap_or_default().into();
+        let parents = count_events(&entry);
         for row in &entry.net.summaries {
-            for ((&counter, before), after) in Counter::ALL.iter().zip(counts(row.before)).zip(counts(row.after)) {
-                if before >= 0 && after < 0 {
-                    let index = entry.record.index;
-                    let start = NegativeStart { parent: row.key.clone(), counter: counter.name(), index };
-                    self.0.insert(start, subtracted_children(row.key, counter, &entry));
-                }
+            if let Some(events) = parents.get(row.key) {
+                self.add_entry(row.key, entry.record.index, counts(row.before), counts(row.after), events);
             }
         }
     }

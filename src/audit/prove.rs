@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::Audited;
 use super::cause::unexplained;
-use super::children::slot;
+use super::children::account::is_wrong;
 use super::fault::causes;
 use super::finding::{Cause, CauseProof, Counter, Finding, FindingKind, Rule};
 use super::groups::GroupCounter;
@@ -17,6 +17,7 @@ use crate::evidence::snapshot::Snapshot;
 use crate::fsm::Fsm;
 use crate::fsm::state::State;
 use crate::jq::Expression;
+use crate::replay::counts::Balance;
 use crate::replay::whatif::Altered;
 use crate::replay::{Replay, Replayed, Subscriber, UncomparedSnapshots, replay};
 use crate::types::{Index, JobKey, Position};
@@ -167,11 +168,7 @@ fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<(Option<Index>, R
 
 /// `None` if it is not about the counter of a parent.
 fn subject(finding: &Finding) -> Option<(JobKey, Counter)> {
-    if !matches!(finding.kind, FindingKind::Negative | FindingKind::Drift) {
-        return None;
-    }
-    let counter = Counter::ALL.iter().find(|counter| Some(counter.name()) == finding.counter)?;
-    Some((finding.parent_key()?, *counter))
+    finding.parent_key().zip(finding.children_counter())
 }
 
 /// `None` if it is not about the counter of a task group.
@@ -218,13 +215,9 @@ fn is_right(finding: &Finding, state: &State) -> bool {
         return GroupCounter { job, group, name }.is_right(state);
     }
     let Some((parent, counter)) = subject(finding) else { return true };
-    let Some(children) = state.summary(&parent).and_then(|summary| summary.children) else { return true };
-    let stored = children.as_array()[counter as usize];
-    let counted = state.children(&parent).filter(|job| slot(job.status.as_str()) == Some(counter as usize));
-    match (finding.kind, counter) {
-        (FindingKind::Negative, _) => stored >= 0,
-        // Purged children stay counted as dead.
-        (_, Counter::Dead) => stored >= counted.count() as i64,
-        _ => stored == counted.count() as i64,
+    let balance = Balance::in_state(&parent, state);
+    match finding.kind {
+        FindingKind::Negative => balance.stored[counter].min >= 0,
+        _ => is_wrong(counter, balance.error[counter]) == Some(false),
     }
 }

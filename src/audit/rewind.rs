@@ -1,30 +1,62 @@
 //! Turns the findings that a ledger has stored into those of an audit that ends at any of its entries.
 //!
 //! A stored finding has only its first and its last numbers. But a ledger also has each change of each job, so
-//! [`CountHistory`] can count the children again for any entry. It has no allocations, so a task group's counter is
+//! [`CountHistory`] can keep the account of each parent once more. It has no allocations, so a task group's counter is
 //! taken to be wrong by as much as it was at first.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::children::{self, ChildTally};
+use super::children::account::{ParentAccount, SentEntry};
 use super::fault::{self, Fault, FinalJobs, WrongCount};
 use super::finding::{Finding, FindingKind, Severity, Until};
 use super::jobs::PATIENCE;
-use crate::fsm::row::Children;
-use crate::questions::timeline::{JobView, StoredJobChange};
+use crate::questions::timeline::{JobView, StoredJob, StoredJobChange};
+use crate::replay::counts::{ChildCounts, ChildMove, CountEvent, KnownStatus};
 use crate::types::{Index, JobKey};
 
-/// A job's summary and its real children after one entry.
+/// A job and the account of its children after one entry.
 #[derive(Clone, Default)]
 struct CountStep {
     index: Index,
     view: Option<JobView>,
-    recount: ChildTally,
-    /// The number of children that were already dead when the job was last registered anew.
-    older_dead: i64,
+    account: ParentAccount,
+    /// True if the ledger has followed the job's counters since they started at zero.
+    is_followed_since_creation: bool,
 }
 
 impl CountStep {
+    fn change_job(&mut self, change: &StoredJobChange) {
+        self.view = change.after.as_ref().map(|job| job.view.clone());
+        let mut events = Vec::new();
+        if change.is_from_snapshot {
+            self.is_followed_since_creation = false;
+            self.account.excuse_dead_children(0);
+        } else if change.before.is_none() {
+            self.is_followed_since_creation = self.account.is_parent_removed();
+            events.push(CountEvent::ParentCreated);
+        }
+        events.push(match &self.view {
+            Some(view) => CountEvent::Stored(view.children),
+            None => CountEvent::ParentRemoved { stopped_at: None },
+        });
+        self.account.record(&SentEntry::default(), &events);
+    }
+
+    /// A ledger has the change of the stored counts in the parent's own row, so this moves only the actual ones.
+    fn change_child(&mut self, parent: &JobKey, change: &StoredJobChange) {
+        let status = |job: &Option<StoredJob>| match job {
+            Some(job) if job.parent.as_ref() == Some(&parent.id) => KnownStatus::Is(job.view.status.clone()),
+            _ => KnownStatus::Absent,
+        };
+        let before = status(&change.before);
+        let after = status(&change.after);
+        let actual = after.count() - before.count();
+        let child = change.job.clone();
+        let moved =
+            ChildMove { child, before, after, stored: ChildCounts::ZERO, actual, error: -actual, miscount: None };
+        self.account.record(&SentEntry::default(), &[CountEvent::ChildMoved(moved)]);
+    }
+
     fn stored(&self, finding: &Finding) -> Option<i64> {
         let view = self.view.as_ref()?;
         fault::counter_value(finding, view.children, view.groups.as_ref()?)
@@ -33,21 +65,22 @@ impl CountStep {
     /// Returns the finding's counter, with the value that it should have.
     fn count(&self, finding: &Finding) -> Option<WrongCount> {
         let stored = self.stored(finding)?;
-        let [pending, running, dead] = self.recount;
-        let should_be = match finding.kind {
-            FindingKind::GroupDrift => stored.saturating_sub(finding.value?).max(0),
-            _ => fault::counter_value(finding, Some(Children { pending, running, dead }), &[]).unwrap_or_default(),
+        let should_be = match finding.children_counter() {
+            Some(counter) => self.account.balance().actual[counter].exact()?,
+            None if finding.kind == FindingKind::GroupDrift => stored.saturating_sub(finding.value?).max(0),
+            None => 0,
         };
         Some(WrongCount::new(stored, should_be))
     }
 
     /// Judges a wrong count of children again, because it can become harmless.
-    fn severity(&self, finding: &Finding) -> Option<Severity> {
-        let stored = self.view.as_ref()?.children?.as_array();
-        let offsets = [0, 1, 2].map(|i| stored[i].saturating_sub(self.recount[i]));
+    fn severity(&self, finding: &Finding) -> Severity {
+        let mut account = self.account.clone();
         // Only the audit of the log has seen how old the children in a snapshot are.
-        let older_dead = if finding.is_harmless() && self.older_dead == 0 { i64::MAX } else { self.older_dead };
-        Some(children::severity(stored, offsets, older_dead))
+        if finding.is_harmless() && !self.is_followed_since_creation {
+            account.excuse_dead_children(i64::MAX);
+        }
+        account.severity()
     }
 }
 
@@ -66,21 +99,13 @@ impl CountHistory {
     /// The changes must come in order of index.
     pub fn add(&mut self, change: &StoredJobChange) {
         if let Some(step) = self.step_at(&change.job, change.index) {
-            if change.is_from_snapshot {
-                step.older_dead = 0;
-            } else if change.before.is_none() {
-                step.older_dead = step.recount[2];
-            }
-            step.view = change.after.as_ref().map(|job| job.view.clone());
+            step.change_job(change);
         }
-        for (child, difference) in [(&change.before, -1), (&change.after, 1)] {
-            if let Some(child) = child
-                && let Some(parent) = &child.parent
-                && let Some(slot) = children::slot(child.view.status.as_str())
-                && let Some(step) =
-                    self.step_at(&JobKey::new(change.job.namespace.clone(), parent.clone()), change.index)
-            {
-                step.recount[slot] += difference;
+        let jobs = change.before.iter().chain(&change.after);
+        for parent in BTreeSet::from_iter(jobs.filter_map(|job| job.parent.clone())) {
+            let parent = JobKey::new(change.job.namespace.clone(), parent);
+            if let Some(step) = self.step_at(&parent, change.index) {
+                step.change_child(&parent, change);
             }
         }
     }
@@ -138,7 +163,7 @@ fn recount(finding: &mut Finding, steps: &[CountStep], is_cut: bool) {
     for step in steps.iter().skip(start).take_while(|step| finding.end().is_none_or(|end| step.index < end)) {
         if let Some(later) = step.count(finding).filter(|later| later.now != later.should_be) {
             count.becomes(later.now, later.should_be);
-            severity = step.severity(finding);
+            severity = Some(step.severity(finding));
         }
     }
     finding.count = Some(count);

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::children::is_child_of;
 use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, Summary};
@@ -163,7 +162,7 @@ impl Subscriber for SummaryTracker {
         }
         // A deleted child counts as dead, whatever its status was (docs/nomad/fsm.md 2.7).
         for child in entry.net.jobs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before) {
-            if is_child_of(child, &self.job) {
+            if child.parent_id == self.job.id && child.key.namespace == self.job.namespace {
                 self.note_deletion(CountKey { group: None, counter: "Dead" }, &entry);
             }
         }

@@ -2,14 +2,13 @@
 
 use std::collections::HashSet;
 
-use super::cause::{entry_with_sender, never_counted, registered_with_status};
+use super::cause::{entry_with_sender, is_collection, never_counted, registered_with_status};
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Cause, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
 use super::negative::NegativeTracker;
 use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
-use super::removal::is_collection;
 use super::report::{AuditReport, LEDGER, NothingChecked};
 use super::{negative, restore};
 use crate::coverage::CoverageLimits;

@@ -1,0 +1,311 @@
+//! The account of one parent, which decides when each of its counters is wrong, and why.
+//!
+//! A counter's error is the stored count minus the children that exist. Each event that moves the error away from zero
+//! is a cause. A counter can only be negative while its error is, so the event that took the error below zero also
+//! caused the negative count, however much later that shows.
+//!
+//! In a compacted log, a number can be unknown for a while. A symptom then stays as it was until the evidence decides.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use crate::acts::senders::TokenOwner;
+use crate::audit::finding::{Counter, Severity};
+use crate::replay::clock::EntryRef;
+use crate::replay::counts::{Balance, Bounds, ChildCounts, CountEvent, Miscount};
+use crate::types::{Index, JobKey};
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::audit) struct ParentAccount {
+    balance: Balance,
+    /// The removal of the parent, for as long as it is gone and has children.
+    removal: Option<ParentRemoval>,
+    /// The number of dead children that are older than the counters, which need never have counted them.
+    older_dead: i64,
+    pending: CounterHistory,
+    running: CounterHistory,
+    dead: CounterHistory,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(in crate::audit) struct SentEntry {
+    pub at: EntryRef,
+    pub sender: Option<TokenOwner>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::audit) enum ParentRemoval {
+    Entry {
+        entry: SentEntry,
+        stopped_at: Option<Index>,
+    },
+    /// This snapshot has the children, but not the parent.
+    BeforeSnapshot(EntryRef),
+    /// The parent was already gone when the log began, or resumed after a gap.
+    BeforeEntries(EntryRef),
+}
+
+/// How an entry moved the error of a counter.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::audit) enum CountCause {
+    Child { child: JobKey, miscount: Miscount },
+    Recreated { removal: ParentRemoval, had_live_children: bool },
+    ForeignChildren { namespace: Arc<str> },
+    Unknown,
+}
+
+/// What an entry meant for a counter that is wrong, or was wrong before the entry.
+#[derive(Debug, PartialEq)]
+pub(in crate::audit) struct CounterVerdict {
+    pub counter: Counter,
+    pub drift: SymptomChange,
+    pub negative: SymptomChange,
+    pub cause: CountCause,
+    /// True if the entry moved the error further from zero.
+    pub is_worse: bool,
+    /// True if the counter is now too low, and was not known to be so before.
+    pub became_too_low: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::audit) enum SymptomChange {
+    Absent,
+    Began,
+    /// The symptom is there now, but this entry need not be the first with it.
+    BeganOrEarlier,
+    Continues,
+    Ended,
+    /// The symptom is gone now, and was last known to be there after this earlier entry.
+    EndedAfter(Index),
+}
+
+impl ParentAccount {
+    pub fn balance(&self) -> Balance {
+        self.balance
+    }
+
+    pub fn is_parent_removed(&self) -> bool {
+        self.removal.is_some()
+    }
+
+    /// Returns true if the parent has no children and counts none, so that a new account would do as well.
+    pub fn is_empty(&self) -> bool {
+        self.balance.stored == ChildCounts::ZERO && self.balance.actual == ChildCounts::ZERO
+    }
+
+    /// Sets the number of dead children that are older than the parent, which no event shows.
+    pub fn excuse_dead_children(&mut self, count: i64) {
+        self.older_dead = count;
+    }
+
+    /// Notes that the parent is gone. A removal that the account has already seen takes precedence.
+    pub fn note_removal(&mut self, removal: ParentRemoval) {
+        self.removal.get_or_insert(removal);
+    }
+
+    /// Notes that the entries after `last` are missing.
+    pub fn lose_track(&mut self, last: Index) {
+        let first_missing = SentEntry { at: EntryRef { index: last.next(), ..EntryRef::default() }, sender: None };
+        self.record(&first_missing, &[CountEvent::Observed(Balance::UNKNOWN)]);
+    }
+
+    /// Applies the events of one entry.
+    pub fn record(&mut self, entry: &SentEntry, events: &[CountEvent]) -> Vec<CounterVerdict> {
+        let before = self.balance;
+        self.balance = events.iter().fold(before, Balance::after);
+        let change = BalanceChange { before, after: self.balance, events, removal: self.removal.as_ref() };
+        let mut verdicts = Vec::new();
+        verdicts.extend(self.pending.judge(Counter::Pending, entry.at.index, &change));
+        verdicts.extend(self.running.judge(Counter::Running, entry.at.index, &change));
+        verdicts.extend(self.dead.judge(Counter::Dead, entry.at.index, &change));
+        self.follow_removal(entry, events, before);
+        verdicts
+    }
+
+    fn follow_removal(&mut self, entry: &SentEntry, events: &[CountEvent], before: Balance) {
+        for event in events {
+            match event {
+                CountEvent::ParentRemoved { stopped_at } => {
+                    self.removal = Some(ParentRemoval::Entry { entry: entry.clone(), stopped_at: *stopped_at });
+                }
+                CountEvent::ParentCreated if self.removal.is_some() => self.older_dead = before.actual.dead.max,
+                // A removal explains only the children that it left behind.
+                CountEvent::ChildMoved(moved) if moved.may_add_child() && before.actual.can_be_zero() => {
+                    self.removal = None;
+                }
+                _ => {}
+            }
+        }
+        if self.balance.has_counters != Some(false) || self.balance.actual == ChildCounts::ZERO {
+            self.removal = None;
+        }
+    }
+
+    /// Returns a warning if the only error is that Dead lacks children from before the parent's removal. That is
+    /// harmless, because Nomad subtracts nothing when it collects a dead child.
+    pub fn severity(&self) -> Severity {
+        let miscounts_live_children = self.pending.drift.is_present || self.running.drift.is_present;
+        let lacks_newer_dead = self.balance.error.dead.max < -self.older_dead || self.dead.negative.is_present;
+        if miscounts_live_children || lacks_newer_dead { Severity::Error } else { Severity::Warning }
+    }
+}
+
+/// All that one entry did to a parent.
+struct BalanceChange<'e> {
+    before: Balance,
+    after: Balance,
+    events: &'e [CountEvent],
+    removal: Option<&'e ParentRemoval>,
+}
+
+impl BalanceChange<'_> {
+    /// Returns true if the counters no longer depend on what they were before.
+    fn is_reset(&self) -> bool {
+        let resets = |event| matches!(event, &CountEvent::ParentRemoved { .. } | &CountEvent::Reconciled { .. });
+        self.events.iter().any(resets)
+    }
+
+    /// Returns the direction in which the error moved. The moves of children can show it even if the error is unknown.
+    fn direction(&self, counter: Counter) -> Option<Ordering> {
+        let difference = self.after.error[counter] - self.before.error[counter];
+        if difference.sign().is_some() || self.after.has_counters != Some(true) {
+            return difference.sign();
+        }
+        let moves = self.events.iter().filter_map(CountEvent::child_move);
+        moves.map(|moved| moved.error).sum::<ChildCounts>()[counter].sign()
+    }
+
+    /// Finds the first event that moved the error in the direction in which the whole entry did.
+    fn cause(&self, counter: Counter) -> Option<CountCause> {
+        let direction = self.direction(counter).filter(|direction| direction.is_ne())?;
+        let fits = |shift: ChildCounts| shift[counter].sign() == Some(direction);
+        for event in self.events {
+            match event {
+                CountEvent::ParentCreated if fits(-self.before.actual) => {
+                    let had_live_children = self.before.actual.live().max > 0;
+                    return Some(CountCause::Recreated { removal: self.removal?.clone(), had_live_children });
+                }
+                CountEvent::Reconciled { foreign_namespace, .. } if fits(self.after.error) => {
+                    return Some(CountCause::ForeignChildren { namespace: foreign_namespace.clone()? });
+                }
+                CountEvent::ChildMoved(moved) if fits(moved.error) => {
+                    return Some(CountCause::Child { child: moved.child.clone(), miscount: moved.miscount.clone()? });
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+/// What the account remembers of one counter.
+#[derive(Clone, Debug, Default)]
+struct CounterHistory {
+    drift: CountSymptom,
+    negative: CountSymptom,
+    is_too_low: bool,
+    /// True if the counter may have been negative unseen, at some time since it was last right.
+    may_have_been_negative: bool,
+    /// True if the counter has been seen below zero since it was last right.
+    has_been_negative: bool,
+}
+
+impl CounterHistory {
+    fn judge(&mut self, counter: Counter, index: Index, change: &BalanceChange<'_>) -> Option<CounterVerdict> {
+        let before = change.before.error[counter];
+        let error = change.after.error[counter];
+        let cause = change.cause(counter);
+        let direction = change.direction(counter);
+
+        let mut is_wrong = is_wrong(counter, error);
+        let mut is_negative = change.after.stored[counter].is_negative();
+        if change.is_reset() {
+            is_wrong.get_or_insert(false);
+            is_negative.get_or_insert(false);
+        }
+        // A miscounted child proves a fault even if the error is unknown: the count cannot be right on both sides of it.
+        let is_proven_by_cause = is_wrong.is_none() && counter != Counter::Dead && cause.is_some();
+        let drift = if is_proven_by_cause { self.drift.presume(index) } else { self.drift.update(index, is_wrong) };
+        let negative = self.judge_negative(index, is_negative, is_wrong);
+
+        let was_too_low = self.is_too_low;
+        self.is_too_low = error.is_negative().unwrap_or(was_too_low);
+        if drift == SymptomChange::Absent && negative == SymptomChange::Absent {
+            return None;
+        }
+        let is_worse = is_proven_by_cause || is_further_from_zero(before, error, direction);
+        let is_to_blame = is_worse || before.exact().is_some();
+        Some(CounterVerdict {
+            counter,
+            drift,
+            negative,
+            cause: if is_to_blame { cause.unwrap_or(CountCause::Unknown) } else { CountCause::Unknown },
+            is_worse,
+            became_too_low: self.is_too_low && !was_too_low,
+        })
+    }
+
+    /// A negative count is the first of its fault only if the counter has been known since the fault began.
+    fn judge_negative(&mut self, index: Index, is_negative: Option<bool>, is_wrong: Option<bool>) -> SymptomChange {
+        let mut change = self.negative.update(index, is_negative);
+        if change == SymptomChange::Began && self.may_have_been_negative && !self.has_been_negative {
+            change = SymptomChange::BeganOrEarlier;
+        }
+        let is_right = is_wrong == Some(false);
+        self.may_have_been_negative = !is_right && (self.may_have_been_negative || is_negative.is_none());
+        self.has_been_negative = !is_right && (self.has_been_negative || self.negative.is_present);
+        change
+    }
+}
+
+/// Returns `None` if the bounds of the error do not decide whether the counter is wrong.
+pub(in crate::audit) fn is_wrong(counter: Counter, error: Bounds) -> Option<bool> {
+    match counter {
+        // Dead also counts the children that Nomad has removed, so it can only be too low (docs/nomad/fsm.md 2.7).
+        Counter::Dead => error.is_negative(),
+        Counter::Pending | Counter::Running => error.sign().map(Ordering::is_ne),
+    }
+}
+
+fn is_further_from_zero(before: Bounds, after: Bounds, direction: Option<Ordering>) -> bool {
+    if let (Some(before), Some(after)) = (before.exact(), after.exact()) {
+        return after.unsigned_abs() > before.unsigned_abs();
+    }
+    match direction {
+        Some(Ordering::Less) => before.max <= 0,
+        Some(Ordering::Greater) => before.min >= 0,
+        Some(Ordering::Equal) | None => false,
+    }
+}
+
+/// Something that is wrong with a counter for a while.
+#[derive(Clone, Copy, Debug, Default)]
+struct CountSymptom {
+    is_present: bool,
+    /// The last entry after which `is_present` was certain. It is `None` while that is still so.
+    certain_until: Option<Index>,
+}
+
+impl CountSymptom {
+    fn update(&mut self, index: Index, is_present: Option<bool>) -> SymptomChange {
+        let Some(is_present) = is_present else {
+            self.certain_until.get_or_insert(index.prev());
+            return if self.is_present { SymptomChange::Continues } else { SymptomChange::Absent };
+        };
+        let earlier = std::mem::replace(self, CountSymptom { is_present, certain_until: None });
+        match (earlier.is_present, is_present, earlier.certain_until) {
+            (false, false, _) => SymptomChange::Absent,
+            (false, true, None) => SymptomChange::Began,
+            (false, true, Some(_)) => SymptomChange::BeganOrEarlier,
+            (true, true, _) => SymptomChange::Continues,
+            (true, false, None) => SymptomChange::Ended,
+            (true, false, Some(last)) => SymptomChange::EndedAfter(last),
+        }
+    }
+
+    fn presume(&mut self, index: Index) -> SymptomChange {
+        let change = self.update(index, Some(true));
+        self.certain_until = Some(index);
+        change
+    }
+}

@@ -1,0 +1,136 @@
+//! Turns the verdicts of a parent's account into findings.
+
+use std::collections::BTreeMap;
+
+use super::account::{CounterVerdict, ParentAccount, SentEntry, SymptomChange};
+use super::explanation::{CauseContext, CountSource, registration_clause};
+use crate::audit::fault::{FaultEnd, WrongCount};
+use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
+use crate::audit::lasting::{FindingId, FindingList, close};
+use crate::audit::negative;
+use crate::replay::counts::{Balance, CountEvent};
+use crate::types::JobKey;
+
+/// What one entry or snapshot did to one parent.
+pub(super) struct ParentEvents<'e> {
+    pub parent: &'e JobKey,
+    pub entry: &'e SentEntry,
+    pub events: &'e [CountEvent],
+    pub source: CountSource<'e>,
+}
+
+#[derive(Default)]
+pub(super) struct AuditedParent {
+    pub account: ParentAccount,
+    open: BTreeMap<(Counter, FindingKind), FindingId>,
+    /// The cause that made each counter too low. It is also the cause if that counter goes below zero later.
+    too_low_by: BTreeMap<Counter, Cause>,
+}
+
+impl AuditedParent {
+    pub fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
+        let is_recreated = self.account.is_parent_removed() && happened.events.contains(&CountEvent::ParentCreated);
+        for verdict in self.account.record(happened.entry, happened.events) {
+            let counter = verdict.counter;
+            if verdict.became_too_low {
+                self.too_low_by.insert(counter, self.explain(&verdict, happened, findings));
+            }
+            if let Some(mut drift) = self.begin(FindingKind::Drift, counter, verdict.drift, happened) {
+                drift.cause = Some(self.explain(&verdict, happened, findings));
+                drift.detail = is_recreated.then(|| registration_clause(happened.entry));
+                self.open.insert((counter, FindingKind::Drift), findings.open(drift));
+            }
+            if let Some(mut negative) = self.begin(FindingKind::Negative, counter, verdict.negative, happened) {
+                negative.cause = self.too_low_by.get(&counter).cloned();
+                negative.detail = negative::clause(&negative, counter, happened.events);
+                self.open.insert((counter, FindingKind::Negative), findings.open(negative));
+            }
+            if verdict.drift == SymptomChange::Continues && verdict.is_worse {
+                let cause = self.explain(&verdict, happened, findings);
+                if let Some(drift) = self.open.get(&(counter, FindingKind::Drift)).and_then(|id| findings.change(*id)) {
+                    drift.worsen(&cause, happened.entry.at.index);
+                }
+            }
+            self.update(FindingKind::Drift, counter, verdict.drift, happened.entry, findings);
+            self.update(FindingKind::Negative, counter, verdict.negative, happened.entry, findings);
+        }
+    }
+
+    fn explain(&self, verdict: &CounterVerdict, happened: &ParentEvents<'_>, findings: &FindingList<'_>) -> Cause {
+        let ParentEvents { parent, entry, source, .. } = *happened;
+        let error = self.account.balance().error;
+        CauseContext { parent, entry, error, source, senders: &findings.senders }.explain(&verdict.cause)
+    }
+
+    /// Returns a new finding with its first numbers, if the symptom has just begun.
+    fn begin(
+        &self,
+        kind: FindingKind,
+        counter: Counter,
+        change: SymptomChange,
+        happened: &ParentEvents<'_>,
+    ) -> Option<Finding> {
+        let at = match change {
+            SymptomChange::Began => happened.entry.at.clone(),
+            SymptomChange::BeganOrEarlier => happened.entry.at.or_earlier(),
+            _ => return None,
+        };
+        let balance = self.account.balance();
+        let mut finding = Finding::new(kind, at).about_parent(happened.parent);
+        finding.counter = Some(counter.name());
+        if kind == FindingKind::Negative {
+            finding.value = balance.stored[counter].exact();
+        } else {
+            finding.value = balance.error[counter].exact();
+            finding.stored = balance.stored[counter].exact();
+            finding.recount = balance.actual[counter].exact();
+        }
+        Some(finding)
+    }
+
+    /// Gives an open finding its latest numbers, or closes it.
+    fn update(
+        &mut self,
+        kind: FindingKind,
+        counter: Counter,
+        change: SymptomChange,
+        entry: &SentEntry,
+        findings: &mut FindingList<'_>,
+    ) {
+        let Some(finding) = self.open.get(&(counter, kind)).and_then(|id| findings.change(*id)) else { return };
+        match change {
+            SymptomChange::Ended => close(finding, &entry.at),
+            SymptomChange::EndedAfter(last) => {
+                close(finding, &entry.at.or_earlier());
+                finding.ended = Some(FaultEnd::Between { between: (last, entry.at.index) });
+            }
+            _ => {
+                finding.severity = self.account.severity();
+                take_numbers(finding, counter, self.account.balance());
+                return;
+            }
+        }
+        if kind == FindingKind::Drift {
+            finding.final_value = Some(0);
+        }
+        self.open.remove(&(counter, kind));
+    }
+}
+
+/// While a count is unknown, its finding has none, so that an earlier number cannot pass for the latest.
+fn take_numbers(finding: &mut Finding, counter: Counter, balance: Balance) {
+    let stored = balance.stored[counter].exact();
+    let should_be = if finding.kind == FindingKind::Negative {
+        finding.min_value = finding.min_value.into_iter().chain(stored).min();
+        Some(balance.actual[counter].min)
+    } else {
+        finding.final_value = balance.error[counter].exact();
+        balance.actual[counter].exact()
+    };
+    let Some((stored, should_be)) = stored.zip(should_be) else {
+        finding.count = None;
+        return;
+    };
+    let worst = finding.min_value.unwrap_or(stored);
+    finding.count.get_or_insert(WrongCount::new(worst, should_be)).becomes(stored, should_be);
+}

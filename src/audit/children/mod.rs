@@ -1,0 +1,80 @@
+//! Finds the counters of parents that are below zero, or that differ from the children that exist.
+//!
+//! A snapshot, a replayed entry and a reconstructed entry all become the same [`CountEvent`]s. This file passes them to
+//! the [`account`] of each parent, which decides what is wrong. [`findings`] records its verdicts, and [`explanation`]
+//! puts their causes into words, with the [`clues`] of a snapshot where no event shows a cause.
+
+pub(super) mod account;
+mod clues;
+mod explanation;
+mod findings;
+
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+
+use self::account::{ParentRemoval, SentEntry};
+use self::explanation::CountSource;
+use self::findings::{AuditedParent, ParentEvents};
+use super::FindingList;
+use crate::fsm::id::Word;
+use crate::fsm::row::Children;
+use crate::fsm::state::State;
+use crate::replay::Replayed;
+use crate::replay::clock::EntryRef;
+use crate::replay::counts::{Balance, CountEvent, count_events};
+use crate::types::JobKey;
+
+#[derive(Default)]
+pub(super) struct ChildrenDetector {
+    parents: HashMap<JobKey, AuditedParent>,
+}
+
+impl ChildrenDetector {
+    pub fn snapshot(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList<'_>) {
+        let mut parents: BTreeSet<JobKey> = self.parents.keys().cloned().collect();
+        parents.extend(state.jobs().filter_map(|job| job.parent()));
+        let counting = state.summaries().filter(|(_, row)| row.children.unwrap_or_default() != Children::default());
+        parents.extend(counting.map(|(key, _)| key.clone()));
+
+        let entry = &SentEntry { at: at.clone(), sender: None };
+        let source = CountSource::Snapshot { state, reason: findings.base_reason(at, state) };
+        for parent in &parents {
+            let account = &mut self.parents.entry(parent.clone()).or_default().account;
+            match state.job(parent) {
+                Some(job) => {
+                    let older = state.children(parent).filter(|child| child.indexes.create < job.indexes.create);
+                    account.excuse_dead_children(older.filter(|child| child.status == Word::DEAD).count() as i64);
+                }
+                None => account.note_removal(ParentRemoval::BeforeSnapshot(at.clone())),
+            }
+            let events = &[CountEvent::Observed(Balance::in_state(parent, state))];
+            self.record(&ParentEvents { parent, entry, events, source }, findings);
+        }
+    }
+
+    pub fn replayed(&mut self, replayed: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList<'_>) {
+        for (parent, events) in &count_events(replayed) {
+            let sender = if can_be_cause(events) { findings.senders.of(replayed).flatten().cloned() } else { None };
+            let entry = &SentEntry { at: at.clone(), sender };
+            self.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
+        }
+    }
+
+    fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
+        let parent = self.parents.entry(happened.parent.clone()).or_default();
+        parent.record(happened, findings);
+        if parent.account.is_empty() {
+            self.parents.remove(happened.parent);
+        }
+    }
+}
+
+/// Finding the sender of an entry takes time, and nearly all entries only move children that Nomad counts correctly.
+fn can_be_cause(events: &[CountEvent]) -> bool {
+    events.iter().any(|event| match event {
+        CountEvent::ChildMoved(moved) => !moved.error.can_be_zero(),
+        CountEvent::ParentCreated | CountEvent::ParentRemoved { .. } | CountEvent::Reconciled { .. } => true,
+        CountEvent::Stored(_) | CountEvent::Observed(_) | CountEvent::UnknownMoves | CountEvent::Unknown => false,
+    })
+}
