@@ -13,8 +13,7 @@ pub(crate) fn job_key(namespace: &str, id: &str) -> JobKey {
 
 /// Servers name children `PARENT/periodic-TIME` and `PARENT/dispatch-…`.
 pub(crate) fn parent_by_name(key: &JobKey) -> Option<JobKey> {
-    let (parent, child) = key.id.rsplit_once('/')?;
-    (child.starts_with("periodic-") || child.starts_with("dispatch-")).then(|| job_key(&key.namespace, parent))
+    key.parent_by_name().map(|parent| job_key(&parent.namespace, &parent.id))
 }
 
 /// `web` or `prod/web`.

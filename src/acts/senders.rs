@@ -13,8 +13,8 @@ use super::{job_key, job_name, short};
 use crate::entry::body::acl::{NamedToken, TokenNames};
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
-use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
+use crate::evidence::{LogType, Record};
 use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
@@ -22,7 +22,7 @@ use crate::fsm::table::{RowKey, TableName, token_key};
 use crate::model::statuses::NodeStatus;
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
-use crate::types::{Index, JobKey};
+use crate::types::{Index, JobKey, Term};
 
 /// What `by` says for senders without a known token.
 pub const TOKENLESS_SENDERS: [&str; 3] = ["server", "client", "unknown token"];
@@ -277,6 +277,14 @@ impl<'b> Senders<'b> {
     /// `None` if the entry carries no token, `Some(None)` if nobody is known to own it.
     pub fn of(&self, entry: &Replayed<'_>) -> Option<Option<&TokenOwner>> {
         token(entry.record.data).map(|token| self.by_secret(&token))
+    }
+
+    /// Moves on to an entry of the log that is not replayed, learns its tokens, and returns its sender.
+    pub(crate) fn of_unreplayed(&mut self, index: Index) -> Option<&TokenOwner> {
+        let data = self.bodies?.body(Origin { source: Source::Entry(index), offset: 0 }).ok()?.bytes;
+        let record = Record { index, term: Term::default(), kind: LogType::Command, data: &data, appended_at: None };
+        self.request(&Message::read(&data)?.ok()?, &record);
+        self.by_secret(&token(&data)?)
     }
 
     /// The sender of an entry that submitted or stopped a job, if the log still has that entry.

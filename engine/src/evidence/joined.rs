@@ -1,4 +1,4 @@
-//! Fills the gaps of a log from the store that its server used before (storage.md 1).
+//! Fills the gaps of a log from the store that its server used before (storage.md 1), or from another server's log.
 //!
 //! Each store keeps its own term, so both can have different entries under one index and term. Only entries that
 //! provably lead to the live log's next one are taken.
@@ -11,7 +11,7 @@ use memchr::memmem;
 use super::snapshot::Snapshot;
 use super::spool::EntryMark;
 use super::window::{TermSpan, Window, extend_terms};
-use super::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Scanned};
+use super::{Damage, DamageKind, Evidence, EvidenceError, Log, LogSink, LogType, NoLog, Scanned};
 use crate::types::{Index, IndexSpan};
 
 /// The number of entries before a snapshot that are searched for an ID that the snapshot also contains.
@@ -126,6 +126,20 @@ fn uuids(value: &[u8]) -> impl Iterator<Item = [u8; 36]> {
 /// The indexes of a gap that no unreadable place explains.
 fn plain_gap(damage: &Damage) -> Option<RangeInclusive<Index>> {
     (damage.kind == DamageKind::Gap && damage.offset.is_none()).then_some(damage.first?..=damage.last?)
+}
+
+impl Evidence {
+    /// Takes the entries of another log that lead to those of this one. Returns a note for each run of them.
+    pub(crate) fn fill_gaps_from(&mut self, other: Box<dyn Log>, source: &str) -> Vec<String> {
+        let fills = GapFill::all(&*self.log, &*other, &self.snapshots);
+        let earlier_notes = self.window.notes.len();
+        if !fills.is_empty() {
+            fills.iter().for_each(|fill| fill.add_to(&mut self.window, source));
+            let live = std::mem::replace(&mut self.log, Box::new(NoLog));
+            self.log = Box::new(JoinedLog { live, retired: other, fills });
+        }
+        self.window.notes.split_off(earlier_notes)
+    }
 }
 
 pub(super) struct JoinedLog<L> {

@@ -28,6 +28,7 @@ pub mod state;
 pub mod table;
 
 mod apply;
+mod presuppose;
 mod rivals;
 mod status;
 mod summary;

@@ -5,7 +5,8 @@
 //! "what if". `range` finds the entries that were asked for, and `moments` says what they lack. `rules` and `infer`
 //! choose the rules of a Nomad version, and `base` chooses the state to start from. `steps` has the loop that applies
 //! the entries and calls the subscribers. `committed` says how certain it is that an entry was committed, and `follow`
-//! continues a replay beside a running server.
+//! continues a replay beside a running server. `counts` describes what an entry does to the children of a parent, and
+//! `reconstruct` works that out for the entries that have no state.
 //!
 //! The module does not know what subscribers are looking for, and prints nothing: remarks go to [`notes::Notes`].
 //!
@@ -20,7 +21,7 @@
 use std::borrow::Cow;
 use std::mem;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::entry::body::restart;
 use crate::entry::message_type::{MessageTypes, number_of};
@@ -47,6 +48,8 @@ mod moments;
 pub mod net;
 pub mod notes;
 pub mod range;
+#[doc(hidden)]
+pub mod reconstruct;
 pub mod rules;
 pub mod snapshots;
 pub mod start;
@@ -59,6 +62,7 @@ use base::{Base, Holdings};
 use infer::LogSurvey;
 use notes::Notes;
 use range::{EntryBounds, Range};
+use reconstruct::Reconstruction;
 use rules::{Chosen, RulesFrom, RulesName};
 use snapshots::SnapshotCache;
 use start::Later;
@@ -99,6 +103,8 @@ pub enum Purpose {
 enum Extent {
     /// To the oldest state.
     States,
+    /// To the entries that lead to the oldest state, whose counts can be reconstructed.
+    Counts,
     /// To the oldest entry.
     Entries,
 }
@@ -164,6 +170,13 @@ impl ReplaySource {
         self.start(plan, Extent::Entries, notes)
     }
 
+    /// Brings a replay to its base, for a caller that also reads its [`Replay::reconstruction`]. The range can begin and
+    /// end before the base.
+    #[doc(hidden)]
+    pub fn replay_counts(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
+        self.start(plan, Extent::Counts, notes)
+    }
+
     fn start(self, plan: &ReplayPlan, extent: Extent, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
         let ReplaySource { evidence, proven, altered } = self;
         let path = &evidence.window.path;
@@ -200,7 +213,8 @@ impl ReplaySource {
                     format!("{path}: the log begins at index {first} and there is no state to start from below it");
                 if !plan.from_nothing {
                     return Err(Error::OutOfEvidence(format!(
-                        "{text}; give a backup with --backup FILE, or start from nothing with --allow-incomplete"
+                        "{text}; copy the server's snapshots folder as well, give a backup with --backup FILE, or \
+                         start from nothing with --allow-incomplete"
                     )));
                 }
                 notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
@@ -211,6 +225,7 @@ impl ReplaySource {
             _ if extent == Extent::Entries => holdings.bounds.map_or(last, |(first, _)| first).min(oldest.index()),
             (Base::Nothing(index), _) => index.next(),
             (_, Purpose::State) => holdings.reachable().first().map_or(oldest.index(), |run| run.0),
+            _ if extent == Extent::Counts => holdings.run_start(oldest.index()).unwrap_or(oldest.index()),
             _ => oldest.index(),
         };
         if let Some(end) = end.filter(|end| *end < least && holdings.run_start(*end).is_some()) {
@@ -260,6 +275,7 @@ impl ReplaySource {
             snapshots,
             base_state: None,
             mismatches: Vec::new(),
+            reconstruction: OnceLock::new(),
             warned_up_to: Index(0),
             doubts_stated_up_to: Index(0),
         };
@@ -290,6 +306,7 @@ pub struct Replay {
     /// The state at the base, if it was kept for the next rewind.
     base_state: Option<State>,
     submissions: SubmissionTrail,
+    reconstruction: OnceLock<Arc<Reconstruction>>,
     /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
     mismatches: Vec<StateMismatch>,
     warned_up_to: Index,
@@ -311,6 +328,15 @@ impl Replay {
     pub fn begins_before_base(&self) -> bool {
         let base = self.base.index();
         base > Index(0) && self.since().is_some_and(|since| since <= base)
+    }
+
+    /// Fails if the range ends before the base, so that the replay has no state for its end.
+    #[doc(hidden)]
+    pub fn check_last_state(&self) -> Result<(), Error> {
+        if self.range.1 < self.base.index() {
+            return Err(self.holdings.before_base(self.range.1, self.base.index()));
+        }
+        Ok(())
     }
 
     /// Replays up to the end of the range.
@@ -442,6 +468,7 @@ impl Replay {
             snapshots: SnapshotCache::default(),
             base_state: None,
             submissions: self.submissions.clone(),
+            reconstruction: self.reconstruction.clone(),
             mismatches: Vec::new(),
             ..*self
         }

@@ -81,6 +81,14 @@ pub struct JobKey {
 }
 
 impl JobKey {
+    /// Returns the job that launched this one, if the ID has the form that Nomad gives to children.
+    #[doc(hidden)]
+    pub fn parent_by_name(&self) -> Option<JobKey> {
+        let (parent, child) = self.id.rsplit_once('/')?;
+        let is_launch = child.starts_with("periodic-") || child.starts_with("dispatch-");
+        is_launch.then(|| JobKey::new(self.namespace.clone(), parent))
+    }
+
     pub fn new(namespace: impl Into<Arc<str>>, id: impl Into<Arc<str>>) -> Self {
         JobName { namespace: namespace.into(), id: id.into() }.into()
     }

@@ -8,7 +8,7 @@ mod fit;
 use std::path::{Path, PathBuf};
 
 use super::notes::Notes;
-use super::{Replay, ReplaySource, committed};
+use super::{Replay, ReplaySource, committed, start};
 use crate::error::Error;
 use crate::evidence::backups::{BackupFile, BackupSearch};
 use crate::evidence::snapshot::Snapshot;
@@ -31,6 +31,35 @@ impl ReplaySource {
         self.evidence.snapshots.extend(backups);
         self.evidence.snapshots.sort_by_key(|snapshot| snapshot.info().index);
         self.proven = self.proven.max(committed::by_snapshots(&self.evidence));
+        Ok(())
+    }
+
+    /// Adds the older entries and snapshots of other servers or copies, as far as they are of the same history. The
+    /// newest evidence must come first.
+    #[doc(hidden)]
+    pub fn add_older_evidence(&mut self, others: Vec<Evidence>, mut notes: impl Notes) -> Result<(), Error> {
+        let mut candidates = Vec::new();
+        for Evidence { log, snapshots, window } in others.into_iter().filter(|other| other.coverage().is_none()) {
+            for note in self.evidence.fill_gaps_from(log, &window.path) {
+                notes.note(note);
+            }
+            candidates.extend(snapshots.into_iter().map(|snapshot| snapshot.into_backup(Path::new(&window.path))));
+        }
+        // The state of another server can differ, so it only serves where this log has no state of its own.
+        let base = start::holdings(&self.evidence, ())?.oldest_in(&self.evidence);
+        candidates.retain(|snapshot| base.is_none_or(|base| snapshot.info().index < base.index()));
+        candidates.sort_by_key(|snapshot| snapshot.info().index);
+        if candidates.is_empty() {
+            return Ok(());
+        }
+        let outline = LogOutline::read(&self.evidence)?;
+        for snapshot in candidates.into_iter().filter(Snapshot::is_usable) {
+            if let BackupFit::Fits = outline.judge(&snapshot)? {
+                self.evidence.snapshots.push(snapshot);
+                self.evidence.snapshots.sort_by_key(|snapshot| snapshot.info().index);
+                break;
+            }
+        }
         Ok(())
     }
 }

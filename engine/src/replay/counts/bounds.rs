@@ -37,6 +37,11 @@ impl Bounds {
         (is_negative == (self.max < 0)).then_some(is_negative)
     }
 
+    /// Returns false if nothing limits the number in one direction or in both.
+    pub fn is_limited(self) -> bool {
+        self.max.saturating_sub(self.min) < i64::MAX / 2
+    }
+
     pub fn can_be_zero(self) -> bool {
         self.min <= 0 && 0 <= self.max
     }

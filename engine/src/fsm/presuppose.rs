@@ -1,0 +1,35 @@
+//! Placeholders for the rows that an entry refers to, in a state that lacks everything older than the log.
+
+use std::sync::Arc;
+
+use super::id::Word;
+use super::row::{Job, Source};
+use super::table::{Detail, TableName, global};
+use super::{Fsm, Txn};
+use crate::entry::body::job::JobBody;
+use crate::types::{Index, JobKey};
+
+impl Fsm {
+    /// Adds a job without a specification, with a summary that counts from zero.
+    pub(crate) fn presuppose_job(&mut self, key: &JobKey) {
+        if self.state.job(key).is_some() {
+            return;
+        }
+        let mut txn = Txn::new(&mut self.state, &self.rules, Source::Entry(Index(0)), &[]);
+        let job = Job { key: key.clone(), status: Word::RUNNING, ..txn.job_row(&JobBody::default(), false) };
+        txn.ensure_summary(&job);
+        self.state.put_job(key, Some(Arc::new(job)));
+        self.presuppose_row(TableName::Namespaces, &key.namespace);
+    }
+
+    pub(crate) fn presuppose_namespace_and_pool(&mut self, job: &JobBody<'_>) {
+        self.presuppose_row(TableName::Namespaces, &job.namespace);
+        self.presuppose_row(TableName::NodePools, &job.node_pool);
+    }
+
+    fn presuppose_row(&mut self, table: TableName, name: &str) {
+        let mut txn = Txn::new(&mut self.state, &self.rules, Source::Entry(Index(0)), &[]);
+        txn.put_row(table, &global(name), txn.made(None, Detail::Nothing));
+        self.state.clear_journal();
+    }
+}

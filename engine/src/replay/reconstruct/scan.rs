@@ -1,0 +1,426 @@
+//! Reads the entries without a state, and leaves a trail for each job that they concern.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use foldhash::{HashMap, HashSet};
+
+use super::StatelessEntries;
+use super::periods::StateSpan;
+use super::trail::{IndexedMove, JobClaim, JobTouch, JobTrail};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
+use crate::entry::body::eval::{EvalBody, EvalDelete};
+use crate::entry::body::job::{JobBatchDeregister, JobBody, JobDeregister, JobRegister};
+use crate::entry::message::Message;
+use crate::entry::message_type::MessageTypes;
+use crate::entry::wire::{Wire, WireText, wire_struct};
+use crate::evidence::msgpack::Reader;
+use crate::evidence::{LogType, Record, Scanned};
+use crate::fsm::Fsm;
+use crate::fsm::id::{Id, Word};
+use crate::fsm::outcome::Outcome;
+use crate::fsm::state::State;
+use crate::replay::clock::{EntryRef, EntryTime, entry_name};
+use crate::replay::counts::{CountEvent, count_events};
+use crate::replay::{Replayed, Subscriber, apply};
+use crate::types::{Index, JobKey, Term, Version};
+
+/// A leader registers a child at most this long after the time in its ID.
+const LONGEST_LAUNCH_SECONDS: i64 = 10;
+
+wire_struct! {
+    RequestHeader {
+        namespace: WireText<'a> = "Namespace",
+    }
+}
+
+pub(super) struct ScannedEntries {
+    /// The states from before the first entry to after the last.
+    pub span: StateSpan,
+    /// The name and time of the state before the first entry, and then those of every entry.
+    pub names: Vec<EntryRef>,
+    pub trails: HashMap<JobKey, JobTrail>,
+    /// What the clients reported of the allocations of children.
+    pub reports: HashMap<Id, Vec<ClientReport>>,
+    /// The entries that name an allocation or an evaluation whose job is unknown, in order.
+    pub unattributed: Vec<Index>,
+    pub reconciles: Vec<Index>,
+    pub token_requests: Vec<Index>,
+    pub version: Version,
+}
+
+pub(super) struct ClientReport {
+    pub index: Index,
+    pub is_live: bool,
+}
+
+impl ScannedEntries {
+    fn starting_with(first: &Record<'_>, version: Version) -> Self {
+        // A new leader begins with a noop, which does not show the term before it.
+        let term = if first.kind == LogType::Noop { Term(0) } else { first.term };
+        let start = EntryRef { time: EntryTime::of_record(first), ..EntryRef::snapshot(first.index.prev(), term) };
+        ScannedEntries {
+            span: StateSpan::at(start.index),
+            names: vec![start],
+            trails: HashMap::default(),
+            reports: HashMap::default(),
+            unattributed: Vec::new(),
+            reconciles: Vec::new(),
+            token_requests: Vec::new(),
+            version,
+        }
+    }
+
+    pub fn may_touch_any_job(&self, index: Index) -> bool {
+        self.unattributed.binary_search(&index).is_ok()
+    }
+
+    pub fn name(&self, index: Index) -> EntryRef {
+        self.names.get(self.names.partition_point(|name| name.index < index)).cloned().unwrap_or_default()
+    }
+
+    fn trail(&mut self, job: &JobKey) -> &mut JobTrail {
+        self.trails.entry(job.clone()).or_default()
+    }
+}
+
+/// An entry that cannot be read may have done anything, so the scan starts again after it.
+pub(super) fn scan(entries: &StatelessEntries<'_>, empty: Fsm) -> Option<ScannedEntries> {
+    let mut scanner = None;
+    let read = entries.log.scan(entries.range.clone(), &mut |scanned| {
+        let is_readable = match scanned {
+            Scanned::Entry(record) => {
+                scanner.get_or_insert_with(|| Scanner::new(&record, &empty, entries.snapshot)).read(&record)
+            }
+            Scanned::Damaged(damage) => damage.first.is_none(),
+        };
+        if !is_readable {
+            scanner = None;
+        }
+        ControlFlow::Continue(())
+    });
+    let scanned = scanner?.finish();
+    (read.is_ok() && scanned.span.last == *entries.range.end()).then_some(scanned)
+}
+
+struct Scanner<'s> {
+    scanned: ScannedEntries,
+    snapshot: Option<&'s State>,
+    fsm: Fsm,
+    types: MessageTypes,
+    /// The first time that an entry had, in Unix seconds.
+    first_second: Option<i64>,
+    /// The jobs that an entry has created or removed, so that the state machine knows whether they exist.
+    decided_jobs: HashSet<JobKey>,
+    /// The job of each allocation that a plan named, and that the snapshot lacks.
+    owners: HashMap<Id, JobKey>,
+    deleted_allocs: HashSet<Id>,
+    /// The entries that named each allocation before its job was known.
+    unowned: HashMap<Id, Vec<Index>>,
+    /// The jobs that the current entry concerns.
+    touched: BTreeSet<JobKey>,
+}
+
+impl<'s> Scanner<'s> {
+    fn new(first: &Record<'_>, empty: &Fsm, snapshot: Option<&'s State>) -> Self {
+        let mut fsm = Fsm::new(empty.rules().clone());
+        fsm.upgrades.clone_from(&empty.upgrades);
+        Scanner {
+            scanned: ScannedEntries::starting_with(first, empty.rules().version),
+            snapshot,
+            fsm,
+            types: MessageTypes::new(),
+            first_second: None,
+            decided_jobs: HashSet::default(),
+            owners: HashMap::default(),
+            deleted_allocs: HashSet::default(),
+            unowned: HashMap::default(),
+            touched: BTreeSet::new(),
+        }
+    }
+
+    fn index(&self) -> Index {
+        self.scanned.span.last
+    }
+
+    /// Returns false if the entry cannot be decoded.
+    fn read(&mut self, record: &Record<'_>) -> bool {
+        let Record { index, term, .. } = *record;
+        let time = EntryTime::of_record(record).or(self.scanned.name(self.index()).time);
+        self.first_second = self.first_second.or(time.map(|at| at.time.as_second()));
+        self.scanned.span.last = index;
+        self.scanned.names.push(EntryRef { index, term, entry: entry_name(record, &self.types), time });
+
+        self.fsm.upgrade_to(index);
+        let decoded = self.fsm.rules().decode(record);
+        let Some(Ok(message)) = &decoded else { return record.kind != LogType::Command };
+        self.fsm.blind = false;
+        self.note_touches(message, record);
+        let touched = std::mem::take(&mut self.touched);
+        // Most entries of a large cluster concern only services, whose rows would cost time and memory.
+        if !touched.is_empty() || matches!(message, Message::EvalDelete(_)) {
+            let outcome = apply(&mut self.fsm, record, decoded.as_ref(), &mut [&mut self.scanned]);
+            if matches!(outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_)) {
+                for job in &touched {
+                    self.scanned.trail(job).is_doubtful = true;
+                }
+            }
+        }
+        true
+    }
+
+    fn finish(mut self) -> ScannedEntries {
+        for (alloc, indexes) in std::mem::take(&mut self.unowned) {
+            match self.owners.get(&alloc) {
+                Some(job) => indexes.iter().for_each(|index| self.scanned.trail(job).touch(*index, JobTouch::Schedule)),
+                None => self.scanned.unattributed.extend(indexes),
+            }
+        }
+        self.scanned.unattributed.sort();
+        self.scanned.unattributed.dedup();
+        self.scanned
+    }
+
+    fn note_touches(&mut self, message: &Message<'_>, record: &Record<'_>) {
+        let index = record.index;
+        match message {
+            Message::JobRegister(request) => self.register(request),
+            Message::JobDeregister(request) => self.deregister(request),
+            Message::JobBatchDeregister(request) => self.deregister_batch(request, record),
+            Message::JobStability(request) => self.touch(job_key(&request.namespace, &request.job_id), JobTouch::Write),
+            Message::JobVersionTag(request) => {
+                self.touch(job_key(&request.namespace, &request.job_id), JobTouch::Write)
+            }
+            Message::EvalUpdate(request) => self.evals(&request.evals),
+            Message::EvalDelete(request) => self.delete_evals(request),
+            Message::ApplyPlanResults(plan) => self.plan(plan),
+            Message::AllocUpdate(request) => request.allocs.iter().for_each(|alloc| self.placed_alloc(alloc)),
+            Message::AllocClientUpdate(request) => {
+                request.allocs.iter().for_each(|alloc| self.reported_alloc(alloc));
+                self.evals(&request.evals);
+            }
+            Message::AllocUpdateDesiredTransition(request) => self.evals(&request.evals),
+            Message::DeploymentPromote(request) => self.evals(&request.eval),
+            Message::DeploymentStatusUpdate(request) => self.revert(request.job.as_ref(), request.eval.as_ref()),
+            Message::DeploymentAllocHealth(request) => self.revert(request.job.as_ref(), request.eval.as_ref()),
+            Message::ReconcileJobSummaries(_) => self.scanned.reconciles.push(index),
+            Message::AclTokenBootstrap(_) | Message::AclTokenUpsert(_) => self.scanned.token_requests.push(index),
+            _ => {}
+        }
+    }
+
+    fn touch(&mut self, job: JobKey, touch: JobTouch) {
+        let index = self.index();
+        let is_applied = touch != JobTouch::Schedule || self.may_be_child(&job);
+        let trail = self.scanned.trail(&job);
+        trail.touch(index, touch);
+        trail.is_doubtful |= !is_applied;
+        if is_applied {
+            self.touched.insert(job);
+        }
+    }
+
+    fn may_be_child(&self, job: &JobKey) -> bool {
+        let has_parent = |state: &State| state.job(job).is_some_and(|job| !job.parent_id.is_empty());
+        job.parent_by_name().is_some() || has_parent(self.fsm.state()) || self.snapshot.is_some_and(has_parent)
+    }
+
+    /// Gives the state machine a job that an entry refers to, and notes what the leader must have seen of it.
+    fn presuppose(&mut self, job: &JobKey, claims: &[JobClaim]) {
+        if !self.decided_jobs.contains(job) {
+            self.fsm.presuppose_job(job);
+            let before = self.index().prev();
+            let trail = self.scanned.trail(job);
+            claims.iter().for_each(|claim| trail.presume(before, claim.clone()));
+        }
+    }
+
+    fn register(&mut self, request: &JobRegister<'_>) {
+        let Some(body) = &request.job else { return };
+        let job = job_key(&body.namespace, &body.id);
+        self.fsm.presuppose_namespace_and_pool(body);
+        if !body.parent_id.is_empty() {
+            self.register_child(&job, job_key(&body.namespace, &body.parent_id));
+        }
+        self.decided_jobs.insert(job.clone());
+        self.touch(job, JobTouch::Write);
+        self.evals(&request.eval);
+    }
+
+    fn register_child(&mut self, child: &JobKey, parent: JobKey) {
+        let StateSpan { first: start, last: index } = self.scanned.span;
+        let launch = launch_second(child, &parent);
+        let launcher = [JobClaim::Exists(true), JobClaim::IsParent(true), JobClaim::Status(Word::RUNNING)];
+        self.presuppose(&parent, if launch.is_some() { &launcher } else { &[] });
+        let trail = self.scanned.trail(child);
+        if !self.decided_jobs.contains(&parent) {
+            trail.presupposed_parents.insert(index, parent);
+            // A periodic parent refuses a part of the entry unless the child's ID has a time.
+            trail.is_doubtful |= launch.is_none();
+        }
+        let Some((launch, first)) = launch.zip(self.first_second) else { return };
+        if launch > first {
+            trail.presume(start, JobClaim::Exists(false));
+        }
+        // An earlier job with this ID can have left evaluations and allocations behind.
+        trail.is_doubtful |= launch < first - LONGEST_LAUNCH_SECONDS;
+    }
+
+    fn deregister(&mut self, request: &JobDeregister<'_>) {
+        let job = JobKey::new(&*request.namespace, &*request.job_id);
+        // A leader adds an evaluation unless it has found the job, and that job is a parent.
+        let parent = [JobClaim::Exists(true), JobClaim::IsParent(true)];
+        self.presuppose(
+            &job,
+            if request.purge && request.eval.is_none() && !job.namespace.is_empty() { &parent } else { &[] },
+        );
+        self.remove(job, request.purge);
+        self.evals(&request.eval);
+    }
+
+    /// The garbage collector removes only dead jobs. Unlike a request through the API, its request has no namespace.
+    fn deregister_batch(&mut self, request: &JobBatchDeregister<'_>, record: &Record<'_>) {
+        let header = RequestHeader::read(&mut Reader::at(record.data, 1));
+        let is_collection = header.is_ok_and(|header| header.namespace.is_empty());
+        for (name, options) in &request.jobs.0 {
+            let job = JobKey::new(&*name.namespace, &*name.id);
+            self.presuppose(&job, &[]);
+            if is_collection {
+                let trail = self.scanned.trail(&job);
+                trail.presume(record.index.prev(), JobClaim::Exists(true));
+                trail.presume(record.index.prev(), JobClaim::Status(Word::DEAD));
+            }
+            self.remove(job, options.purge);
+        }
+        self.evals(&request.evals);
+    }
+
+    fn remove(&mut self, job: JobKey, is_purge: bool) {
+        if is_purge {
+            self.decided_jobs.insert(job.clone());
+        }
+        self.touch(job, if is_purge { JobTouch::Purge } else { JobTouch::Stop });
+    }
+
+    fn revert(&mut self, job: Option<&JobBody<'_>>, eval: Option<&EvalBody<'_>>) {
+        if let Some(job) = job {
+            self.touch(job_key(&job.namespace, &job.id), JobTouch::Write);
+        }
+        self.evals(eval);
+    }
+
+    fn evals<'b>(&mut self, evals: impl IntoIterator<Item = &'b EvalBody<'b>>) {
+        for eval in evals {
+            self.touch(JobKey::new(&*eval.namespace, &*eval.job_id), JobTouch::Schedule);
+        }
+    }
+
+    /// The garbage collector deletes only rows that have ended, which changes no status. An operator can delete others.
+    fn delete_evals(&mut self, request: &EvalDelete<'_>) {
+        self.fsm.blind = true;
+        self.deleted_allocs.extend(request.allocs.iter().map(|id| Id::new(id)));
+        if request.user_initiated {
+            self.scanned.unattributed.push(self.scanned.span.last);
+        }
+    }
+
+    fn plan(&mut self, plan: &ApplyPlanResults<'_>) {
+        plan.updated.iter().chain(&plan.allocs).for_each(|alloc| self.placed_alloc(alloc));
+        if let Some(copy) = &plan.job {
+            let job = job_key(&copy.namespace, &copy.id);
+            plan.stopped.iter().for_each(|alloc| self.learn_owner(Id::new(&alloc.id), &job));
+            // The state machine lacks the rows of a service, whose plan can still preempt a child.
+            self.fsm.blind = !self.may_be_child(&job);
+            if !copy.parent_id.is_empty() {
+                self.scanned.trail(&job).add_copy(copy, job_key(&copy.namespace, &copy.parent_id));
+            }
+        }
+        for alloc in plan.stopped.iter().chain(&plan.preempted).chain(&plan.node_preemptions) {
+            self.existing_alloc(&Id::new(&alloc.id));
+        }
+        self.evals(&plan.preemption_evals);
+    }
+
+    fn placed_alloc(&mut self, alloc: &AllocBody<'_>) {
+        let job = JobKey::new(&*alloc.namespace, &*alloc.job_id);
+        self.learn_owner(Id::new(&alloc.id), &job);
+        self.touch(job, JobTouch::Schedule);
+    }
+
+    fn reported_alloc(&mut self, alloc: &AllocBody<'_>) {
+        let id = Id::new(&alloc.id);
+        self.existing_alloc(&id);
+        if self.owner(&id).is_some_and(|job| self.touched.contains(job)) {
+            let is_live = !matches!(&*alloc.client_status, "complete" | "failed" | "lost");
+            let report = ClientReport { index: self.index(), is_live };
+            self.scanned.reports.entry(id).or_default().push(report);
+        }
+    }
+
+    fn existing_alloc(&mut self, id: &Id) {
+        if self.deleted_allocs.contains(id) && self.fsm.state().alloc(id).is_none() {
+            return;
+        }
+        match self.owner(id) {
+            Some(job) => self.touch(job.clone(), JobTouch::Schedule),
+            None => self.unowned.entry(id.clone()).or_default().push(self.scanned.span.last),
+        }
+    }
+
+    fn owner(&self, alloc: &Id) -> Option<&JobKey> {
+        let stored = self.snapshot.and_then(|snapshot| snapshot.alloc(alloc));
+        stored.map(|alloc| &alloc.job_key).or(self.owners.get(alloc))
+    }
+
+    fn learn_owner(&mut self, alloc: Id, job: &JobKey) {
+        if self.owner(&alloc).is_none() {
+            self.owners.insert(alloc, job.clone());
+        }
+    }
+}
+
+/// The trails take what the state machine did. Whether it had all the rows for that is decided later.
+impl Subscriber for ScannedEntries {
+    fn entry(&mut self, entry: Replayed<'_>) {
+        let index = entry.record.index;
+        let is_certain_registration = match entry.message {
+            // An older child with the same token makes a dispatch do nothing.
+            Some(Ok(Message::JobRegister(request))) => request.idempotency_token.is_empty() && !request.enforce_index,
+            _ => false,
+        };
+        for row in &entry.net.jobs {
+            let trail = self.trail(row.key);
+            trail.rows.insert(index, row.after.cloned());
+            match row.after {
+                Some(job) if is_certain_registration && job.job_modify_index == index => {
+                    trail.add_specification(StateSpan::at(index), job);
+                }
+                Some(job) if job.is_parent() && trail.touches.get(&index) == Some(&JobTouch::Stop) => {
+                    trail.claim(StateSpan::at(index), JobClaim::Status(job.status.clone()));
+                }
+                Some(_) => {}
+                None => trail.claim(StateSpan::at(index), JobClaim::Exists(false)),
+            }
+        }
+        for (parent, events) in count_events(&entry) {
+            for event in events {
+                let CountEvent::ChildMoved(moved) = event else { continue };
+                let steps = entry.step.moves.iter().filter(|step| step.child == moved.child && step.parent == parent);
+                let steps = Some(steps.cloned().collect());
+                self.trail(&moved.child).moves.push(IndexedMove { index, parent: parent.clone(), moved, steps });
+            }
+        }
+    }
+}
+
+fn job_key(namespace: &str, id: &str) -> JobKey {
+    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+}
+
+/// Returns the time in an ID such as `etl/dispatch-1798566584-c0c9ab41`. The child cannot be older than that.
+fn launch_second(child: &JobKey, parent: &JobKey) -> Option<i64> {
+    if child.parent_by_name()? != *parent {
+        return None;
+    }
+    child.id.rsplit('/').next()?.split('-').nth(1)?.parse().ok()
+}
