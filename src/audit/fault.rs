@@ -25,7 +25,7 @@ pub struct Fault {
     pub wrong_now: bool,
     pub since: DatedEntry,
     pub until: Option<FaultEnd>,
-    /// Every children counter that was wrong.
+    /// Every children counter that was wrong, unless its last wrong value is unknown.
     pub counters: BTreeMap<&'static str, WrongCount>,
     /// The counters that were wrong in each task group.
     pub groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
@@ -141,6 +141,19 @@ impl FinalJobs for State {
     }
 }
 
+/// The last state of a replay that started from nothing. It lacks older parents, and its children counts are wrong.
+pub(super) struct JobsWithoutBase<'s>(pub &'s State);
+
+impl FinalJobs for JobsWithoutBase<'_> {
+    fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool {
+        finding.group.is_none() || self.0.shows_counter(job, finding)
+    }
+
+    fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64> {
+        finding.group.as_ref().and(self.0.counter(job, finding))
+    }
+}
+
 /// The job whose counts a finding is about. Also returns `None` if the finding is still open but nobody can see the
 /// counts, because the job is gone or is no longer a parent. A count below zero is a fault even then.
 fn counted_job(finding: &Finding, state: &dyn FinalJobs) -> Option<JobKey> {
@@ -186,9 +199,13 @@ impl Fault {
         let (mut counters, mut groups) = (BTreeMap::new(), BTreeMap::<_, BTreeMap<_, _>>::new());
         // Of several findings about a counter, the last to end has its value.
         let mut by_end: Vec<&Finding> = findings.iter().collect();
-        by_end.sort_by_key(|finding| finding.end().unwrap_or(Index(u64::MAX)));
+        by_end.sort_by_key(|finding| (finding.end().unwrap_or(Index(u64::MAX)), finding.count.is_some()));
         for finding in by_end {
-            let (Some(counter), Some(mut count)) = (finding.counter, finding.count) else { continue };
+            let Some(counter) = finding.counter else { continue };
+            let Some(mut count) = finding.count else {
+                counters.remove(counter);
+                continue;
+            };
             if wrong_now && finding.until != Some(Until::Never) {
                 // This counter healed before the others.
                 let stored = state.counter(&key, finding).unwrap_or_default();
@@ -244,7 +261,8 @@ impl Fault {
     /// Returns true if `should_be` of this counter is only a lower bound.
     pub(crate) fn has_only_bound(&self, group: Option<&str>, counter: &str) -> bool {
         let mut own = self.findings.iter().filter(|f| f.counter == Some(counter) && f.group.as_deref() == group);
-        counter == Counter::Dead.name() || own.all(|finding| finding.kind == FindingKind::Negative)
+        counter == Counter::Dead.name()
+            || own.all(|finding| finding.kind == FindingKind::Negative || finding.count.is_none())
     }
 
     /// For each counter that went below zero later than the fault began, the first finding that says so. Other children
@@ -291,12 +309,14 @@ pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
     let mut by_mechanism: BTreeMap<Mechanism, (&Cause, BTreeSet<Index>)> = BTreeMap::new();
     let since = findings.first().map(|finding| finding.at.index);
     // A snapshot in the middle of the stretch found wrong what had been wrong before.
-    let is_news =
-        |cause: &Cause| cause.rule != Rule::Base || restore::is_at(&cause.at) || Some(cause.at.index) <= since;
+    let is_inherited = |cause: &Cause| cause.rule == Rule::Base && !restore::is_at(&cause.at);
+    let is_news = |cause: &Cause, seen_at: Index| !is_inherited(cause) || Some(cause.at.index.min(seen_at)) <= since;
     for finding in findings {
-        let first = finding.cause.iter().map(|cause| (cause, vec![cause.at.index]));
-        let later = finding.worsened.iter().map(|(cause, indexes)| (cause, indexes.clone()));
-        for (cause, indexes) in first.chain(later).filter(|(cause, _)| is_news(cause)) {
+        let first = finding.cause.iter().filter(|cause| is_news(cause, finding.at.index));
+        let first = first.map(|cause| (cause, vec![cause.at.index]));
+        let later = finding.worsened.iter().filter(|(cause, _)| is_news(cause, cause.at.index));
+        let later = later.map(|(cause, indexes)| (cause, indexes.clone()));
+        for (cause, indexes) in first.chain(later) {
             let known = by_mechanism.entry(cause.mechanism()).or_insert_with(|| (cause, BTreeSet::new()));
             if cause.at.index < known.0.at.index {
                 known.0 = cause;
@@ -305,7 +325,7 @@ pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
         }
     }
     let mut causes: Vec<(&Cause, BTreeSet<Index>)> = by_mechanism.into_values().collect();
-    causes.sort_by_key(|(cause, _)| cause.at.index);
+    causes.sort_by_key(|(cause, _)| (!is_inherited(cause), cause.at.index));
     let shown = |(cause, entries): (&Cause, BTreeSet<Index>)| {
         let mut first = cause.clone();
         let explanation = std::mem::take(&mut first.detail);

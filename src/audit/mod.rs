@@ -1,7 +1,8 @@
 //! Finds what is wrong in a replayed history, since when, and which entry caused it.
 //!
 //! An [`Audit`] subscribes to a replay. Its detectors inspect the changes of each entry and record findings. Each
-//! detector has its own file; to add one, list it in `detectors`.
+//! detector has its own file; to add one, list it in `detectors`. `children` checks the counts of parents, and also
+//! reads the entries whose counts the engine has reconstructed.
 //!
 //! [`cause`](self) identifies the [`mechanism`] that made a count wrong, and [`prove`] tests that cause by replaying an
 //! altered log. [`fault`] joins the findings about one job into a fault, and [`remedy`] tests whether reconciling the
@@ -14,8 +15,11 @@ pub mod finding;
 pub mod mechanism;
 #[doc(hidden)]
 pub mod negative;
+pub(crate) mod origin;
 pub(crate) mod prose;
 pub mod prove;
+#[doc(hidden)]
+pub mod reconstructed;
 pub mod remedy;
 pub mod report;
 pub mod restarts;
@@ -37,6 +41,7 @@ mod lasting;
 mod survivors;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use crate::acts::senders::Senders;
 use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
@@ -44,8 +49,10 @@ use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, DamageKind, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
+use crate::replay::base::Base;
 use crate::replay::clock::{self, EntryRef, EntryTime, entry_name};
 use crate::replay::committed::{self, Committed};
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
@@ -54,7 +61,7 @@ use crate::types::{Index, JobKey, Term};
 use crate::words::counted;
 use children::ChildrenDetector;
 use commitment::CommitSigns;
-use fault::{Fault, FaultEnd, WrongCount};
+use fault::{Fault, FaultEnd, FinalJobs, JobsWithoutBase, WrongCount};
 use finding::{Finding, FindingKind, Until};
 use forecast::RemedyForecast;
 use lasting::{FindingList, Lasting, close};
@@ -81,6 +88,9 @@ fn detectors() -> Vec<Box<dyn Detector>> {
 #[derive(Default)]
 pub struct Audit<'b> {
     children: ChildrenDetector,
+    reconstruction: Arc<Reconstruction>,
+    /// True if the replay starts from nothing. Its children counts are then wrong, and only reconstructed ones count.
+    lacks_state: bool,
     detectors: Vec<Box<dyn Detector>>,
     findings: FindingList<'b>,
     types: MessageTypes,
@@ -131,7 +141,9 @@ impl<'b> Audit<'b> {
     /// For a replay that has not run yet. With `min_running`, it also finds restarts that left fewer allocations running.
     pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, types: MessageTypes, min_running: Option<Amount>) -> Self {
         let base = replay.evidence.snapshots.iter().find(|snapshot| snapshot.info().index == replay.base.index());
-        Audit {
+        let mut audit = Audit {
+            reconstruction: replay.reconstruction(),
+            lacks_state: matches!(replay.base, Base::Nothing(_)),
             time: base.and_then(|snapshot| clock::taken_at(snapshot.info())),
             proven: replay.proven,
             restore_times: restore::times(replay),
@@ -139,7 +151,15 @@ impl<'b> Audit<'b> {
             forecast: RemedyForecast::new(replay.chosen.rules.version),
             restarts: min_running.map(|least| (Collector::default(), least)),
             ..Audit::new(types).naming_senders(bodies)
-        }
+        };
+        audit.findings.first_unreplayed = replay.first_unreplayed();
+        audit
+    }
+
+    /// Lets a test supply the counts before a state that no snapshot holds.
+    #[doc(hidden)]
+    pub fn with_reconstruction(self, reconstruction: Arc<Reconstruction>) -> Self {
+        Audit { reconstruction, ..self }
     }
 
     /// Names the senders of guilty entries too. `bodies` are those of the replayed log.
@@ -167,11 +187,27 @@ impl<'b> Audit<'b> {
         self.findings.senders.base(state);
         self.commit_signs.skip_to(at.index);
         self.forecast.forget_jobs();
-        self.children.snapshot(state, at, &mut self.findings);
+        self.count_children_up_to(state, at);
         for detector in &mut self.detectors {
             detector.base(state, at, &mut self.findings);
         }
         self.show_faults(state);
+    }
+
+    fn count_children_up_to(&mut self, state: &State, at: &EntryRef) {
+        if self.lacks_state {
+            for stretch in &self.reconstruction.stretches {
+                self.children.reconstructed(stretch, state, &mut self.findings);
+            }
+            // The replay is yet to come to the elections among those entries.
+            self.findings.leader_change = None;
+            return;
+        }
+        if let Some(stretch) = self.reconstruction.leading_to(at.index) {
+            self.children.reconstructed(stretch, state, &mut self.findings);
+            self.findings.senders.base(state);
+        }
+        self.children.snapshot(state, at, &mut self.findings);
     }
 
     fn show_faults(&mut self, state: &State) {
@@ -237,7 +273,8 @@ impl<'b> Audit<'b> {
         let parents = state.jobs().filter(|job| job.is_parent() && CHILD_COUNTS.can_judge(&job.key, state.coverage()));
         let parents = parents.map(|job| job.key.clone());
         let parents: BTreeSet<JobKey> = findings.iter().filter_map(Finding::parent_key).chain(parents).collect();
-        let (mut faults, findings) = fault::join(findings, state);
+        let jobs: &dyn FinalJobs = if self.lacks_state { &JobsWithoutBase(state) } else { state };
+        let (mut faults, findings) = fault::join(findings, jobs);
         self.forecast.advise(&mut faults, state);
         Audited { faults, findings, parents: parents.into_iter().collect(), ..self.audited.clone() }
     }
@@ -310,7 +347,9 @@ impl Subscriber for Audit<'_> {
             entry: entry_name(record, &self.types),
             time: self.time,
         };
-        self.children.replayed(&entry, &at, &mut self.findings);
+        if !self.lacks_state {
+            self.children.replayed(&entry, &at, &mut self.findings);
+        }
         for detector in &mut self.detectors {
             detector.entry(&entry, &at, &mut self.findings);
         }
@@ -320,10 +359,21 @@ impl Subscriber for Audit<'_> {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         let at = EntryRef { time: self.time, ..EntryRef::snapshot(rebased.index, rebased.term) };
+        let stretch = self.reconstruction.leading_to(at.index);
+        let gap = self.last.next()..=stretch.map_or(at.index, |stretch| stretch.start.index);
+        if !gap.is_empty() {
+            self.children.cross_gap(gap, rebased.state, &mut self.findings);
+        }
+        // The reconstructed entries show whether a wrong count of children lasts up to the snapshot.
+        let goes_on = |finding: &Finding| stretch.is_some() && finding.children_counter().is_some();
+        if stretch.is_none() {
+            self.children = ChildrenDetector::default();
+        }
+        self.lacks_state = false;
         let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         self.audited.rebased.push(at.index);
         let between = (self.last, at.index);
-        for finding in lasting {
+        for finding in lasting.filter(|finding| !goes_on(finding)) {
             close(finding, &at);
             if self.last < at.index {
                 finding.ended = Some(FaultEnd::Between { between });
@@ -341,7 +391,6 @@ impl Subscriber for Audit<'_> {
         }
         // The detectors know a history that led elsewhere.
         self.detectors = detectors();
-        self.children = ChildrenDetector::default();
         self.start(rebased.state, &at);
         self.restarts.iter_mut().for_each(|(collector, _)| collector.rebase(rebased));
     }
@@ -354,6 +403,7 @@ impl Subscriber for Audit<'_> {
         (self.last, self.undated_restore) = (at.index, Some(at.index));
         self.detectors = detectors();
         self.children = ChildrenDetector::default();
+        self.lacks_state = false;
         self.start(restored.state, &at);
         self.restarts.iter_mut().for_each(|(collector, _)| collector.restore(restored));
     }

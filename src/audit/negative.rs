@@ -13,6 +13,7 @@ use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Summary;
 use crate::replay::counts::{ChildCounts, CountEvent, KnownStatus, count_events};
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Replayed, Subscriber};
 use crate::types::{Index, JobKey, Position};
 use crate::words::{counted, joined};
@@ -119,6 +120,15 @@ struct NegativeStart {
 pub struct NegativeTracker(HashMap<NegativeStart, Vec<SubtractedChild>>);
 
 impl NegativeTracker {
+    /// Adds the negative counts of the entries that a replay cannot apply.
+    pub fn add_reconstructed(&mut self, reconstruction: &Reconstruction) {
+        for entry in reconstruction.entries() {
+            for (parent, step) in &entry.parents {
+                self.add_entry(parent, entry.at.index, step.before.stored, step.after.stored, &step.events);
+            }
+        }
+    }
+
     fn add_entry(
         &mut self,
         parent: &JobKey,
@@ -158,7 +168,7 @@ impl NegativeTracker {
         Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
     }
 
-    /// Returns `None` unless the finding is a negative count of children that began with a replayed entry.
+    /// Returns `None` unless the finding is a negative count of children whose first entry is known.
     pub fn children_of(&self, finding: &Finding) -> Option<&[SubtractedChild]> {
         if finding.kind != FindingKind::Negative {
             return None;

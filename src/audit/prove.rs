@@ -92,6 +92,13 @@ impl Audited {
     /// Tests the causes of everything that was found in `replay`.
     pub fn prove(&mut self, replay: &Replay) -> Result<(), Error> {
         let findings = self.faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(&mut self.findings);
+        // An entry without a state cannot be replayed, with or without its fault.
+        let reconstruction = replay.reconstruction();
+        let is_reconstructed = |finding: &Finding| {
+            finding.parent.is_some()
+                && finding.cause.as_ref().is_some_and(|cause| reconstruction.covers(cause.at.index))
+        };
+        let findings = findings.filter(|finding| !is_reconstructed(finding));
         prove_with_snapshots(
             &*replay.evidence.log,
             &replay.evidence.snapshots,

@@ -351,6 +351,12 @@ impl AuditReport {
             finding.known |= lists(finding);
         }
         for fault in &mut self.faults {
+            // A baseline from a snapshot or from an older release lacks the symptoms that had ended before the base.
+            let base = self.evidence.base.index;
+            let mut later = fault.findings.iter().filter(|finding| finding.reaches(base)).peekable();
+            if later.peek().is_some() && later.all(|finding| finding.known) {
+                fault.findings.iter_mut().for_each(|finding| finding.known = true);
+            }
             fault.known |= fault.findings.iter().all(|finding| finding.known);
         }
         self.has_baseline = true;

@@ -10,6 +10,7 @@ use super::children::account::{ParentAccount, SentEntry};
 use super::fault::{self, Fault, FinalJobs, WrongCount};
 use super::finding::{Finding, FindingKind, Severity, Until};
 use super::jobs::PATIENCE;
+use super::reconstructed::ReconstructedRanges;
 use crate::questions::timeline::{JobView, StoredJob, StoredJobChange};
 use crate::replay::counts::{ChildCounts, ChildMove, CountEvent, KnownStatus};
 use crate::types::{Index, JobKey};
@@ -87,13 +88,19 @@ impl CountStep {
 /// The counts of the jobs that have findings, up to the end of an audit.
 pub(crate) struct CountHistory {
     steps: HashMap<JobKey, Vec<CountStep>>,
+    /// The ledger has only some children in these ranges, so their changes count at the state after each.
+    reconstructed: ReconstructedRanges,
     /// The jobs that are known to be neither periodic nor parameterized at the end.
     pub plain_jobs: HashSet<JobKey>,
 }
 
 impl CountHistory {
-    pub fn of_jobs(jobs: &BTreeSet<JobKey>) -> Self {
-        CountHistory { steps: jobs.iter().map(|job| (job.clone(), Vec::new())).collect(), plain_jobs: HashSet::new() }
+    pub fn of_jobs(jobs: &BTreeSet<JobKey>, reconstructed: ReconstructedRanges) -> Self {
+        CountHistory {
+            steps: jobs.iter().map(|job| (job.clone(), Vec::new())).collect(),
+            reconstructed,
+            plain_jobs: HashSet::new(),
+        }
     }
 
     /// The changes must come in order of index.
@@ -111,6 +118,7 @@ impl CountHistory {
     }
 
     fn step_at(&mut self, job: &JobKey, index: Index) -> Option<&mut CountStep> {
+        let index = self.reconstructed.next_state(index).unwrap_or(index);
         let steps = self.steps.get_mut(job)?;
         if steps.last().is_none_or(|last| last.index < index) {
             steps.push(CountStep { index, ..steps.last().cloned().unwrap_or_default() });
@@ -130,7 +138,10 @@ impl CountHistory {
                 finding.ended = None;
             }
             if let Some(job) = fault::job_of(finding) {
-                recount(finding, self.steps.get(&job).map_or(&[], Vec::as_slice), is_cut);
+                let first_state = self.reconstructed.next_state(finding.at.index).unwrap_or(finding.at.index);
+                let has_state = end.is_none_or(|end| first_state <= end);
+                let steps = self.steps.get(&job).map_or(&[][..], Vec::as_slice);
+                recount(finding, if has_state { steps } else { &[] }, first_state, is_cut);
             }
         }
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
@@ -154,26 +165,35 @@ fn is_found_by(finding: &Finding, end: Index) -> bool {
     finding.at.index.0.saturating_add(if is_wait { PATIENCE } else { 0 }) <= end.0
 }
 
-/// Follows a wrong counter through the steps of its job. The stored last numbers stay, unless the finding `is_cut`.
-fn recount(finding: &mut Finding, steps: &[CountStep], is_cut: bool) {
-    let first_value = finding.stored.or(finding.value).unwrap_or_default();
-    let mut count = WrongCount::new(first_value, finding.recount.unwrap_or_default());
+/// Returns the numbers with which a finding began, if they were known.
+fn first_count(finding: &Finding) -> Option<WrongCount> {
+    match finding.kind {
+        FindingKind::Negative => Some(WrongCount::new(finding.value?, 0)),
+        _ => Some(WrongCount::new(finding.stored?, finding.recount?)),
+    }
+}
+
+/// Follows a wrong counter through the steps of its job, from the first whole state since the finding began. The stored
+/// last numbers stay, unless the finding `is_cut`.
+fn recount(finding: &mut Finding, steps: &[CountStep], first_state: Index, is_cut: bool) {
+    let mut count = if first_state == finding.at.index { first_count(finding) } else { None };
     let mut severity = None;
-    let start = steps.partition_point(|step| step.index <= finding.at.index).saturating_sub(1);
-    for step in steps.iter().skip(start).take_while(|step| finding.end().is_none_or(|end| step.index < end)) {
+    let start = steps.partition_point(|step| step.index <= first_state).saturating_sub(1);
+    let is_before_end = |step: &&CountStep| finding.end().is_none_or(|end| step.index.max(first_state) < end);
+    for step in steps.iter().skip(start).take_while(is_before_end) {
         if let Some(later) = step.count(finding).filter(|later| later.now != later.should_be) {
-            count.becomes(later.now, later.should_be);
+            count.get_or_insert(later).becomes(later.now, later.should_be);
             severity = Some(step.severity(finding));
         }
     }
-    finding.count = Some(count);
+    finding.count = count;
     // Older releases have stored a harmless count as an error.
     if finding.kind == FindingKind::Drift && (is_cut || !finding.is_harmless()) {
         finding.severity = severity.unwrap_or(finding.severity);
     }
     if is_cut && finding.kind == FindingKind::Negative {
-        finding.min_value = Some(count.worst);
+        finding.min_value = count.map(|count| count.worst).or(finding.value);
     } else if is_cut {
-        finding.final_value = Some(count.now.saturating_sub(count.should_be));
+        finding.final_value = count.map(|count| count.now.saturating_sub(count.should_be));
     }
 }

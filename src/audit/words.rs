@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
-use super::cause::{entry_with_sender, is_collection, never_counted, registered_with_status};
+use super::cause::{entry_with_sender, error_in_words, is_collection, never_counted, registered_with_status};
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
-use super::finding::{Cause, Finding, FindingKind, Rule};
+use super::finding::{Cause, Counter, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
 use super::negative::NegativeTracker;
 use super::prose::Prose;
@@ -129,7 +129,35 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
         let name = group.map_or_else(|| (*counter).to_owned(), |group| format!("{counter} in group {group}"));
         format!("{name} {is} {now}, {should_be} {least}{due}")
     });
-    words.collect::<Vec<_>>().join("; ")
+    let unknown = Counter::ALL.iter().filter(|counter| !fault.counters.contains_key(counter.name()));
+    let unknown =
+        unknown.filter_map(|counter| Some(format!("{} {is} {}", counter.name(), last_error(fault, *counter)?)));
+    words.chain(unknown).collect::<Vec<_>>().join("; ")
+}
+
+/// Describes a counter whose value is unknown, as in `2 too low`. Returns `None` if it is not part of the fault.
+fn last_error(fault: &Fault, counter: Counter) -> Option<String> {
+    let is_drift = |f: &&Finding| f.kind == FindingKind::Drift && f.children_counter() == Some(counter);
+    let drift = fault.findings.iter().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
+    let error = if fault.wrong_now { drift.final_value } else { drift.value };
+    Some(error.map_or("wrong by an unknown amount".to_owned(), error_in_words))
+}
+
+/// Returns a clause such as `the error of Running changed from 1 too low to 3 too low`.
+pub(crate) fn changed_error(counter: Counter, before: i64, after: i64) -> String {
+    let words = |error| if error == 0 { "none".to_owned() } else { error_in_words(error) };
+    format!("the error of {} changed from {} to {}", counter.name(), words(before), words(after))
+}
+
+/// Returns the first numbers of a finding about a counter, or a word for them if they are unknown.
+fn first_count(finding: &Finding) -> String {
+    match (finding.kind, finding.stored.zip(finding.recount), finding.value) {
+        (_, Some((stored, recount)), _) => format!("{stored}, should be {recount}"),
+        (FindingKind::Negative, _, Some(value)) => value.to_string(),
+        (FindingKind::Negative, _, None) => "negative".to_owned(),
+        (_, _, Some(error)) => error_in_words(error),
+        (_, _, None) => "wrong".to_owned(),
+    }
 }
 
 /// Returns the time of an entry with a comma after it, or nothing if it is unknown.
@@ -151,6 +179,14 @@ fn dated(entry: &DatedEntry) -> Prose {
     time.then("entry ").entry(at.index).then(kind)
 }
 
+/// Dates a wrong count. If it was first seen in a state, that state need not be a snapshot: it can be reconstructed.
+fn dated_count(entry: &DatedEntry) -> Prose {
+    if !entry.at.is_state() {
+        return dated(entry);
+    }
+    time_before(entry).then("entry ").entry(entry.at.index).then(" or earlier")
+}
+
 /// When the count went wrong, when that showed as a negative number, and whether a restore ended it.
 pub(crate) fn since(fault: &Fault) -> Prose {
     let preposition = match &fault.until {
@@ -165,15 +201,13 @@ pub(crate) fn since(fault: &Fault) -> Prose {
 pub(crate) fn period(fault: &Fault) -> Prose {
     let mut words = stretch(fault);
     // A ledger can know an earlier part of the fault than this log shows.
-    let is_whole = fault.findings.first().is_some_and(|first| first.at.index == fault.since.at.index);
+    let is_whole = fault.findings.first().is_some_and(|first| first.at.index == fault.since.at.index)
+        && !fault.since.at.is_state();
     for finding in fault.later_negatives() {
-        let became = match &*finding.at.entry {
-            "snapshot" => "was negative by",
-            _ if is_whole => "first went negative at",
-            _ => "went negative at",
-        };
+        let became = if is_whole && !finding.at.is_state() { "first went negative at" } else { "went negative at" };
+
         let counter = finding.counter.unwrap_or_default();
-        words = words.then(format!("; {counter} {became} ")).then(dated(&(&finding.at).into()));
+        words = words.then(format!("; {counter} {became} ")).then(dated_count(&(&finding.at).into()));
     }
     if matches!(&fault.until, Some(FaultEnd::Entry(until)) if restore::is_at(&until.at)) {
         words = words.then("; the snapshot restore ended it");
@@ -187,18 +221,17 @@ fn stretch(fault: &Fault) -> Prose {
     let until = match &fault.until {
         Some(FaultEnd::Entry(until)) => until,
         Some(FaultEnd::Between { between: (last, next) }) => {
-            return dated(&fault.since).then(format!("; healed between entries {last} and {next}{undated}"));
+            return dated_count(&fault.since).then(format!("; healed between entries {last} and {next}{undated}"));
         }
         // The explanation says which snapshot, printed state or cluster has shown the count.
-        None if *fault.since.at.entry == *"snapshot" => {
-            return time_before(&fault.since).then("entry ").entry(fault.since.at.index).then(" or earlier");
-        }
+        None if fault.since.at.is_state() => return dated_count(&fault.since),
         None => return dated(&fault.since).then(undated),
     };
     let ends = fault.since.time.zip(until.time);
     let times = ends.map(|(from, until)| format!("{}, ", times::span(from.time, until.time)));
     let named = |at: &EntryRef| match short(&at.entry) {
         "" => at.index.to_string(),
+        "snapshot" => format!("{} (or earlier)", at.index),
         name => format!("{} ({name})", at.index),
     };
     format!("{}entries {} to {}{undated}", times.unwrap_or_default(), named(&fault.since.at), named(&until.at)).into()
@@ -249,7 +282,7 @@ fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeTracke
     }
     let finding = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
     let is_one_entry = cause.at.index == fault.since.at.index && finding.at.index == cause.at.index;
-    if !is_one_entry || fault.until.is_some() || first_negatives(fault).len() != 1 {
+    if !is_one_entry || fault.since.at.is_state() || fault.until.is_some() || first_negatives(fault).len() != 1 {
         return None;
     }
     let child = cause.job.as_deref()?;
@@ -484,6 +517,7 @@ pub(crate) fn finding_prose(finding: &Finding) -> Prose {
     if let (FindingKind::Gap, Some(_), Some(detail)) = (finding.kind, finding.last_index, &finding.detail) {
         return detail.as_str().into();
     }
+    let dated = if finding.children_counter().is_some() { dated_count } else { dated };
     let place = match (finding.last_index, finding.end()) {
         (Some(last), _) if last != finding.at.index => format!("entries {} to {last}", finding.at.index).into(),
         (_, Some(until)) => dated(&(&finding.at).into()).then(format!(" until {until}")),
@@ -492,11 +526,10 @@ pub(crate) fn finding_prose(finding: &Finding) -> Prose {
     let job = finding.job.as_ref().or(finding.parent.as_ref()).zip(finding.namespace.as_ref());
     let job = job.map(|(id, namespace)| job_name(&JobKey::new(namespace.clone(), id.clone())) + ": ");
     let group = finding.group.iter().map(|group| format!("group {group}, ")).collect::<String>();
-    let what = match (finding.counter, finding.stored.zip(finding.recount), &finding.detail) {
-        (Some(counter), Some((stored, recount)), _) => format!("{group}{counter} is {stored}, should be {recount}"),
-        (Some(counter), None, _) => format!("{group}{counter} is {}", finding.value.unwrap_or_default()),
-        (None, _, Some(detail)) => detail.clone(),
-        (None, _, None) => finding.kind.name().replace('_', " "),
+    let what = match (finding.counter, &finding.detail) {
+        (Some(counter), _) => format!("{group}{counter} is {}", first_count(finding)),
+        (None, Some(detail)) => detail.clone(),
+        (None, None) => finding.kind.name().replace('_', " "),
     };
     let cause = finding.cause.iter().map(|cause| format!(". {}", cause.detail)).collect::<String>();
     let place = place.then(format!(": {}{what}", job.unwrap_or_default()));

@@ -1,16 +1,17 @@
 //! What the audit found, as rows of `fault` and `finding`.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use rusqlite::{Connection, OptionalExtension, Result, params};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
+use super::handover::CountHandover;
 use super::sql::{CachedQueries, index, int};
 use crate::audit::Audited;
-use crate::audit::fault::{DatedEntry, Fault, FaultCause};
-use crate::audit::finding::Rule;
+use crate::audit::fault::Fault;
+use crate::audit::origin::FaultOrigin;
 use crate::replay::clock::EntryRef;
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 /// A table of what lasts from `idx` to `until_idx`.
 struct Lasting {
@@ -21,6 +22,8 @@ struct Lasting {
     row: &'static str,
     /// The columns by which another run knows it again.
     subject: &'static [&'static str],
+    /// The job whose children the row is about.
+    parent: &'static str,
     /// What a later run knows better, and how it is taken from there.
     later: [&'static str; 2],
 }
@@ -37,6 +40,7 @@ const FAULTS: Lasting = Lasting {
           f ->> 'wrong_now', f -> 'counters', f -> 'groups', f ->> '$.causes[0].rule', f ->> '$.causes[0].index',
           f ->> '$.causes[0].by', f ->> '$.causes[0].explanation', f -> 'causes', f ->> 'leader_change'",
     subject: &["namespace", "job"],
+    parent: "fault.job",
     later: [
         "until_idx, until_entry, until_time, lasts, counters, groups, causes",
         "new.until_idx, new.until_entry, new.until_time, new.lasts, new.counters, new.groups,
@@ -64,9 +68,11 @@ const FINDINGS: Lasting = Lasting {
           f ->> '$.cause.entry', f ->> '$.cause.namespace', f ->> '$.cause.job', f ->> '$.cause.status', f ->> '$.cause.by',
           f ->> '$.cause.detail'",
     subject: &["kind", "namespace", "parent", "job", "task_group", "counter"],
+    parent: "iif(finding.counter NOT NULL, finding.parent, NULL)",
     later: [
         "until_idx, until_entry, lasts, severity, final_value, min_value",
-        "new.until_idx, new.until_entry, new.lasts, new.severity, new.final_value, min(old.min_value, new.min_value)",
+        "new.until_idx, new.until_entry, new.lasts, new.severity, new.final_value,
+         coalesce(min(old.min_value, new.min_value), old.min_value, new.min_value)",
     ],
 };
 
@@ -80,16 +86,50 @@ pub(super) struct AuditedSpan {
     pub resumes: Option<i64>,
 }
 
-/// What is wrong on both sides of an end of the span becomes one row, with the earlier start and cause.
-pub(super) fn replace(conn: &Connection, audited: &Audited, span: AuditedSpan) -> Result<()> {
+/// The rows that one replacement concerns: those about the children of some parents, or all others.
+struct ReplacedRows<'p> {
+    parents: Vec<&'p JobKey>,
+    is_inside: bool,
+}
+
+impl ReplacedRows<'_> {
+    fn includes(&self, parent: Option<JobKey>) -> bool {
+        parent.is_some_and(|parent| self.parents.contains(&&parent)) == self.is_inside
+    }
+
+    fn parents_json(&self) -> String {
+        // Texts always become JSON.
+        serde_json::to_string(&self.parents).unwrap_or_default()
+    }
+}
+
+/// What is wrong on both sides of an end of a span becomes one row, with the earlier start and cause. The children counts
+/// of the `parents` have spans of their own.
+pub(super) fn replace(
+    conn: &Connection,
+    audited: &Audited,
+    common: AuditedSpan,
+    parents: &BTreeMap<JobKey, AuditedSpan>,
+) -> Result<()> {
+    for (parent, span) in parents {
+        replace_rows(conn, audited, *span, &ReplacedRows { parents: vec![parent], is_inside: true })?;
+    }
+    replace_rows(conn, audited, common, &ReplacedRows { parents: parents.keys().collect(), is_inside: false })
+}
+
+fn replace_rows(conn: &Connection, audited: &Audited, span: AuditedSpan, scope: &ReplacedRows<'_>) -> Result<()> {
     let (from, last) = (index(span.from), index(span.resumes.unwrap_or(i64::MAX)));
-    let reaches = |fault: &&Fault| fault.until.as_ref().is_none_or(|until| until.index() > from);
-    FAULTS.replace(conn, audited.faults.iter().filter(|fault| reaches(fault) && fault.since.at.index <= last), span)?;
-    let findings = audited.all_findings().into_iter();
-    let findings = findings.filter(|finding| {
-        !(span.keeps_first && from > Index(0) && finding.at.index == from && finding.until.is_none())
+    let faults = audited.faults.iter().filter(|fault| {
+        let reaches = fault.until.as_ref().is_none_or(|until| until.index() > from);
+        reaches && fault.since.at.index <= last && scope.includes(Some(fault.key()))
     });
-    FINDINGS.replace(conn, findings.filter(|finding| finding.reaches(from) && finding.at.index <= last), span)?;
+    FAULTS.replace(conn, faults, span, scope)?;
+    let findings = audited.all_findings().into_iter().filter(|finding| {
+        let is_kept = span.keeps_first && from > Index(0) && finding.at.index == from && finding.until.is_none();
+        let parent = finding.children_counter().and(finding.parent_key());
+        !is_kept && finding.reaches(from) && finding.at.index <= last && scope.includes(parent)
+    });
+    FINDINGS.replace(conn, findings, span, scope)?;
     // A counter that goes negative has the cause of its drift, which another copy may have shown.
     let cause = "cause_rule, cause_idx, cause_term, cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail";
     let drift = format!(
@@ -126,20 +166,39 @@ pub(super) fn complete(conn: &Connection, faults: &[Fault]) -> Result<()> {
 const GOES_ON: &str = "(lasts = 1 OR (lasts = 0 AND until_idx > ?1))";
 
 impl Lasting {
-    fn replace<T: Serialize>(&self, conn: &Connection, rows: impl Iterator<Item = T>, span: AuditedSpan) -> Result<()> {
+    /// Returns the condition for the [`ReplacedRows`] whose two parts are the parameters `?2` and `?3`.
+    fn in_scope(&self) -> String {
+        let Lasting { table, parent, .. } = self;
+        format!(
+            "EXISTS (SELECT 1 FROM json_each(?2) own
+                      WHERE own.value ->> 'namespace' = {table}.namespace AND own.value ->> 'id' = {parent}) = ?3"
+        )
+    }
+
+    fn replace<T: Serialize>(
+        &self,
+        conn: &Connection,
+        rows: impl Iterator<Item = T>,
+        span: AuditedSpan,
+        scope: &ReplacedRows<'_>,
+    ) -> Result<()> {
         let Lasting { table, columns, row, .. } = self;
         let AuditedSpan { from, keeps_first, resumes } = span;
         let last = resumes.unwrap_or(i64::MAX);
+        let in_scope = self.in_scope();
         if resumes.is_some() {
             conn.execute(
-                &format!("CREATE TEMP TABLE rest AS SELECT * FROM {table} WHERE idx <= ?1 AND {GOES_ON}"),
-                [last],
+                &format!(
+                    "CREATE TEMP TABLE rest AS SELECT * FROM {table} WHERE idx <= ?1 AND {GOES_ON} AND {in_scope}"
+                ),
+                params![last, scope.parents_json(), scope.is_inside],
             )?;
         }
-        let delete =
-            format!("DELETE FROM {table} WHERE idx BETWEEN ?1 AND ?2 AND (idx > ?1 OR entry IS 'snapshot' OR NOT ?3)");
-        conn.run(&delete, params![from, last, keeps_first])?;
-        self.cut(conn, from)?;
+        let delete = format!(
+            "DELETE FROM {table} WHERE idx BETWEEN ?1 AND ?4 AND (idx > ?1 OR entry IS 'snapshot' OR NOT ?5) AND {in_scope}"
+        );
+        conn.run(&delete, params![from, scope.parents_json(), scope.is_inside, last, keeps_first])?;
+        self.cut(conn, from, scope)?;
         let insert = format!("INSERT INTO {table} ({columns}) SELECT {row} FROM (SELECT ?1 AS f)");
         for row in rows {
             // Texts and numbers always become JSON.
@@ -147,7 +206,7 @@ impl Lasting {
         }
         self.join(conn, from)?;
         if resumes.is_some() {
-            self.cut(conn, last)?;
+            self.cut(conn, last, scope)?;
             conn.execute("UPDATE temp.rest SET id = NULL, entry = iif(idx < ?1, 'snapshot', entry), idx = ?1", [last])?;
             conn.execute_batch(&format!("INSERT INTO {table} SELECT * FROM temp.rest; DROP TABLE temp.rest"))?;
             self.join(conn, last)?;
@@ -156,9 +215,10 @@ impl Lasting {
     }
 
     /// Ends the rows that hold at `seam`.
-    fn cut(&self, conn: &Connection, seam: i64) -> Result<usize> {
+    fn cut(&self, conn: &Connection, seam: i64, scope: &ReplacedRows<'_>) -> Result<usize> {
         let end = "lasts = 0, until_idx = ?1, until_entry = 'snapshot'";
-        conn.run(&format!("UPDATE {} SET {end} WHERE +idx <= ?1 AND {GOES_ON}", self.table), [seam])
+        let sql = format!("UPDATE {} SET {end} WHERE +idx <= ?1 AND {GOES_ON} AND {}", self.table, self.in_scope());
+        conn.run(&sql, params![seam, scope.parents_json(), scope.is_inside])
     }
 
     /// Continues each row that was cut at `seam` with one of the same subject that begins there.
@@ -187,7 +247,7 @@ impl Lasting {
 }
 
 /// Marks what the ledger knew before this run. Its last entry was `last` then.
-pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64) -> Result<()> {
+pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64, handover: &CountHandover) -> Result<()> {
     type Subject = (String, Option<String>, Option<String>);
     // A harmless fault has failed no run, so it is still news if it begins to do harm.
     let sql = "SELECT 'fault', namespace, coalesce(parent, job) FROM finding
@@ -204,7 +264,9 @@ pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64) ->
     };
     for fault in &mut audited.faults {
         let subject = subject("fault", Some(&fault.namespace), Some(&fault.parent));
-        fault.known = is_old(&fault.since.at) && known.contains(&subject);
+        fault.known = is_old(&fault.since.at)
+            && (int(fault.since.at.index.0) <= last || !handover.is_new(fault))
+            && known.contains(&subject);
     }
     for finding in &mut audited.findings {
         let job = finding.parent.as_deref().or(finding.job.as_deref());
@@ -214,29 +276,19 @@ pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64) ->
     Ok(())
 }
 
-/// The beginning and the causes of a fault.
-#[derive(Deserialize)]
-struct Origin {
-    since: DatedEntry,
-    causes: Vec<FaultCause>,
-    leader_change: Option<DatedEntry>,
-}
-
 /// Gives faults that are older than the log the beginning and the causes that the ledger knows.
-pub(super) fn recall(conn: &Connection, faults: &mut [Fault]) -> Result<()> {
+pub(super) fn recall<'f>(conn: &Connection, faults: impl Iterator<Item = &'f mut Fault>) -> Result<()> {
     let sql = "SELECT json_object('since', json_object('index', idx, 'term', term, 'entry', entry, 'time', time,
                                                        'time_from', time_from),
                                   'causes', json(causes), 'leader_change', json(leader_change))
                  FROM fault WHERE namespace = ? AND job = ? AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
                   AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))";
     let mut known = conn.prepare(sql)?;
-    for fault in faults.iter_mut().filter(|fault| *fault.since.at.entry == *"snapshot") {
+    for fault in faults.filter(|fault| fault.since.at.is_state()) {
         let subject = params![fault.namespace, fault.parent, int(fault.since.at.index.0)];
         let origin = known.query_row(subject, |row| row.get::<_, String>(0)).optional()?;
-        if let Some(origin) = origin.and_then(|origin| serde_json::from_str::<Origin>(&origin).ok()) {
-            (fault.since, fault.leader_change) = (origin.since, origin.leader_change);
-            let later = std::mem::replace(&mut fault.causes, origin.causes);
-            later.into_iter().filter(|cause| cause.first.rule != Rule::Base).for_each(|cause| fault.add_cause(cause));
+        if let Some(origin) = origin.and_then(|origin| serde_json::from_str::<FaultOrigin>(&origin).ok()) {
+            fault.begin_with(origin);
             recall_details(conn, fault)?;
         }
     }
@@ -249,7 +301,7 @@ fn recall_details(conn: &Connection, fault: &mut Fault) -> Result<()> {
                 WHERE (kind, namespace, parent, counter) = (?, ?, ?, ?) AND idx BETWEEN ? AND ? AND detail NOT NULL
                 ORDER BY idx LIMIT 1";
     let first = int(fault.since.at.index.0);
-    for finding in fault.findings.iter_mut().filter(|finding| *finding.at.entry == *"snapshot") {
+    for finding in fault.findings.iter_mut().filter(|finding| finding.at.is_state() && finding.detail.is_none()) {
         let last = int(finding.at.index.0);
         let subject = params![finding.kind.name(), finding.namespace, finding.parent, finding.counter, first, last];
         finding.detail = conn.value(sql, subject)?;

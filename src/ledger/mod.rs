@@ -10,6 +10,7 @@ mod error;
 mod export;
 mod file;
 mod findings;
+mod handover;
 mod lock;
 mod older;
 mod output;

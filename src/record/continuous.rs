@@ -92,17 +92,20 @@ impl ContinuousAudit<'_> {
             }
             listener.start_over(log.cause());
             watch.start_over(log.cause(), &replay);
-            let mut audit = Audit::of_log(&replay, &bodies, self.plan.types.clone(), self.options.min_running);
             let mut recorder = None;
             if let Some(ledger) = ledger.take() {
                 let new = Recorder::new(ledger, &replay, &bodies, self.plan.types, self.options.ledger)?;
                 recorder = Some(new.deferring_flushes(log.longest_turn()));
             }
+            let mut audit = Audit::of_log(&replay, &bodies, self.plan.types.clone(), self.options.min_running);
             let mut revision = None;
             let mut reported = HashSet::new();
             loop {
                 // A finding is reported in the turn that replays its entry.
                 let mut negatives = NegativeTracker::default();
+                if revision.is_none() {
+                    negatives.add_reconstructed(&replay.reconstruction());
+                }
                 let mut subscribers = subscribers(&mut audit, recorder.as_mut());
                 subscribers.push(&mut negatives);
                 let Some(turn) = log.advance_or_wait(&mut replay, &mut subscribers)? else { break };

@@ -43,12 +43,13 @@ pub fn audit(
 ) -> Result<AuditReport, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
-    let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
     let recorder = |path| {
         check_recordable(&evidence)?;
         Recorder::new(Ledger::open(path)?, replay, &bodies, plan.types, options.ledger)
     };
     let mut recorder = options.db.map(recorder).transpose()?;
+    // The recorder comes first, because it anchors the reconstructed counts in the ledger's.
+    let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
     run(replay, &mut subscribers(&mut audit, recorder.as_mut()))?;
     let mut audited = audit.finish(replay.state());
     if options.prove {

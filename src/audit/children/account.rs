@@ -261,6 +261,8 @@ impl CounterHistory {
 /// Returns `None` if the bounds of the error do not decide whether the counter is wrong.
 pub(in crate::audit) fn is_wrong(counter: Counter, error: Bounds) -> Option<bool> {
     match counter {
+        // Without a snapshot, nothing shows when Nomad has collected the last child that Dead lacks.
+        Counter::Dead if !error.is_limited() => None,
         // Dead also counts the children that Nomad has removed, so it can only be too low (docs/nomad/fsm.md 2.7).
         Counter::Dead => error.is_negative(),
         Counter::Pending | Counter::Running => error.sign().map(Ordering::is_ne),

@@ -30,6 +30,7 @@ pub(super) struct AuditedParent {
 impl AuditedParent {
     pub fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
         let is_recreated = self.account.is_parent_removed() && happened.events.contains(&CountEvent::ParentCreated);
+        let before = self.account.balance();
         for verdict in self.account.record(happened.entry, happened.events) {
             let counter = verdict.counter;
             if verdict.became_too_low {
@@ -42,7 +43,9 @@ impl AuditedParent {
             }
             if let Some(mut negative) = self.begin(FindingKind::Negative, counter, verdict.negative, happened) {
                 negative.cause = self.too_low_by.get(&counter).cloned();
-                negative.detail = negative::clause(&negative, counter, happened.events);
+                if before.stored[counter].min >= 0 {
+                    negative.detail = negative::clause(&negative, counter, happened.events);
+                }
                 self.open.insert((counter, FindingKind::Negative), findings.open(negative));
             }
             if verdict.drift == SymptomChange::Continues && verdict.is_worse {

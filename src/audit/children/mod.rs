@@ -10,6 +10,7 @@ mod explanation;
 mod findings;
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use foldhash::HashMap;
 
@@ -23,7 +24,8 @@ use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, CountEvent, count_events};
-use crate::types::JobKey;
+use crate::replay::reconstruct::{CountedStretch, ParentStep};
+use crate::types::{Index, JobKey};
 
 #[derive(Default)]
 pub(super) struct ChildrenDetector {
@@ -58,6 +60,59 @@ impl ChildrenDetector {
             let sender = if can_be_cause(events) { findings.senders.of(replayed).flatten().cloned() } else { None };
             let entry = &SentEntry { at: at.clone(), sender };
             self.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
+        }
+    }
+
+    /// `state` is that of the snapshot after the stretch.
+    pub fn reconstructed(&mut self, stretch: &CountedStretch, state: &State, findings: &mut FindingList<'_>) {
+        self.start_stretch(stretch, state, findings);
+        let source = CountSource::ReconstructedEntry { state, snapshot: &stretch.end };
+        let mut elections = stretch.elections.iter().peekable();
+        let mut token_requests = stretch.token_requests.iter().peekable();
+        for (&index, counted) in &stretch.entries {
+            while let Some(election) = elections.next_if(|election| election.index <= index) {
+                findings.leader_change = Some(election.clone());
+            }
+            while let Some(request) = token_requests.next_if(|request| **request <= index) {
+                findings.senders.of_unreplayed(*request);
+            }
+            for (parent, ParentStep { events, .. }) in &counted.parents {
+                let sender = if can_be_cause(events) { findings.senders.of_unreplayed(index).cloned() } else { None };
+                let entry = &SentEntry { at: counted.at.clone(), sender };
+                self.record(&ParentEvents { parent, entry, events, source }, findings);
+            }
+        }
+        if let Some(election) = elections.next_back() {
+            findings.leader_change = Some(election.clone());
+        }
+    }
+
+    fn start_stretch(&mut self, stretch: &CountedStretch, state: &State, findings: &mut FindingList<'_>) {
+        let entry = &SentEntry { at: stretch.start.clone(), sender: None };
+        let has_earlier_entries = findings.has_unreplayed_entry_up_to(stretch.start.index);
+        let source = CountSource::ReconstructedStart { state, has_earlier_entries };
+        for (parent, balance) in &stretch.opening {
+            let account = &mut self.parents.entry(parent.clone()).or_default().account;
+            account.lose_track(stretch.start.index.prev());
+            account.excuse_dead_children(balance.actual.dead.max);
+            if balance.has_counters == Some(false) {
+                account.note_removal(ParentRemoval::BeforeEntries(stretch.start.clone()));
+            }
+            self.record(&ParentEvents { parent, entry, events: &[CountEvent::Observed(*balance)], source }, findings);
+        }
+    }
+
+    /// Notes that the entries of `gap` are missing. The later `state` can still show that they removed a parent.
+    pub fn cross_gap(&mut self, gap: RangeInclusive<Index>, state: &State, findings: &mut FindingList<'_>) {
+        for (parent, audited) in &mut self.parents {
+            audited.account.lose_track(gap.start().prev());
+            if let Some(job) = state.job(parent).filter(|job| gap.contains(&job.indexes.create)) {
+                let absent = job.indexes.create.prev();
+                let entry = &SentEntry { at: EntryRef { index: absent, ..EntryRef::default() }, sender: None };
+                let events = &[CountEvent::Stored(None)];
+                audited.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
+                audited.account.lose_track(absent);
+            }
         }
     }
 

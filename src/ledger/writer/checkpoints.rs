@@ -43,7 +43,7 @@ impl LedgerWriter<'_> {
     }
 
     /// Whether the ledger has the same entry at this index as the log, or as a snapshot that has replaced the entry.
-    fn shares_entry(&self, at: Index, replay: &Replay) -> Sqlite<bool> {
+    pub(super) fn shares_entry(&self, at: Index, replay: &Replay) -> Sqlite<bool> {
         let mut own = None;
         // The replay reports a log that cannot be read.
         let _ = replay.evidence.log.entries(at..=at, &mut |record| own = Some(EntryRow::of(&record, None)));

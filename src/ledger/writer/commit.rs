@@ -32,7 +32,7 @@ impl LedgerWriter<'_> {
 
     /// Marks what an audit of the same replay found and the ledger knew before.
     pub fn mark_known(&mut self, audited: &mut Audited) {
-        self.attempt(|writer| Ok(findings::mark_known(&writer.ledger.conn, audited, writer.last)?));
+        self.attempt(|writer| Ok(findings::mark_known(&writer.ledger.conn, audited, writer.last, &writer.handover)?));
     }
 
     /// Why [`LedgerWriter::finish`] will leave the ledger as it was, after a replay without an error.
@@ -78,12 +78,17 @@ impl LedgerWriter<'_> {
     pub(crate) fn write_findings(&mut self, audited: &mut Audited, complete_from: Index) {
         self.attempt(|writer| {
             let conn = &writer.ledger.conn;
-            findings::recall(conn, &mut audited.faults)?;
+            let handover = std::mem::take(&mut writer.handover);
+            if writer.ledger_resumes()?.is_none() {
+                writer.warnings.extend(handover.unexplained_changes(conn, &audited.faults)?);
+            }
+            findings::recall(conn, audited.faults.iter_mut().filter(|fault| !handover.is_new(fault)))?;
             if !writer.has_committed {
                 findings::complete(conn, &audited.faults)?;
             }
             let Some(span) = writer.audited_span(audited, int(complete_from.0))? else { return Ok(()) };
-            Ok(findings::replace(conn, audited, span)?)
+            let parents = handover.spans(conn, &audited.faults, span, index(writer.end))?;
+            Ok(findings::replace(conn, audited, span, &parents)?)
         });
     }
 
@@ -150,6 +155,9 @@ impl LedgerWriter<'_> {
         // The first commit creates or migrates the file.
         self.ledger.commit(if self.has_committed { durability } else { Durability::Flushed })?;
         (self.changes, self.has_committed) = (self.ledger.conn.total_changes(), true);
+        for warning in self.warnings.drain(..) {
+            notes.warn(warning);
+        }
         if let Some((first, last)) = self.replaced.take() {
             notes.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
         }

@@ -12,6 +12,7 @@ mod health;
 mod indexes;
 mod names;
 mod problems;
+mod reconstructed;
 mod rules;
 mod sources;
 mod specs;
@@ -23,6 +24,7 @@ mod undone;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use super::handover::CountHandover;
 use super::retention::{Pruner, Retention};
 use super::sql::{CachedQueries, int};
 use super::{Ledger, LedgerError, LedgerGap, LedgerProblem, coverage};
@@ -32,6 +34,7 @@ use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::questions::spec::JobPasts;
 use crate::replay::clock::EntryTime;
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::Bodies;
 use crate::types::{Index, IndexSpan, Term};
@@ -62,6 +65,11 @@ pub struct LedgerWriter<'b> {
     /// Those of the log; without them, no tokens are saved.
     bodies: Option<&'b dyn Bodies>,
     evidence: Option<Arc<Evidence>>,
+    reconstruction: Arc<Reconstruction>,
+    /// This serves only the first findings of a run, because the ledger then has a state for the base.
+    handover: CountHandover,
+    /// The next commit gives these warnings.
+    warnings: Vec<String>,
     keeps_specs: bool,
     pruner: Option<Pruner>,
     /// The last entry or snapshot that the ledger had before this run; -1 for a new one.
@@ -124,6 +132,9 @@ impl Ledger {
             indexes,
             bodies: None,
             evidence: None,
+            reconstruction: Arc::default(),
+            handover: CountHandover::default(),
+            warnings: Vec::new(),
             keeps_specs: false,
             pruner: None,
             last: last.unwrap_or(-1),
@@ -164,6 +175,8 @@ impl Ledger {
         writer.rules.allow_for_inference(&replay.chosen);
         writer.last_term = replay.evidence.window.terms.last().map(|span| span.term).unwrap_or_default();
         (writer.bodies, writer.evidence) = (Some(bodies), Some(replay.evidence.clone()));
+        let anchor = writer.count_anchor(replay).map_err(|error| writer.ledger.failed(error.into()))?;
+        writer.reconstruction = replay.reconstruction_with(anchor.as_ref());
         Ok(writer)
     }
 }

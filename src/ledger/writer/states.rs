@@ -11,6 +11,8 @@ use super::{LedgerWriter, Written, sources};
 use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
+use crate::ledger::handover::CountHandover;
+use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, insert, int, non_empty};
 use crate::replay::{Rebased, Replayed};
 use crate::types::{JobKey, Position};
@@ -46,6 +48,14 @@ impl LedgerWriter<'_> {
         self.is_rewriting = false;
         if !self.ledger.conn.knows_state(self.end)? {
             self.sources.contribute();
+            let reconstruction = self.reconstruction.clone();
+            let stretch = reconstruction.leading_to(at.0);
+            if self.end == self.base {
+                self.handover = CountHandover::new(state_before(&self.ledger.conn, self.end)?, at.0, state, stretch);
+            }
+            if let Some(stretch) = stretch {
+                self.write_reconstructed(stretch)?;
+            }
             self.write_state("gap", at, state, None)?;
         }
         Ok(())
@@ -207,7 +217,7 @@ impl LedgerWriter<'_> {
         Ok(())
     }
 
-    fn insert_count(
+    pub(super) fn insert_count(
         &self,
         idx: i64,
         parent: &JobKey,

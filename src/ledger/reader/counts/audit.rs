@@ -109,18 +109,20 @@ impl StoredCounts<'_> {
         let mut parents = self.parents(conn)?;
         parents.extend(found.iter().filter_map(Finding::parent_key));
         let jobs = BTreeSet::from_iter(found.iter().filter_map(job_of));
-        let mut history = CountHistory::of_jobs(&jobs);
+        let mut history = CountHistory::of_jobs(&jobs, self.reconstructed.clone());
         if !jobs.is_empty() {
             history.plain_jobs = self.plain_jobs(conn, end.is_some())?;
             self.each_change(Some(&jobs), &mut |change| {
-                history.add(change);
+                if change.index <= self.reached {
+                    history.add(change);
+                }
                 Ok(ControlFlow::Continue(()))
             })?;
         }
         let (mut faults, mut findings) = history.rewind(found, end.map(|end| end.index));
         let stored = FaultRows::read(conn)?;
         for fault in &mut faults {
-            stored.complete(fault, end);
+            stored.complete(fault, end, &self.reconstructed);
         }
         self.add_gaps(&mut findings)?;
         Ok(Audited { faults, findings, parents: parents.into_iter().collect(), ..Audited::default() })

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use rusqlite::{Connection, Result as Sqlite, Row};
 
 use crate::audit::fault::{DatedEntry, Fault, FaultCause, WrongCount, counter_named};
+use crate::audit::reconstructed::ReconstructedRanges;
 use crate::ledger::sql::{CachedQueries, index, json_in};
 use crate::types::{Index, JobKey};
 
@@ -16,6 +17,7 @@ struct FaultRow {
     job: JobKey,
     since: DatedEntry,
     until: Option<Index>,
+    counters: NamedCounts,
     groups: BTreeMap<Arc<str>, NamedCounts>,
     causes: Vec<FaultCause>,
     leader_change: Option<DatedEntry>,
@@ -44,7 +46,7 @@ impl FaultRows {
     }
 
     /// Adds what is stored about a fault that was joined from its findings.
-    pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>) {
+    pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>, reconstructed: &ReconstructedRanges) {
         let start = fault.since.at.index;
         let rows = self.0.get(&fault.key()).map_or(&[][..], Vec::as_slice);
         let Some(row) = rows.iter().take(rows.partition_point(|row| row.since.at.index <= start)).next_back() else {
@@ -65,10 +67,17 @@ impl FaultRows {
         for cause in found {
             fault.add_cause(cause);
         }
-        // A row of schema 4 has no counts.
         let has_last_counts = end.is_none() || !fault.wrong_now;
-        if has_last_counts && row.until == fault.until.as_ref().map(|until| until.index()) && !row.groups.is_empty() {
+        if !has_last_counts || row.until != fault.until.as_ref().map(|until| until.index()) {
+            return;
+        }
+        // A row of schema 4 has no counts.
+        if !row.groups.is_empty() {
             fault.groups = row.groups.iter().map(|(group, counts)| (group.clone(), known_counters(counts))).collect();
+        }
+        // The children of reconstructed entries cannot be counted again.
+        if reconstructed.contains(start.next()) || row.until.is_some_and(|until| reconstructed.contains(until)) {
+            fault.counters = known_counters(&row.counters);
         }
     }
 }
@@ -78,6 +87,7 @@ fn fault_in(row: &Row<'_>) -> Sqlite<FaultRow> {
         job: JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("job")?.as_str()?),
         since: json_in(row, "since")?,
         until: row.get::<_, Option<i64>>("until_idx")?.map(index),
+        counters: json_in(row, "counters")?,
         groups: json_in(row, "groups")?,
         causes: json_in(row, "causes")?,
         leader_change: json_in(row, "leader_change")?,

@@ -42,9 +42,10 @@ impl StoredCounts<'_> {
             }
             let term = term_at(&self.ledger.conn, gap.first_index.prev())?;
             let at = EntryRef { index: gap.first_index.max(self.from), term, ..EntryRef::default() };
+            let counts = if self.reconstructed.contains(gap.last_index) { "some counts" } else { "the counts" };
             findings.push(Finding {
                 last_index: Some(gap.last_index),
-                detail: Some(format!("the ledger has a gap, and lacks the counts for {gap}")),
+                detail: Some(format!("the ledger has a gap, and lacks {counts} for {gap}")),
                 ..Finding::new(FindingKind::Gap, at)
             });
         }
@@ -84,7 +85,7 @@ fn finding_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Finding> {
     };
     if let Some(until) = row.get("until_idx")? {
         finding.until = Some(Until::Index(index(until)));
-        finding.ended = Some(end_at(conn, until, finding.until_entry.clone())?);
+        finding.ended = Some(end_at(conn, finding.at.index, until, finding.until_entry.clone())?);
     }
     if let Some(election) = row.get("leader_idx")? {
         finding.leader_change = Some(dated(conn, election, row.get("leader_term")?, None)?);
@@ -123,9 +124,9 @@ fn cause_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Option<Cause>> {
     Ok(Some(cause.with_mechanism(Mechanism::named(rule).unwrap_or(Rule::Unexplained.into()))))
 }
 
-fn end_at(conn: &Connection, until: i64, entry: Option<Arc<str>>) -> Sqlite<FaultEnd> {
+fn end_at(conn: &Connection, since: Index, until: i64, entry: Option<Arc<str>>) -> Sqlite<FaultEnd> {
     if entry.as_deref() == Some("snapshot") {
-        let known = state_before(conn, until)?;
+        let known = state_before(conn, until)?.max(since);
         if known < index(until) {
             return Ok(FaultEnd::Between { between: (known, index(until)) });
         }
@@ -139,7 +140,8 @@ fn end_at(conn: &Connection, until: i64, entry: Option<Arc<str>>) -> Sqlite<Faul
 fn dated(conn: &Connection, idx: i64, stored_term: i64, entry: Option<Arc<str>>) -> Sqlite<EntryRef> {
     let at = EntryRef { index: index(idx), term: term(stored_term), entry: entry.unwrap_or_default(), time: None };
     let sql = "SELECT appended_at, time FROM entry LEFT JOIN entry_time USING (idx)
-                WHERE idx BETWEEN ?1 - ?2 AND ?1 AND outcome != 'unknown' AND coalesce(appended_at, time) NOT NULL
+                WHERE idx BETWEEN ?1 - ?2 AND ?1 AND coalesce(appended_at, time) NOT NULL
+                  AND (outcome != 'unknown' OR NOT EXISTS (SELECT 1 FROM snapshot s WHERE s.idx BETWEEN entry.idx AND ?1))
                   AND NOT EXISTS (SELECT 1 FROM snapshot s WHERE role = 'gap' AND s.idx > entry.idx AND s.idx <= ?1)
                 ORDER BY idx DESC LIMIT 1";
     let searched = if restore::is_at(&at) { [idx.saturating_add(1), 0] } else { [idx, MAX_UNDATED_ENTRIES] };

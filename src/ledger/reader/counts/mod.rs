@@ -12,6 +12,7 @@ use rusqlite::{Connection, Result as Sqlite, Transaction};
 
 use super::LedgerFile;
 use super::gaps::state_before;
+use crate::audit::reconstructed::{ReconstructedRange, ReconstructedRanges};
 use crate::error::Error;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -36,6 +37,7 @@ pub struct StoredCounts<'l> {
     is_open_ended: bool,
     /// The entries of the range whose effect on the counts is unknown, in order.
     gaps: Vec<LedgerGap>,
+    pub reconstructed: ReconstructedRanges,
 }
 
 impl LedgerFile {
@@ -64,7 +66,18 @@ impl LedgerFile {
         // A recorder can have added entries since the ledger was opened.
         let is_last = self.query(|conn| conn.last_idx())? == Some(int(to.0));
         let is_open_ended = is_last && range.until != Some(LogMoment::At(to.0));
-        Ok(Some(StoredCounts { ledger: self, _transaction: transaction, base, from, to, reached, is_open_ended, gaps }))
+        let reconstructed = self.query(|conn| reconstructed_ranges(conn, to))?;
+        Ok(Some(StoredCounts {
+            ledger: self,
+            _transaction: transaction,
+            base,
+            from,
+            to,
+            reached,
+            is_open_ended,
+            gaps,
+            reconstructed,
+        }))
     }
 
     /// Returns the index and the term of the last entry or snapshot.
@@ -113,6 +126,21 @@ fn entries_without_counts(conn: &Connection, base: Index, last: Index) -> Sqlite
         }
     }
     Ok(gaps)
+}
+
+/// Returns the runs of entries without a state that have counts all the same, and begin by the entry `last`.
+fn reconstructed_ranges(conn: &Connection, last: Index) -> Sqlite<ReconstructedRanges> {
+    let snapshots = "SELECT DISTINCT idx FROM snapshot WHERE role IN ('base', 'gap') ORDER BY idx";
+    let first_entry = "SELECT min(idx) FROM entry
+                        WHERE idx > ?1 AND idx <= ?2 AND EXISTS (SELECT 1 FROM count_row WHERE idx > ?1 AND idx < ?2)";
+    let mut ranges = Vec::new();
+    for snapshot in conn.rows(snapshots, [], |row| row.get(0))? {
+        let first = conn.value(first_entry, [int(state_before(conn, snapshot)?.0), snapshot])?.map(index);
+        if let Some(first_index) = first.filter(|first| *first <= last) {
+            ranges.push(ReconstructedRange { first_index, last_index: index(snapshot) });
+        }
+    }
+    Ok(ReconstructedRanges(ranges))
 }
 
 fn gap_after(known: Index, last_index: Index) -> LedgerGap {

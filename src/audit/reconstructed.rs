@@ -1,0 +1,59 @@
+//! Says which entries of an answer have reconstructed counts.
+
+use serde::Serialize;
+
+use crate::replay::Replay;
+use crate::types::Index;
+use crate::words::joined;
+
+/// The value of the key `reconstructed` in the JSON of `audit`.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct ReconstructedRanges(pub(crate) Vec<ReconstructedRange>);
+
+/// Entries without a state. The last one is that of the snapshot after them, if the evidence has one.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct ReconstructedRange {
+    pub first_index: Index,
+    pub last_index: Index,
+}
+
+impl ReconstructedRanges {
+    /// Returns the ranges that have a parent, and that overlap the range of the replay.
+    pub fn in_replay(replay: &Replay) -> Self {
+        let since = replay.since().unwrap_or_default();
+        let mut ranges = Vec::new();
+        for stretch in replay.reconstruction().stretches.iter().filter(|stretch| !stretch.opening.is_empty()) {
+            let (first_index, last_index) = stretch.range().into_inner();
+            if since <= last_index && first_index <= replay.range.1 {
+                ranges.push(ReconstructedRange { first_index, last_index });
+            }
+        }
+        ReconstructedRanges(ranges)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the end of the range that has this entry.
+    pub(crate) fn next_state(&self, index: Index) -> Option<Index> {
+        let range = self.0.iter().find(|range| (range.first_index..=range.last_index).contains(&index))?;
+        Some(range.last_index)
+    }
+
+    pub fn contains(&self, index: Index) -> bool {
+        self.next_state(index).is_some()
+    }
+
+    /// Returns a clause for a note.
+    pub fn clause(&self) -> Option<String> {
+        let ranges =
+            Vec::from_iter(self.0.iter().map(|range| format!("{} to {}", range.first_index, range.last_index)));
+        (!ranges.is_empty()).then(|| {
+            format!(
+                "for entries {}, only the counts of children were reconstructed, and only where the evidence proves them",
+                joined(&ranges)
+            )
+        })
+    }
+}
