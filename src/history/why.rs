@@ -32,6 +32,8 @@ pub(crate) const UNKNOWN_OUTCOME: &str = "unknown";
 pub struct EntryProbe<'b> {
     at: Index,
     reader: ActReader<'b>,
+    /// What the entry is known to have done to counts, if it has no state.
+    reconstructed_moves: Vec<CountMove>,
     /// Set when the replay comes to the entry.
     pub entry: Option<AppliedEntry>,
 }
@@ -88,12 +90,18 @@ impl EntrySender {
 impl<'b> EntryProbe<'b> {
     /// For an entry after the base.
     pub fn new(at: Index, bodies: &'b dyn Bodies) -> Self {
-        EntryProbe { at, reader: ActReader::new(bodies, Scope::Cluster), entry: None }
+        EntryProbe { at, reader: ActReader::new(bodies, Scope::Cluster), reconstructed_moves: Vec::new(), entry: None }
     }
 
     /// For any entry in the log of `replay`, which has not run yet.
     pub fn in_log(at: Index, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
-        EntryProbe { at, reader: ActReader::of_log(replay, bodies, Scope::Cluster), entry: None }
+        let mut reconstructed_moves = Vec::new();
+        if (at <= replay.base.index() || !replay.holdings.holes.is_empty())
+            && let Some(entry) = replay.reconstruction().entry(at)
+        {
+            reconstructed_moves.extend(entry.parents.values().flat_map(|step| &step.moves).cloned());
+        }
+        EntryProbe { at, reader: ActReader::of_log(replay, bodies, Scope::Cluster), reconstructed_moves, entry: None }
     }
 
     /// Hides these variables too, whose submissions can be older than the entries that the probe sees.
@@ -131,7 +139,7 @@ impl<'b> EntryProbe<'b> {
             detail: Some("the state before this entry is not in the evidence".into()),
             doubt: None,
             touched: Vec::new(),
-            moves: Vec::new(),
+            moves: self.reconstructed_moves.clone(),
         }
     }
 }
@@ -217,6 +225,8 @@ pub struct Explanation<'e> {
     pub changes: Vec<ChangeLine>,
     #[serde(serialize_with = "counters")]
     counters: &'e [CountMove],
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    reconstructed: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     body: Option<RawJson>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
@@ -339,6 +349,7 @@ impl<'e> Explanation<'e> {
             },
             changes,
             counters: &entry.moves,
+            reconstructed: outcome == UNKNOWN_OUTCOME && !entry.moves.is_empty(),
             body: (!body.is_empty()).then_some(RawJson(body)),
             altered,
             preset_status: PresetStatus::find(entry),
@@ -372,7 +383,9 @@ impl<'e> Explanation<'e> {
                 new.as_str()
             ));
         }
-        if self.outcome == UNKNOWN_OUTCOME {
+        if self.reconstructed {
+            lines.push(format!("these counts were reconstructed, and the entry's other changes are unknown{detail}"));
+        } else if self.outcome == UNKNOWN_OUTCOME {
             lines.push(format!("the rows that it changed are unknown{detail}"));
         } else if let Some(doubt) = self.doubt {
             lines.push(doubt.to_owned());

@@ -12,9 +12,11 @@ use crate::audit::restore;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
 use crate::evidence::window::TermSpan;
-use crate::fsm::row::{Alloc, Eval, Job};
+use crate::fsm::row::{Alloc, Children, Eval, Job};
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime, entry_name};
+use crate::replay::counts::CountEvent;
+use crate::replay::reconstruct::{CountedStretch, Reconstruction};
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, JobKey, Term};
 
@@ -26,7 +28,7 @@ pub struct CountChange {
     pub entry: Arc<str>,
     /// The child that the entry counted last.
     pub child: Option<Arc<str>>,
-    /// `None` if the parent or its counters are gone, and among missing entries.
+    /// `None` if the parent or its counters are gone, and where they are unknown.
     pub counts: Option<[i64; 3]>,
 }
 
@@ -44,6 +46,7 @@ pub struct Tracks {
     since: Index,
     /// Without it, every change is kept.
     thinning: Option<Thinning>,
+    reconstruction: Arc<Reconstruction>,
     pub parents: BTreeMap<JobKey, Vec<CountChange>>,
     /// Jobs that are not dead, allocations that run, and evaluations that wait.
     pub cluster: Vec<CountChange>,
@@ -98,6 +101,11 @@ impl Tracks {
         Tracks { since, ..self }
     }
 
+    /// Also draws the counts before the base, and after a gap.
+    pub(super) fn with_reconstruction(self, reconstruction: Arc<Reconstruction>) -> Self {
+        Tracks { reconstruction, ..self }
+    }
+
     /// Thins long tracks as they grow, but keeps the changes at the findings of `report`. Call [`Tracks::since`] first,
     /// and [`Tracks::finish_thinning`] after the replay.
     #[doc(hidden)]
@@ -139,8 +147,54 @@ impl Tracks {
         note(&mut self.cluster, change, None, &mut self.thinning);
     }
 
-    /// Takes the counters from a snapshot.
+    fn add_stretch(&mut self, stretch: &CountedStretch) {
+        for (parent, balance) in &stretch.opening {
+            let counts = balance.known_counts().map(Children::as_array);
+            let change = CountChange { index: stretch.start.index, entry: "reconstructed".into(), child: None, counts };
+            note(self.parents.entry(parent.clone()).or_default(), change, Some(parent), &mut self.thinning);
+        }
+        let mut term = stretch.start.term;
+        if term > Term(0) {
+            self.extend_terms(stretch.start.index, term);
+        }
+        for election in &stretch.elections {
+            if term > Term(0) {
+                self.extend_terms(election.index.prev(), term);
+            }
+            term = election.term;
+            self.extend_terms(election.index, term);
+        }
+        for (&index, entry) in &stretch.entries {
+            self.note_time(index, entry.at.time);
+            for (parent, step) in &entry.parents {
+                if step.events.iter().any(|event| matches!(event, CountEvent::Reconciled { .. })) {
+                    self.reconciles.push(index);
+                }
+                let child =
+                    step.moves.iter().max_by_key(|moved| moved.is_below_zero()).map(|moved| moved.child.id.clone());
+                let counts = step.after.known_counts().map(Children::as_array);
+                let change = CountChange { index, entry: short(&entry.at.entry).into(), child, counts };
+                note(self.parents.entry(parent.clone()).or_default(), change, Some(parent), &mut self.thinning);
+            }
+        }
+    }
+
+    fn note_time(&mut self, index: Index, time: Option<EntryTime>) {
+        if let Some(EntryTime { time, .. }) = time
+            && self.times.last().is_none_or(|(_, last)| last.as_second() != time.as_second())
+        {
+            match &mut self.thinning {
+                Some(thinning) => thinning.add_time(&mut self.times, (index, time)),
+                None => self.times.push((index, time)),
+            }
+        }
+    }
+
+    /// Takes the counters from a snapshot, after those that were reconstructed for the entries before it.
     fn restart(&mut self, state: &State, at: EntryRef) {
+        if let Some(stretch) = self.reconstruction.clone().leading_to(at.index).filter(|own| !own.opening.is_empty()) {
+            self.add_stretch(stretch);
+        }
         let EntryRef { index, term, entry, .. } = at;
         // Where there is no state to start from, the term is unknown too.
         if term > Term(0) {
@@ -199,14 +253,7 @@ impl Subscriber for Tracks {
         let index = entry.record.index;
         self.reached = Some(index);
         self.extend_terms(index, entry.record.term);
-        if let Some(EntryTime { time, .. }) = EntryTime::of(&entry)
-            && self.times.last().is_none_or(|(_, last)| last.as_second() != time.as_second())
-        {
-            match &mut self.thinning {
-                Some(thinning) => thinning.add_time(&mut self.times, (index, time)),
-                None => self.times.push((index, time)),
-            }
-        }
+        self.note_time(index, EntryTime::of(&entry));
         if matches!(entry.message, Some(Ok(Message::ReconcileJobSummaries(_)))) {
             self.reconciles.push(index);
         }

@@ -2,20 +2,26 @@
 
 use std::collections::BTreeMap;
 use std::collections::HashSet;
+use std::ops::RangeInclusive;
 
 use clap::Args;
+use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::audit::words::{self, job_name};
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
+use raftscope::evidence::{Log, Record};
 use raftscope::filter::{EntryType, Facts, JobFact, carried};
 use raftscope::fsm::row::{Children, GroupSummary};
 use raftscope::fsm::state::State;
 use raftscope::ledger::LedgerFile;
 use raftscope::questions::timeline::{JobView, TimelineRow, all_jobs, changed_jobs, differing_jobs};
 use raftscope::render::{Cell, Field, Tone};
+use raftscope::replay::base::Base;
 use raftscope::replay::clock::{EntryRef, EntryTime};
+use raftscope::replay::reconstruct::{CountedEntry, Reconstruction};
 use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
+use serde::Serialize;
 
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
@@ -31,36 +37,51 @@ use crate::cli::output::terminal::Reporter;
 
 const MAX_WARNINGS: usize = 5;
 
+#[derive(Serialize)]
+struct ListedRow {
+    #[serde(flatten)]
+    row: TimelineRow,
+    /// True if the entry had no state, so that the row lacks the job's groups.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    reconstructed: bool,
+}
+
 /// A narrow terminal keeps the counts of children, and drops Groups first.
-static FIELDS: &[Field<TimelineRow>] = &fields(true);
+static FIELDS: &[Field<ListedRow>] = &fields(true);
 
 /// If no row counts a child, the counts that a narrow terminal must keep are in Groups.
-static FIELDS_WITHOUT_CHILDREN: &[Field<TimelineRow>] = &fields(false);
+static FIELDS_WITHOUT_CHILDREN: &[Field<ListedRow>] = &fields(false);
 
-const fn fields(has_children: bool) -> [Field<TimelineRow>; 14] {
+const fn fields(has_children: bool) -> [Field<ListedRow>; 14] {
     [
-        Field::text("Time", "").spare().shown(|row| Cell::time(row.time.map(|at| at.time))),
+        Field::text("Time", "").spare().shown(|ListedRow { row, .. }| Cell::time(row.time.map(|at| at.time))),
         Field::number("Index", "index"),
         Field::number("Term", "term"),
         Field::hidden("time"),
-        Field::text("Entry", "entry").spare().shown(|row| short(&row.entry).into()),
+        Field::text("Entry", "entry").spare().shown(|ListedRow { row, .. }| short(&row.entry).into()),
         Field::hidden("namespace"),
-        Field::text("Job", "job").shown(|row| job_name(&row.job).into()),
-        Field::text("Status", "status").shown(|row| match &row.view {
+        Field::text("Job", "job").shown(|ListedRow { row, .. }| job_name(&row.job).into()),
+        Field::text("Status", "status").shown(|ListedRow { row, .. }| match &row.view {
             Some(view) => view.status.as_str().into(),
             None => Cell::toned("(gone)", Tone::Dim),
         }),
         Field::hidden("children"),
-        kept_if(has_children, Field::number("Pending", "")).shown(|row| count(row, |children| children.pending)),
-        kept_if(has_children, Field::number("Running", "")).shown(|row| count(row, |children| children.running)),
-        kept_if(has_children, Field::number("Dead", "")).shown(|row| count(row, |children| children.dead)),
-        kept_if(!has_children, Field::text("Groups", "groups"))
-            .shown(|row| row.view.as_ref().map(groups).unwrap_or_default().into()),
+        kept_if(has_children, Field::number("Pending", ""))
+            .shown(|ListedRow { row, .. }| count(row, |children| children.pending)),
+        kept_if(has_children, Field::number("Running", ""))
+            .shown(|ListedRow { row, .. }| count(row, |children| children.running)),
+        kept_if(has_children, Field::number("Dead", ""))
+            .shown(|ListedRow { row, .. }| count(row, |children| children.dead)),
+        kept_if(!has_children, Field::text("Groups", "groups")).shown(|listed| match &listed.row.view {
+            Some(_) if listed.reconstructed => Cell::toned("(unknown)", Tone::Dim),
+            Some(view) => groups(view).into(),
+            None => "".into(),
+        }),
         Field::hidden("deleted"),
     ]
 }
 
-const fn kept_if(is_kept: bool, field: Field<TimelineRow>) -> Field<TimelineRow> {
+const fn kept_if(is_kept: bool, field: Field<ListedRow>) -> Field<ListedRow> {
     if is_kept { field } else { field.spare() }
 }
 
@@ -113,18 +134,41 @@ impl TimelineCommand {
         if let Some(ledger) = source.ledger() {
             return self.run_on_ledger(ledger, reporter);
         }
-        let Some(mut replay) = self.db.open(&source, &self.selection, Purpose::History, reporter)? else {
+        let replay = if self.db.is_given() {
+            self.db.open(&source, &self.selection, Purpose::History, reporter)?
+        } else {
+            source.replay_counts(&self.selection, reporter)?
+        };
+        let Some(mut replay) = replay else {
             self.print(&[])?;
             return Ok(Exit::Success);
         };
+        let evidence = replay.evidence.clone();
+        let reconstruction = replay.reconstruction();
         let mut found = FoundRows {
             rows: Vec::new(),
             wanted: &self.selection,
             from: replay.since().unwrap_or_default(),
+            to: replay.range.1,
             last: replay.last(),
+            log: &*evidence.log,
+            reconstruction: &reconstruction,
+            lacks_state: matches!(replay.base, Base::Nothing(_)),
         };
         reporter.run(&mut replay, &mut [&mut found])?;
+        // The range can end before the snapshot that follows a gap.
+        found.add_reconstructed(replay.reached.index.next()..=replay.range.1);
+        if let Some(clause) = ReconstructedRanges::in_replay(&replay).clause() {
+            reporter.note(clause);
+        }
+        if found.rows.is_empty() {
+            replay.check_last_state()?;
+        }
         self.print(&found.rows)?;
+        if let Err(no_state) = replay.check_last_state() {
+            reporter.warn(no_state.to_string());
+            return Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete });
+        }
         Ok(self.replay.judge(replay, reporter))
     }
 
@@ -139,7 +183,11 @@ impl TimelineCommand {
             // Damage after the last row cannot have changed the rows.
             damage.retain(|finding| rows.last().is_some_and(|last| finding.at.index <= last.index));
         }
-        for omission in counts.omissions()? {
+        let rows = Vec::from_iter(rows.into_iter().map(|row| {
+            let reconstructed = row.entry != "snapshot" && counts.reconstructed.contains(row.index);
+            ListedRow { row, reconstructed }
+        }));
+        for omission in counts.omissions()?.into_iter().chain(counts.reconstructed.clause()) {
             reporter.note(omission);
         }
         // A pager must not keep the transaction open, because a writer can be waiting for it.
@@ -163,23 +211,29 @@ impl TimelineCommand {
         Ok(exit)
     }
 
-    fn print(&self, rows: &[TimelineRow]) -> Result<(), Error> {
-        let mut counts = rows.iter().filter_map(|row| row.view.as_ref()?.children);
+    fn print(&self, rows: &[ListedRow]) -> Result<(), Error> {
+        let mut counts = rows.iter().filter_map(|listed| listed.row.view.as_ref()?.children);
         let has_children = counts.any(|children| children != Children::default());
         self.output.rows(if has_children { FIELDS } else { FIELDS_WITHOUT_CHILDREN }).write_all(rows)
     }
 }
 
 struct FoundRows<'p> {
-    rows: Vec<TimelineRow>,
+    rows: Vec<ListedRow>,
     wanted: &'p Selection,
     from: Index,
+    to: Index,
     last: Index,
+    log: &'p dyn Log,
+    reconstruction: &'p Reconstruction,
+    /// True if the replay starts from nothing. The rows of parents then come only from the reconstruction.
+    lacks_state: bool,
 }
 
 impl FoundRows<'_> {
     /// Adds a row if the filter lets it through. `facts` are those of the entry, without jobs.
-    fn add(&mut self, row: TimelineRow, parent: Option<&str>, facts: &Facts<'_>) {
+    fn add(&mut self, listed: ListedRow, parent: Option<&str>, facts: &Facts<'_>) {
+        let row = &listed.row;
         if self.is_done() {
             return;
         }
@@ -194,7 +248,50 @@ impl FoundRows<'_> {
                 return;
             }
         }
-        self.rows.push(row);
+        self.rows.push(listed);
+    }
+
+    fn wants(&self, record: &Record<'_>) -> bool {
+        let Record { index, term, .. } = *record;
+        (self.from..=self.to).contains(&index)
+            && self.wanted.filter.may_match(index, term, carried::entry_type(record), self.last)
+    }
+
+    /// Returns what the filter needs to know of an entry, without its jobs.
+    fn facts<'r>(&self, record: &Record<'r>) -> Facts<'r> {
+        let filter = &self.wanted.filter;
+        if !filter.needs_body() {
+            return Facts::of(record.index, record.term, carried::entry_type(record));
+        }
+        Facts { jobs: Vec::new(), sender: filter.sender_of_entry(record), ..carried::facts(record).0 }
+    }
+
+    fn add_reconstructed(&mut self, range: RangeInclusive<Index>) {
+        let FoundRows { log, reconstruction, .. } = *self;
+        for entry in reconstruction.entries().filter(|entry| range.contains(&entry.at.index)) {
+            // The reconstruction has just read this entry.
+            let _ = log.entries(entry.at.index..=entry.at.index, &mut |record| self.add_counted(entry, &record));
+        }
+    }
+
+    fn add_counted(&mut self, entry: &CountedEntry, record: &Record<'_>) {
+        if !self.wants(record) {
+            return;
+        }
+        let facts = self.facts(record);
+        let EntryRef { index, term, entry: name, time } = EntryRef::of(record, &self.wanted.types);
+        for (key, job) in entry.changed_jobs() {
+            if !self.lacks_state || entry.parents.contains_key(key) {
+                let row = TimelineRow { index, term, time, entry: name.to_string(), job: key.clone(), view: job.view };
+                self.add(ListedRow { row, reconstructed: true }, job.parent.map(|parent| &*parent.id), &facts);
+            }
+        }
+    }
+
+    fn add_stretch_before(&mut self, snapshot: Index) {
+        if let Some(stretch) = self.reconstruction.leading_to(snapshot) {
+            self.add_reconstructed(stretch.range());
+        }
     }
 
     /// Rows of a snapshot; a job's parent is looked up in the first of the states that has the job.
@@ -203,19 +300,21 @@ impl FoundRows<'_> {
         for job in jobs {
             let parent = states.iter().find_map(|s| s.job(&job.0)).map(|j| j.parent_id.to_string());
             let row = TimelineRow { entry: "snapshot".into(), ..TimelineRow::new(index, term, job) };
-            self.add(row, parent.as_deref(), &facts);
+            self.add(ListedRow { row, reconstructed: false }, parent.as_deref(), &facts);
         }
     }
 }
 
 impl Subscriber for FoundRows<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        if index >= self.from && index > Index(0) {
+        self.add_stretch_before(index);
+        if (self.from..=self.to).contains(&index) && index > Index(0) {
             self.snapshot(all_jobs(state), &[state], index, term);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.add_stretch_before(rebased.index);
         if rebased.index >= self.from {
             let jobs = differing_jobs(rebased.before, rebased.state);
             self.snapshot(jobs, &[rebased.state, rebased.before], rebased.index, rebased.term);
@@ -224,24 +323,26 @@ impl Subscriber for FoundRows<'_> {
 
     fn entry(&mut self, entry: Replayed<'_>) {
         let record = entry.record;
-        let kind = carried::entry_type(record);
-        let (filter, last) = (&self.wanted.filter, self.last);
-        if record.index < self.from || !filter.may_match(record.index, record.term, kind, last) {
+        if !self.wants(record) {
             return;
         }
-        let changed = changed_jobs(&entry);
+        let mut changed = changed_jobs(&entry);
+        if self.lacks_state {
+            let stretches = &self.reconstruction.stretches;
+            changed.retain(|(job, _)| stretches.iter().all(|stretch| !stretch.opening.contains_key(job)));
+            if let Some(counted) = self.reconstruction.entry(record.index) {
+                self.add_counted(counted, record);
+            }
+        }
         if changed.is_empty() {
             return;
         }
-        let mut facts = Facts::of(record.index, record.term, kind);
-        if filter.needs_body() {
-            facts = Facts { jobs: Vec::new(), sender: filter.sender_of_entry(record), ..carried::facts(record).0 };
-        }
+        let facts = self.facts(record);
         let (name, time) = (EntryRef::of(record, &self.wanted.types).entry.to_string(), EntryTime::of(&entry));
         for job in changed {
             let parent = parent(&job.0, &entry);
             let row = TimelineRow { time, entry: name.clone(), ..TimelineRow::new(record.index, record.term, job) };
-            self.add(row, parent.as_deref(), &facts);
+            self.add(ListedRow { row, reconstructed: false }, parent.as_deref(), &facts);
         }
     }
 

@@ -21,6 +21,10 @@ pub struct LedgerFlag {
 }
 
 impl LedgerFlag {
+    pub fn is_given(&self) -> bool {
+        self.db.is_some()
+    }
+
     /// Like [`EvidenceSource::replay`], but first extends the ledger to the end of the range.
     pub fn open(
         &self,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::{NegativeTracker, SubtractedChild};
+use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::audit::report::AuditReport;
 use raftscope::audit::summary::ExplainedSummary;
 use raftscope::audit::words;
@@ -32,9 +33,11 @@ pub struct AuditDocument {
     pub job_summary: Option<ExplainedSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<ReconcilePreview>,
+    #[serde(skip_serializing_if = "ReconstructedRanges::is_empty")]
+    pub reconstructed: ReconstructedRanges,
     #[serde(skip)]
     pub negatives: NegativeTracker,
-    /// A clause for each thing that a ledger cannot show.
+    /// A clause for each thing that the evidence cannot show.
     #[serde(skip)]
     pub omissions: Vec<String>,
     /// The end of the evidence, from which `--filter index=~N` counts.
@@ -76,6 +79,7 @@ impl From<AuditReport> for AuditDocument {
             hint,
             job_summary: None,
             preview: None,
+            reconstructed: ReconstructedRanges::default(),
             negatives: NegativeTracker::default(),
             omissions: Vec::new(),
             last: Index(0),

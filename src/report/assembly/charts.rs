@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::{HtmlOptions, ReplayDriver, ReportRequest, entries};
+use crate::audit::reconstructed::ReconstructedRanges;
 use crate::audit::report::AuditReport;
 use crate::audit::words;
 use crate::entry::redact::Redactor;
@@ -14,6 +15,7 @@ use crate::report::postmortem::PostMortem;
 use crate::report::track::Tracks;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, JobKey, Term};
+use crate::words::capitalized;
 
 /// The parents without faults that get a chart, even if the filter leaves them out.
 #[derive(Clone, Copy)]
@@ -52,14 +54,20 @@ impl ReportRequest<'_> {
         options: HtmlOptions<'_>,
         driver: impl ReplayDriver,
     ) -> Result<ReportPage, Error> {
-        let mut tracks = Tracks::new(self.types.clone()).since(replay.since().unwrap_or_default()).thinned_for(&report);
+        let mut tracks = Tracks::new(self.types.clone())
+            .with_reconstruction(replay.reconstruction())
+            .since(replay.since().unwrap_or_default())
+            .thinned_for(&report);
         let redactor = if options.shows_secrets { Redactor::showing() } else { Redactor::hiding() };
         let linked = entries::linked(&report, mortem, replay.base.index());
         let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, driver)?;
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
         let left_out = Vec::from_iter(tracks.finish_thinning());
         options.charts.check(&tracks)?;
-        let first = replay.since().unwrap_or(replay.base.index().max(Index(1)));
+        let reconstructed = ReconstructedRanges::in_replay(replay);
+        let counted =
+            reconstructed.0.iter().map(|range| range.first_index.prev()).fold(replay.base.index(), Index::min);
+        let first = replay.since().unwrap_or(counted.max(Index(1)));
         let events = events(&report, &tracks, replay);
         let found = charts_of_faults(&report, &mut tracks);
         let mut others = other_charts(&mut tracks, options.charts, self.filter, first);
@@ -86,7 +94,10 @@ impl ReportRequest<'_> {
             entries,
         };
         let is_filtered = !self.filter.is_empty();
-        let totals = words::totals_within(&report, mortem.diagnosis().coverage.as_ref());
+        let mut totals = words::totals_within(&report, mortem.diagnosis().coverage.as_ref());
+        if let Some(clause) = reconstructed.clause() {
+            totals += &format!(" {}.", capitalized(&clause));
+        }
         Ok(ReportPage {
             totals,
             is_filtered,

@@ -133,6 +133,7 @@ impl ReportRequest<'_> {
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: self.filter, types: self.types };
         let prove = self.html.is_some_and(|options| options.prove);
         let mut negatives = NegativeTracker::default();
+        negatives.add_reconstructed(&replay.reconstruction());
         let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
             let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
             all.push(&mut history);

@@ -284,9 +284,10 @@ fn pins(findings: &[Finding]) -> Vec<(Index, String)> {
     for finding in findings {
         let at = finding.at.index;
         let Some(counter) = finding.counter else { continue };
-        let what = match finding.stored {
-            Some(stored) => format!("{counter} {} not {}", signed(stored), signed(finding.recount.unwrap_or_default())),
-            None => format!("{counter} {}", signed(finding.value.unwrap_or_default())),
+        let what = match (finding.stored.zip(finding.recount), finding.value) {
+            (Some((stored, recount)), _) => format!("{counter} {} not {}", signed(stored), signed(recount)),
+            (None, Some(value)) if finding.kind == FindingKind::Negative => format!("{counter} {}", signed(value)),
+            (None, _) => format!("{counter} wrong"),
         };
         match pins.last_mut() {
             Some((index, text)) if *index == at && !counters_of_pin.contains(&counter) => {

@@ -20,7 +20,7 @@ pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Er
     paths.iter().map(open).collect()
 }
 
-/// The most up-to-date log, and what the others prove of it. The order of the paths does not matter.
+/// The most up-to-date log, with what the others add to it and prove of it. The order of the paths does not matter.
 pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplaySource, Error> {
     let mut given = open(paths, reporter)?;
     // As in an election; of equal logs the one that reaches back furthest.
@@ -32,9 +32,10 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
     if comparison.verdict == ComparisonVerdict::DifferentClusters {
         return Err(Error::Usage("these are servers of different clusters; audit one cluster at a time".into()));
     }
-    let ServerLog { name, evidence } = given.swap_remove(0);
-    reporter
-        .note(format!("auditing {name}, the most up-to-date log; the others only show which entries were committed"));
+    let ServerLog { name, evidence } = given.remove(0);
+    reporter.note(format!(
+        "auditing {name}, the most up-to-date log; the others add older entries, and show which were committed"
+    ));
     let proven = comparison.proven_of(0);
     let by = match comparison.committed.by {
         Some(CommitProof::Majority) => "a majority",
@@ -59,5 +60,9 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
         reporter.warn(format!("{}{advice}", difference.detail));
     }
     let proven = by_snapshots(&evidence).max(proven);
-    Ok(ReplaySource { evidence, proven, altered: Vec::new() })
+    let mut source = ReplaySource { evidence, proven, altered: Vec::new() };
+    if !comparison.differences.iter().any(|difference| is_serious(difference.kind)) {
+        source.add_older_evidence(given.into_iter().map(|server| server.evidence).collect(), reporter)?;
+    }
+    Ok(source)
 }

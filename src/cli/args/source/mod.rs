@@ -253,9 +253,24 @@ impl EvidenceSource {
         purpose: Purpose,
         reporter: &Reporter,
     ) -> Result<Option<Replay>, Error> {
+        self.prepare(selection, reporter, |opened| opened.replay(&self.flags.plan(selection, purpose)?, reporter))
+    }
+
+    /// Does what [`EvidenceSource::replay`] does, with a range that can reach the entries with reconstructed counts.
+    pub fn replay_counts(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+        let plan = self.flags.plan(selection, Purpose::History)?;
+        self.prepare(selection, reporter, |opened| opened.replay_counts(&plan, reporter))
+    }
+
+    fn prepare(
+        &self,
+        selection: &Selection,
+        reporter: &Reporter,
+        start: impl FnOnce(ReplaySource) -> Result<Option<Replay>, Error>,
+    ) -> Result<Option<Replay>, Error> {
         let opened = self.open(&selection.types, reporter)?;
         selection.filter.check(&opened.evidence)?;
-        let mut replay = opened.replay(&self.flags.plan(selection, purpose)?, reporter)?;
+        let mut replay = start(opened)?;
         if let Some(replay) = &mut replay {
             selection.look_up_name(replay)?;
         }

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use clap::Args;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::audit::summary::SummaryTracker;
 use raftscope::coverage::CoverageLimits;
@@ -19,7 +20,8 @@ use raftscope::history::subject::Subject;
 use raftscope::ledger::{LedgerFile, Retention, StoredAudit};
 use raftscope::record::{self, AuditOptions, LedgerOptions};
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Replay, Subscriber};
+use raftscope::replay::range::Range;
+use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource, Subscriber};
 use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
 use raftscope::words::counted;
@@ -80,8 +82,8 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
 pub struct AuditCommand {
     /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
     /// directory, a copy of its log, a backup, a printed state, a debug bundle or a ledger; it defaults to the current
-    /// directory. Given several servers of a cluster, `audit` checks the most up-to-date log, and uses the others to see
-    /// which entries were committed.
+    /// directory. Given several servers of a cluster, `audit` checks the most up-to-date log, and takes older entries
+    /// and snapshots from the others.
     #[arg(value_name = "JOB PATH")]
     paths: Vec<PathBuf>,
     /// Also explain faults that healed, and list refused entries, orphans and odd summaries.
@@ -345,7 +347,9 @@ impl AuditCommand {
                 .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
         }
         let (last, _) = file.last_position()?;
-        Ok(AuditDocument { negatives, omissions, last, ..report.into() })
+        let reconstructed = counts.reconstructed.clone();
+        omissions.extend(reconstructed.clause());
+        Ok(AuditDocument { reconstructed, negatives, omissions, last, ..report.into() })
     }
 
     fn audit(
@@ -357,9 +361,10 @@ impl AuditCommand {
         if let Some(ledger) = source.ledger() {
             return self.audit_ledger(ledger, reporter);
         }
-        let Some(mut replay) = source.replay(&self.selection, Purpose::History, reporter)? else {
+        let Some(mut replay) = source.replay_counts(&self.selection, reporter)? else {
             return Ok(AuditReport::of_nothing(source.path())?.into());
         };
+        replay.check_last_state()?;
         let mut tracker = match self.selection.filter.subject() {
             Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
             _ => None,
@@ -369,7 +374,11 @@ impl AuditCommand {
         if let Some(tracker) = &mut tracker {
             trackers.push(tracker);
         }
-        let report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
+        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
+        negatives.add_reconstructed(&replay.reconstruction());
+        let reconstructed = ReconstructedRanges::in_replay(&replay);
+        let mut omissions = Vec::from_iter(reconstructed.clause());
+        omissions.extend(self.take_older_origins(&mut report, &replay, source.paths())?);
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
         let coverage = CoverageLimits::of_audit(replay.state(), self.selection.filter.scope());
         if let Some(limits) = &coverage
@@ -384,7 +393,36 @@ impl AuditCommand {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        Ok(AuditDocument { coverage, job_summary, preview, negatives, last, ..report.into() })
+        Ok(AuditDocument { coverage, job_summary, preview, reconstructed, negatives, omissions, last, ..report.into() })
+    }
+
+    /// Looks for missing causes in the paths that end before the replayed entries begin. Returns a note for each find.
+    fn take_older_origins(
+        &self,
+        report: &mut AuditReport,
+        replay: &Replay,
+        paths: &[PathBuf],
+    ) -> Result<Vec<String>, Error> {
+        let mut notes = Vec::new();
+        if paths.len() < 2 || !report.faults.iter().any(|fault| fault.wrong_now && fault.since.at.is_state()) {
+            return Ok(notes);
+        }
+        let first = report.evidence.first_index.unwrap_or(replay.base.index());
+        let plan = ReplayPlan { range: Range::default(), ..self.replay.plan(&self.selection, Purpose::History)? };
+        for path in paths {
+            let source = ReplaySource::open_unverified(path, ())?;
+            if let Some(last) = source.evidence.window.last_index.filter(|last| *last < first)
+                && let Ok(Some(mut older)) = source.replay(&plan, ())
+                && report.take_origins(replay.state(), &mut older)?
+            {
+                notes.push(format!(
+                    "the causes up to entry {last} come from {}, which ends with the same errors; missing entries after \
+                     it could have repaired a count and broken it again",
+                    path.display()
+                ));
+            }
+        }
+        Ok(notes)
     }
 }
 

@@ -99,6 +99,7 @@ impl FrontPage {
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
         let quieter = &reporter.quieter();
         let mut negatives = NegativeTracker::default();
+        negatives.add_reconstructed(&replay.reconstruction());
         let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
             let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
             all.push(&mut negatives);

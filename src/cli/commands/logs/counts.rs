@@ -5,14 +5,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
+use std::sync::Arc;
 
+use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::audit::words::job_name;
+use raftscope::evidence::Record;
 use raftscope::filter::attribution::roster::{selected_parent, selects_parent};
 use raftscope::filter::{Filter, JobFact};
 use raftscope::fsm::row::Children;
 use raftscope::fsm::state::State;
 use raftscope::replay::base::Base;
+use raftscope::replay::counts::CountEvent;
 use raftscope::replay::notes::{Level, Notes};
+use raftscope::replay::reconstruct::{CountedStretch, Reconstruction};
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::{Index, JobKey};
 use raftscope::words::{counted, first_of};
@@ -52,12 +57,17 @@ pub(super) struct ParentCounts<'f> {
     seen: BTreeSet<JobKey>,
     /// The index of the entry or the snapshot that first showed a negative count of each parent.
     negative_since: BTreeMap<JobKey, Index>,
+    reconstruction: Arc<Reconstruction>,
+    /// The reconstructed entry that first took a count of each parent below zero.
+    reconstructed_firsts: BTreeMap<JobKey, Index>,
     /// False while the replay has no real state to count from.
     has_state: bool,
     /// True if the replay has applied every entry since the first one.
     is_whole: bool,
     /// The changes of the entry that is being listed.
     changes: Vec<ListedCounts>,
+    /// True if the entry that is being listed moved a child.
+    has_moves: bool,
     /// The unlisted entries that set counts without any change of a child, as a purge of the parent does.
     unlisted_resets: Vec<Index>,
     notes: Vec<String>,
@@ -74,9 +84,12 @@ impl<'f> ParentCounts<'f> {
             only_parent,
             seen: BTreeSet::new(),
             negative_since: BTreeMap::new(),
+            reconstruction: Arc::default(),
+            reconstructed_firsts: BTreeMap::new(),
             has_state: false,
             is_whole: false,
             changes: Vec::new(),
+            has_moves: false,
             unlisted_resets: Vec::new(),
             notes: Vec::new(),
         }
@@ -86,6 +99,7 @@ impl<'f> ParentCounts<'f> {
     pub fn start(&mut self, replay: &Replay) {
         self.has_state = !matches!(replay.base, Base::Nothing(_));
         self.is_whole = replay.base.index() == Index(0);
+        self.reconstruction = replay.reconstruction();
         self.read_state(replay.state(), replay.base.index());
     }
 
@@ -100,7 +114,32 @@ impl<'f> ParentCounts<'f> {
         self.read_state(state, index);
     }
 
+    /// Finds the first negative counts before a snapshot. An entry is marked only if the counts have been known since
+    /// they were last right.
+    fn read_stretch(&mut self, stretch: &CountedStretch) {
+        let mut followed = BTreeSet::new();
+        for (&index, entry) in &stretch.entries {
+            for (parent, step) in entry.parents.iter().filter(|(parent, _)| selects_parent(self.filter, parent)) {
+                if step.before.error.pending.min >= 0 && step.before.error.running.min >= 0 {
+                    followed.insert(parent);
+                } else if step.before.known_counts().is_none() {
+                    followed.remove(parent);
+                }
+                if is_negative(step.before.known_counts()) {
+                    self.add_inherited_negative(parent, index.prev());
+                } else if is_negative(step.after.known_counts()) && !followed.contains(parent) {
+                    self.add_inherited_negative(parent, index);
+                } else if is_negative(step.after.known_counts()) && self.add_negative(parent, index) {
+                    self.reconstructed_firsts.insert(parent.clone(), index);
+                }
+            }
+        }
+    }
+
     fn read_state(&mut self, state: &State, index: Index) {
+        if let Some(stretch) = self.reconstruction.clone().leading_to(index) {
+            self.read_stretch(stretch);
+        }
         for (parent, summary) in state.summaries() {
             if !selects_parent(self.filter, parent) {
                 continue;
@@ -135,6 +174,7 @@ impl<'f> ParentCounts<'f> {
         if !self.has_state {
             return;
         }
+        self.has_moves = !entry.step.moves.is_empty();
         for row in &entry.net.summaries {
             let before = row.before.and_then(|summary| summary.children);
             let children = row.after.and_then(|summary| summary.children);
@@ -158,6 +198,20 @@ impl<'f> ParentCounts<'f> {
         self.changes.sort_by(|a, b| a.parent.cmp(&b.parent));
     }
 
+    /// Finds the known changes of an entry without a state, before its row is made.
+    pub fn begin_unreplayed(&mut self, index: Index) {
+        let Some(entry) = self.reconstruction.entry(index) else { return };
+        self.has_moves = entry.parents.values().flat_map(|step| &step.events).any(|event| event.child_move().is_some());
+        for (parent, step) in entry.parents.iter().filter(|(parent, _)| selects_parent(self.filter, parent)) {
+            self.has_moves |= step.events.contains(&CountEvent::UnknownMoves);
+            if step.changes_counts() && step.after.stored.exact().is_some() {
+                let is_first_negative = self.reconstructed_firsts.get(parent) == Some(&index);
+                let children = step.after.known_counts();
+                self.changes.push(ListedCounts { parent: parent.clone(), children, is_first_negative });
+            }
+        }
+    }
+
     /// Chooses the parent for the row of the current entry, and puts the jobs of that parent first.
     pub fn for_row(&self, jobs: &mut [JobFact<'_>]) -> RowCounts {
         let of_first_job = jobs.first().and_then(|job| selected_parent(self.filter, job));
@@ -177,8 +231,8 @@ impl<'f> ParentCounts<'f> {
     }
 
     /// Prepares the notes about an entry, once it is known whether the table has its row.
-    pub fn end_entry(&mut self, entry: &Replayed<'_>, fate: RowFate) {
-        let (index, term) = (entry.record.index, entry.record.term);
+    pub fn end_entry(&mut self, record: &Record<'_>, fate: RowFate) {
+        let Record { index, term, .. } = *record;
         let mut is_reset = false;
         for change in take(&mut self.changes) {
             if change.is_first_negative {
@@ -191,7 +245,7 @@ impl<'f> ParentCounts<'f> {
                     }
                 });
             }
-            is_reset |= !self.seen.insert(change.parent) && entry.step.moves.is_empty();
+            is_reset |= !self.seen.insert(change.parent) && !self.has_moves;
         }
         if is_reset && fate == RowFate::Filtered {
             self.unlisted_resets.push(index);
@@ -218,7 +272,7 @@ impl<'f> ParentCounts<'f> {
     }
 }
 
-/// Says whether the table has a row for a replayed entry.
+/// Says whether the table has a row for an entry.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RowFate {
     Printed,
@@ -261,9 +315,13 @@ impl Notes for DeferredNotes {
 /// Says which counts the replay could not know. The listing itself warns of missing entries.
 pub(super) fn note_limits(replay: &Replay, first_printed: Option<Index>, reporter: &Reporter) {
     let base = replay.base.index();
+    let reconstructed = ReconstructedRanges::in_replay(replay);
+    if let Some(clause) = reconstructed.clause() {
+        reporter.note(clause);
+    }
     if matches!(replay.base, Base::Nothing(_)) {
-        reporter.note("the counts are unknown, because there is no state to start from; give one with --backup FILE");
-    } else if first_printed.is_some_and(|first| first <= base) {
+        reporter.note("most counts are unknown, because there is no state to start from; give one with --backup FILE");
+    } else if first_printed.is_some_and(|first| first <= base && !reconstructed.contains(first)) {
         reporter.note(format!("the counts are unknown up to the snapshot at index {base}"));
     }
     let reached = &replay.reached;

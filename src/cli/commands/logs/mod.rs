@@ -38,7 +38,7 @@ pub mod salvage;
 mod status;
 mod unattributed;
 
-use counts::ParentCounts;
+use counts::{ParentCounts, RowFate};
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;
@@ -280,7 +280,7 @@ impl<'p> Pass<'p> {
             match &scanned {
                 Scanned::Entry(record) => {
                     progress.tick(record.index);
-                    self.entry(record, None, None);
+                    self.unreplayed_entry(record);
                 }
                 Scanned::Damaged(damage) => match restore_at(evidence, damage) {
                     Some(index) => {
@@ -292,6 +292,17 @@ impl<'p> Pass<'p> {
             if self.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         Ok(())
+    }
+
+    fn unreplayed_entry(&mut self, record: &Record<'_>) {
+        if let Some(counts) = &mut self.counts {
+            counts.begin_unreplayed(record.index);
+        }
+        let printed_before = self.printed;
+        self.entry(record, None, None);
+        if let Some(counts) = &mut self.counts {
+            counts.end_entry(record, if self.printed > printed_before { RowFate::Printed } else { RowFate::Filtered });
+        }
     }
 
     /// Prints an entry if the filter lets it through. `replayed` is `None` for an entry without a state, and `salvaged`

@@ -157,7 +157,7 @@ impl Subscriber for Listing<'_, '_> {
             fate = if self.pass.printed > printed_before { RowFate::Printed } else { RowFate::Filtered };
         }
         if let Some(counts) = &mut self.pass.counts {
-            counts.end_entry(&entry, fate);
+            counts.end_entry(entry.record, fate);
         }
     }
 
