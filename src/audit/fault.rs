@@ -260,9 +260,10 @@ impl Fault {
 
     /// Returns true if `should_be` of this counter is only a lower bound.
     pub(crate) fn has_only_bound(&self, group: Option<&str>, counter: &str) -> bool {
-        let mut own = self.findings.iter().filter(|f| f.counter == Some(counter) && f.group.as_deref() == group);
+        let own = self.findings.iter().filter(|f| f.counter == Some(counter) && f.group.as_deref() == group);
+        let mut counted = own.filter(|finding| finding.count.is_some()).peekable();
         counter == Counter::Dead.name()
-            || own.all(|finding| finding.kind == FindingKind::Negative || finding.count.is_none())
+            || (counted.peek().is_some() && counted.all(|finding| finding.kind == FindingKind::Negative))
     }
 
     /// For each counter that went below zero later than the fault began, the first finding that says so. Other children

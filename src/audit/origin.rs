@@ -30,6 +30,21 @@ impl Fault {
         }
     }
 
+    /// Gives each finding without a guilty entry the cause and the first entry that the earlier fault has for its counter.
+    fn explain_findings_by(&mut self, earlier: &Fault) {
+        for finding in &mut self.findings {
+            let mut alike = earlier.findings.iter().filter(|known| known.counter == finding.counter);
+            if finding.cause.as_ref().is_some_and(|cause| cause.rule == Rule::Base)
+                && let Some(known) = alike.clone().next_back()
+            {
+                finding.cause.clone_from(&known.cause);
+            }
+            if finding.at.is_state() && finding.detail.is_none() {
+                finding.detail = alike.find(|known| known.kind == finding.kind).and_then(|known| known.detail.clone());
+            }
+        }
+    }
+
     /// Returns true if the earlier state has the same job, with the error that this fault was first seen with.
     fn continues(&self, earlier: &State, later: &State) -> bool {
         let created = |state: &State| state.job(&self.key()).map(|job| job.indexes.create);
@@ -66,6 +81,7 @@ impl AuditReport {
                 && later.since.at.index > earlier.since.at.index
                 && later.continues(older.state(), state)
             {
+                later.explain_findings_by(&earlier);
                 let Fault { since, causes, leader_change, .. } = earlier;
                 later.begin_with(FaultOrigin { since, causes, leader_change });
                 has_gained = true;

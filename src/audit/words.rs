@@ -561,11 +561,13 @@ pub(crate) fn answer(report: &AuditReport, all_right: &str) -> String {
     let when =
         report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
     let harmless = if report.has_only_harmless_faults() { ", which is harmless" } else { "" };
+    let first_entry = report.evidence.first_index.unwrap_or_default();
+    let starts_from_nothing = report.evidence.base.kind == "empty" && first_entry.0 > 1;
     match report.wrong_now {
         _ if report.nothing_checked.is_some() => "Nothing was checked.".into(),
         0 if !report.wrong_outside_filter.is_empty() => "No wrong count matches the filter.".into(),
         0 if report.complete => all_right.into(),
-        0 if report.evidence.partial_source().is_some() => "No wrong count was found.".into(),
+        0 if report.evidence.partial_source().is_some() || starts_from_nothing => "No wrong count was found.".into(),
         0 => "No count is wrong in the entries that could be read.".into(),
         1 => format!("1 job is counted wrong {when}{harmless}."),
         n => format!("{} jobs are counted wrong {when}{harmless}.", number(n)),

@@ -249,8 +249,13 @@ impl ReplaySource {
         if let Base::Snapshot(index) = base
             && evidence.coverage().is_none()
         {
-            let earlier =
-                if extent == Extent::Entries && range.0 < index { "; earlier entries show less detail" } else { "" };
+            let earlier = match extent {
+                Extent::Entries if range.0 < index => "; earlier entries show less detail",
+                Extent::Counts if range.0 < index && plan.range.since.is_some() => {
+                    "; to see all that earlier entries did, give an older backup with --backup FILE"
+                }
+                _ => "",
+            };
             let name = backups::backup_at(&evidence, index).map_or("snapshot".into(), |path| format!("backup {path}"));
             notes.note(format!("the replay starts from the {name} at index {index}{earlier}"));
         }

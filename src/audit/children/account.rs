@@ -204,6 +204,8 @@ struct CounterHistory {
     drift: CountSymptom,
     negative: CountSymptom,
     is_too_low: bool,
+    /// The sum of the known miscounts since the error became unknown.
+    known_shift: i64,
     /// True if the counter may have been negative unseen, at some time since it was last right.
     may_have_been_negative: bool,
     /// True if the counter has been seen below zero since it was last right.
@@ -223,8 +225,10 @@ impl CounterHistory {
             is_wrong.get_or_insert(false);
             is_negative.get_or_insert(false);
         }
-        // A miscounted child proves a fault even if the error is unknown: the count cannot be right on both sides of it.
-        let is_proven_by_cause = is_wrong.is_none() && counter != Counter::Dead && cause.is_some();
+        if is_wrong.is_some() {
+            self.known_shift = 0;
+        }
+        let is_proven_by_cause = is_wrong.is_none() && self.is_proven_by(cause.as_ref(), counter, change);
         let drift = if is_proven_by_cause { self.drift.presume(index) } else { self.drift.update(index, is_wrong) };
         let negative = self.judge_negative(index, is_negative, is_wrong);
 
@@ -243,6 +247,19 @@ impl CounterHistory {
             is_worse,
             became_too_low: self.is_too_low && !was_too_low,
         })
+    }
+
+    /// Judges a cause while the error is unknown. A count cannot be right on both sides of a miscount, but the miscount
+    /// can have cancelled an earlier one.
+    fn is_proven_by(&mut self, cause: Option<&CountCause>, counter: Counter, change: &BalanceChange<'_>) -> bool {
+        let (Some(CountCause::Child { miscount, .. }), Some(direction)) = (cause, change.direction(counter)) else {
+            return false;
+        };
+        self.known_shift += direction as i64;
+        // A bug in the launch repeats itself. A single act is only blamed if no snapshot will show its result.
+        let is_in_launch = matches!(miscount, Miscount::ArrivedWithStatus { .. } | Miscount::PendingTwice { .. });
+        let lacks_snapshot = !change.after.actual[counter].is_limited();
+        counter != Counter::Dead && self.known_shift.cmp(&0) == direction && (is_in_launch || lacks_snapshot)
     }
 
     /// A negative count is the first of its fault only if the counter has been known since the fault began.
@@ -309,5 +326,65 @@ impl CountSymptom {
         let change = self.update(index, Some(true));
         self.certain_until = Some(index);
         change
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fsm::id::Word;
+    use crate::replay::counts::{ChildMove, KnownStatus};
+
+    fn child_moves(before: KnownStatus, after: Word) -> CountEvent {
+        let after = KnownStatus::Is(after);
+        let actual = after.count() - before.count();
+        let child = JobKey::new("default", "etl/dispatch-1");
+        let error = ChildCounts::ZERO;
+        CountEvent::ChildMoved(ChildMove { child, before, after, stored: actual, actual, error, miscount: None })
+    }
+
+    /// Purges a parent with a running child, registers it again, and returns the verdicts on that and the later events.
+    fn after_purge(later: &[CountEvent]) -> Vec<CounterVerdict> {
+        let purge = [
+            CountEvent::ParentCreated,
+            child_moves(KnownStatus::Absent, Word::RUNNING),
+            CountEvent::ParentRemoved { stopped_at: None },
+            CountEvent::ParentCreated,
+        ];
+        let mut account = ParentAccount::default();
+        let mut verdicts = Vec::new();
+        for (event, index) in purge.iter().chain(later).zip(1..) {
+            let entry = SentEntry { at: EntryRef { index: Index(index), ..EntryRef::default() }, sender: None };
+            verdicts.extend(account.record(&entry, std::slice::from_ref(event)));
+        }
+        verdicts
+    }
+
+    #[test]
+    fn a_purge_makes_the_count_wrong_before_it_is_negative() {
+        let verdicts = after_purge(&[child_moves(KnownStatus::Is(Word::RUNNING), Word::DEAD)]);
+        assert!(matches!(verdicts[0].cause, CountCause::Recreated { had_live_children: true, .. }));
+        assert_eq!((verdicts[0].drift, verdicts[0].negative), (SymptomChange::Began, SymptomChange::Absent));
+        assert_eq!((verdicts[1].drift, verdicts[1].negative), (SymptomChange::Continues, SymptomChange::Began));
+    }
+
+    #[test]
+    fn a_negative_count_after_unknown_ones_need_not_be_the_first() {
+        let one_running = Balance::new(Some(Default::default()), ChildCounts::one(&Word::RUNNING));
+        let verdicts = after_purge(&[
+            CountEvent::UnknownMoves,
+            CountEvent::Observed(one_running),
+            child_moves(KnownStatus::Is(Word::RUNNING), Word::DEAD),
+        ]);
+        assert_eq!(verdicts[3].negative, SymptomChange::BeganOrEarlier);
+    }
+
+    #[test]
+    fn a_fault_that_ends_unseen_has_no_exact_end() {
+        let verdicts = after_purge(&[CountEvent::Unknown, CountEvent::ParentRemoved { stopped_at: None }]);
+        assert_eq!(
+            [verdicts[1].drift, verdicts[2].drift],
+            [SymptomChange::Continues, SymptomChange::EndedAfter(Index(4))]
+        );
     }
 }

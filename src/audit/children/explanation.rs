@@ -187,6 +187,7 @@ impl CauseContext<'_> {
                      them, given with --backup, can show that.",
                     self.earlier_error()
                 );
+                // The cause has the index of the snapshot, so that it cannot be taken for the entry at hand.
                 self.with_clues(cause::of(Rule::Base, snapshot, None, detail), state)
             }
         }

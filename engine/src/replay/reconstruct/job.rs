@@ -13,6 +13,12 @@ use crate::fsm::row::Children;
 use crate::replay::counts::{Bounds, ChildCounts, ChildMove, KnownStatus, Miscount};
 use crate::types::{Index, JobKey, Version};
 
+/// One entry subtracts a child from a counter at most once, and adds it at most twice.
+const ANY_STORED_CHANGE: ChildCounts = ChildCounts::each(Bounds { min: -1, max: 2 });
+
+/// One entry miscounts a child at most once in each counter.
+const ANY_MISCOUNT: ChildCounts = ChildCounts::each(Bounds { min: -1, max: 1 });
+
 #[derive(Debug, Default)]
 pub(super) struct ProvenJob {
     pub touches: BTreeMap<Index, JobTouch>,
@@ -183,9 +189,7 @@ impl OlderChild<'_> {
                 self.if_child(earlier, ChildCounts::one(&Word::DEAD)),
             ),
             JobTouch::Stop | JobTouch::Write if keeps_running => (ChildCounts::ZERO, -actual),
-            JobTouch::Stop | JobTouch::Write | JobTouch::Purge => {
-                (ChildCounts::each(Bounds { min: -1, max: 2 }), ChildCounts::each(Bounds { min: -1, max: 1 }))
-            }
+            JobTouch::Stop | JobTouch::Write | JobTouch::Purge => (ANY_STORED_CHANGE, ANY_MISCOUNT),
         };
         let has_lost_parent = keeps_running && (was_child, is_child) == (Some(true), Some(false));
         let miscount = has_lost_parent.then_some(Miscount::LostParent { status: Word::RUNNING, version });

@@ -19,8 +19,9 @@ use crate::evidence::{LogType, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::Outcome;
+use crate::fsm::row::Job;
 use crate::fsm::state::State;
-use crate::replay::clock::{EntryRef, EntryTime, entry_name};
+use crate::replay::clock::{EntryRef, EntryTime, TimeSource, entry_name};
 use crate::replay::counts::{CountEvent, count_events};
 use crate::replay::{Replayed, Subscriber, apply};
 use crate::types::{Index, JobKey, Term, Version};
@@ -58,7 +59,9 @@ impl ScannedEntries {
     fn starting_with(first: &Record<'_>, version: Version) -> Self {
         // A new leader begins with a noop, which does not show the term before it.
         let term = if first.kind == LogType::Noop { Term(0) } else { first.term };
-        let start = EntryRef { time: EntryTime::of_record(first), ..EntryRef::snapshot(first.index.prev(), term) };
+        // As for a snapshot, the time is one at which the state still held, and not that of its last entry.
+        let time = EntryTime::of_record(first).map(|at| EntryTime { time_from: Some(TimeSource::Snapshot), ..at });
+        let start = EntryRef { time, ..EntryRef::snapshot(first.index.prev(), term) };
         ScannedEntries {
             span: StateSpan::at(start.index),
             names: vec![start],
@@ -119,6 +122,8 @@ struct Scanner<'s> {
     unowned: HashMap<Id, Vec<Index>>,
     /// The jobs that the current entry concerns.
     touched: BTreeSet<JobKey>,
+    /// True if Nomad may have refused the current entry because of a row that the state machine lacks.
+    may_be_refused: bool,
 }
 
 impl<'s> Scanner<'s> {
@@ -136,6 +141,7 @@ impl<'s> Scanner<'s> {
             deleted_allocs: HashSet::default(),
             unowned: HashMap::default(),
             touched: BTreeSet::new(),
+            may_be_refused: false,
         }
     }
 
@@ -155,14 +161,20 @@ impl<'s> Scanner<'s> {
         let decoded = self.fsm.rules().decode(record);
         let Some(Ok(message)) = &decoded else { return record.kind != LogType::Command };
         self.fsm.blind = false;
+        self.may_be_refused = false;
         self.note_touches(message, record);
         let touched = std::mem::take(&mut self.touched);
         // Most entries of a large cluster concern only services, whose rows would cost time and memory.
         if !touched.is_empty() || matches!(message, Message::EvalDelete(_)) {
             let outcome = apply(&mut self.fsm, record, decoded.as_ref(), &mut [&mut self.scanned]);
-            if matches!(outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_)) {
-                for job in &touched {
-                    self.scanned.trail(job).is_doubtful = true;
+            let is_refused =
+                matches!(outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_));
+            for job in touched {
+                let trail = self.scanned.trail(&job);
+                trail.is_doubtful |= is_refused || self.may_be_refused;
+                let is_written = trail.rows.contains_key(&index);
+                if is_written && matches!(trail.touches.get(&index), Some(JobTouch::Write | JobTouch::Purge)) {
+                    self.decided_jobs.insert(job);
                 }
             }
         }
@@ -220,9 +232,13 @@ impl<'s> Scanner<'s> {
         }
     }
 
+    /// Returns the job as the state machine has it now, and as the snapshot has it.
+    fn known_rows(&self, job: &JobKey) -> impl Iterator<Item = &Job> {
+        [self.fsm.state()].into_iter().chain(self.snapshot).filter_map(move |state| state.job(job)).map(|job| &**job)
+    }
+
     fn may_be_child(&self, job: &JobKey) -> bool {
-        let has_parent = |state: &State| state.job(job).is_some_and(|job| !job.parent_id.is_empty());
-        job.parent_by_name().is_some() || has_parent(self.fsm.state()) || self.snapshot.is_some_and(has_parent)
+        job.parent_by_name().is_some() || self.known_rows(job).any(|job| !job.parent_id.is_empty())
     }
 
     /// Gives the state machine a job that an entry refers to, and notes what the leader must have seen of it.
@@ -242,7 +258,6 @@ impl<'s> Scanner<'s> {
         if !body.parent_id.is_empty() {
             self.register_child(&job, job_key(&body.namespace, &body.parent_id));
         }
-        self.decided_jobs.insert(job.clone());
         self.touch(job, JobTouch::Write);
         self.evals(&request.eval);
     }
@@ -296,9 +311,6 @@ impl<'s> Scanner<'s> {
     }
 
     fn remove(&mut self, job: JobKey, is_purge: bool) {
-        if is_purge {
-            self.decided_jobs.insert(job.clone());
-        }
         self.touch(job, if is_purge { JobTouch::Purge } else { JobTouch::Stop });
     }
 
@@ -361,10 +373,13 @@ impl<'s> Scanner<'s> {
         if self.deleted_allocs.contains(id) && self.fsm.state().alloc(id).is_none() {
             return;
         }
-        match self.owner(id) {
-            Some(job) => self.touch(job.clone(), JobTouch::Schedule),
-            None => self.unowned.entry(id.clone()).or_default().push(self.scanned.span.last),
-        }
+        let Some(job) = self.owner(id).cloned() else {
+            return self.unowned.entry(id.clone()).or_default().push(self.scanned.span.last);
+        };
+        // A reconcile removes the groups from a parent's summary, and Nomad then refuses to count its allocations.
+        let is_parent = self.known_rows(&job).any(Job::is_parent);
+        self.may_be_refused |= is_parent;
+        self.touch(job, JobTouch::Schedule);
     }
 
     fn owner(&self, alloc: &Id) -> Option<&JobKey> {
@@ -384,8 +399,11 @@ impl Subscriber for ScannedEntries {
     fn entry(&mut self, entry: Replayed<'_>) {
         let index = entry.record.index;
         let is_certain_registration = match entry.message {
-            // An older child with the same token makes a dispatch do nothing.
-            Some(Ok(Message::JobRegister(request))) => request.idempotency_token.is_empty() && !request.enforce_index,
+            Some(Ok(Message::JobRegister(request))) => {
+                // An older job makes a registration do nothing if it has the same token, or if it must not exist.
+                let must_be_new = request.enforce_index && request.job_modify_index == 0;
+                request.idempotency_token.is_empty() && !(must_be_new && entry.rules.enforce_index_in_fsm)
+            }
             _ => false,
         };
         for row in &entry.net.jobs {

@@ -56,6 +56,18 @@ impl CountedStretch {
         self.start.index.next()..=self.end.index
     }
 
+    /// Returns the balance of each parent after an entry. None is known before the start.
+    pub fn balances_after(&self, index: Index) -> BTreeMap<&JobKey, Balance> {
+        let mut balances = BTreeMap::new();
+        if index >= self.start.index {
+            balances.extend(self.opening.iter().map(|(parent, balance)| (parent, *balance)));
+        }
+        for (_, entry) in self.entries.range(..=index) {
+            balances.extend(entry.parents.iter().map(|(parent, step)| (parent, step.after)));
+        }
+        balances
+    }
+
     /// Adds up by how much Pending and Running are known to be wrong before the first entry.
     pub(super) fn opening_error(&self) -> u64 {
         let errors = self.opening.values().flat_map(|balance| [balance.error.pending, balance.error.running]);
