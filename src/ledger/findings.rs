@@ -24,6 +24,8 @@ struct Lasting {
     subject: &'static [&'static str],
     /// The job whose children the row is about.
     parent: &'static str,
+    /// The columns that describe the beginning.
+    beginning: &'static str,
     /// What a later run knows better, and how it is taken from there.
     later: [&'static str; 2],
 }
@@ -41,6 +43,7 @@ const FAULTS: Lasting = Lasting {
           f ->> '$.causes[0].by', f ->> '$.causes[0].explanation', f -> 'causes', f ->> 'leader_change'",
     subject: &["namespace", "job"],
     parent: "fault.job",
+    beginning: "idx, term, entry, time, time_from, cause_rule, cause_idx, cause_by, explanation, causes, leader_change",
     later: [
         "until_idx, until_entry, until_time, lasts, counters, groups, causes",
         "new.until_idx, new.until_entry, new.until_time, new.lasts, new.counters, new.groups,
@@ -69,6 +72,8 @@ const FINDINGS: Lasting = Lasting {
           f ->> '$.cause.detail'",
     subject: &["kind", "namespace", "parent", "job", "task_group", "counter"],
     parent: "iif(finding.counter NOT NULL, finding.parent, NULL)",
+    beginning: "value, stored, recount, idx, term, entry, detail, leader_idx, leader_term, cause_rule, cause_idx, cause_term,
+                cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail",
     later: [
         "until_idx, until_entry, lasts, severity, final_value, min_value",
         "new.until_idx, new.until_entry, new.lasts, new.severity, new.final_value,
@@ -77,7 +82,7 @@ const FINDINGS: Lasting = Lasting {
 };
 
 /// The entries for which a run's findings replace the ledger's.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct AuditedSpan {
     pub from: i64,
     /// The ledger's findings about the entry `from` itself stay.
@@ -88,13 +93,13 @@ pub(super) struct AuditedSpan {
 
 /// The rows that one replacement concerns: those about the children of some parents, or all others.
 struct ReplacedRows<'p> {
-    parents: Vec<&'p JobKey>,
+    parents: BTreeSet<&'p JobKey>,
     is_inside: bool,
 }
 
 impl ReplacedRows<'_> {
     fn includes(&self, parent: Option<JobKey>) -> bool {
-        parent.is_some_and(|parent| self.parents.contains(&&parent)) == self.is_inside
+        parent.is_some_and(|parent| self.parents.contains(&parent)) == self.is_inside
     }
 
     fn parents_json(&self) -> String {
@@ -111,10 +116,31 @@ pub(super) fn replace(
     common: AuditedSpan,
     parents: &BTreeMap<JobKey, AuditedSpan>,
 ) -> Result<()> {
-    for (parent, span) in parents {
-        replace_rows(conn, audited, *span, &ReplacedRows { parents: vec![parent], is_inside: true })?;
+    let lasting: Vec<(i64, String, String, i64)> =
+        conn.rows("SELECT id, namespace, job, idx FROM fault WHERE lasts = 1", [], |row| row.try_into())?;
+    let mut by_span: BTreeMap<AuditedSpan, BTreeSet<&JobKey>> = BTreeMap::new();
+    for (parent, span) in parents.iter().filter(|(_, span)| **span != common) {
+        by_span.entry(*span).or_default().insert(parent);
     }
-    replace_rows(conn, audited, common, &ReplacedRows { parents: parents.keys().collect(), is_inside: false })
+    let others = ReplacedRows { parents: by_span.values().flatten().copied().collect(), is_inside: false };
+    for (span, parents) in by_span {
+        replace_rows(conn, audited, span, &ReplacedRows { parents, is_inside: true })?;
+    }
+    replace_rows(conn, audited, common, &others)?;
+    // An older copy writes the beginning of a lasting fault again, but it is still the same fault.
+    if common.resumes.is_some() {
+        let keep_id = "UPDATE OR IGNORE fault SET id = ? WHERE lasts = 1 AND namespace = ? AND job = ? AND +idx <= ?";
+        lasting.into_iter().try_for_each(|fault| conn.run(keep_id, fault).map(drop))?;
+    }
+    Ok(())
+}
+
+/// Gives the rows that begin with a snapshot the earlier beginning that a run has reconstructed. They keep their IDs.
+pub(super) fn backdate(conn: &Connection, fault: &Fault) -> Result<()> {
+    if FAULTS.backdate(conn, fault)? > 0 {
+        fault.findings.iter().try_for_each(|finding| FINDINGS.backdate(conn, finding).map(drop))?;
+    }
+    Ok(())
 }
 
 fn replace_rows(conn: &Connection, audited: &Audited, span: AuditedSpan, scope: &ReplacedRows<'_>) -> Result<()> {
@@ -212,6 +238,23 @@ impl Lasting {
             self.join(conn, last)?;
         }
         Ok(())
+    }
+
+    /// Leaves a row alone if the ledger has an earlier one of the same subject that the new beginning would overlap.
+    fn backdate(&self, conn: &Connection, found: &impl Serialize) -> Result<usize> {
+        let Lasting { table, columns, row, beginning, .. } = self;
+        let subject = self.subject.join(", ");
+        let overlapping = format!(
+            "SELECT id FROM {table} WHERE ({subject}) IS (SELECT {subject} FROM found)
+                AND (lasts = 1 OR until_idx > (SELECT idx FROM found))"
+        );
+        let sql = format!(
+            "WITH found ({columns}) AS (SELECT {row} FROM (SELECT ?1 AS f))
+             UPDATE {table} SET ({beginning}) = (SELECT {beginning} FROM found)
+              WHERE id = ({overlapping} ORDER BY idx LIMIT 1) AND entry = 'snapshot' AND idx > (SELECT idx FROM found)
+                AND idx < (SELECT coalesce(until_idx, {table}.idx + 1) FROM found)"
+        );
+        conn.run(&sql, params![serde_json::to_string(found).unwrap_or_default(), 0])
     }
 
     /// Ends the rows that hold at `seam`.

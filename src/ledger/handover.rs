@@ -1,7 +1,7 @@
 //! Decides where a run takes over the faults of each parent, if the ledger has no state for the entries before its base.
 //!
-//! Other findings change hands at the base. A parent's faults change hands as soon as the run knows anything of its
-//! counts. A stored fault continues only if the run also has a fault at that index, so any later fault is a new one.
+//! The run's findings replace the ledger's from the base on, and a parent's faults as soon as the run knows its error.
+//! A stored fault continues only if the run also has a fault at that index, so any later fault is a new one.
 
 use std::collections::BTreeMap;
 
@@ -48,12 +48,9 @@ impl CountHandover {
     }
 
     fn add_stretch(&mut self, stretch: &CountedStretch) {
-        let mut balances = stretch.opening.clone();
-        for (_, entry) in stretch.entries.range(..=self.known) {
-            balances.extend(entry.parents.iter().map(|(parent, step)| (parent.clone(), step.after)));
-        }
-        for (parent, balance) in &balances {
-            self.observe(parent, self.known.max(stretch.start.index), balance);
+        let start = self.known.max(stretch.start.index);
+        for (parent, balance) in stretch.balances_after(start) {
+            self.observe(parent, start, &balance);
         }
         for (index, entry) in stretch.entries.range(self.known.next()..) {
             for (parent, step) in &entry.parents {
@@ -77,7 +74,7 @@ impl CountHandover {
         self.parents.get(&fault.key()).is_some_and(|own| own.at < self.base && own.at < fault.since.at.index)
     }
 
-    /// Returns the span of each parent whose faults do not change hands with all other findings. `end` is the run's
+    /// Returns the span of each parent whose faults are not replaced in the `common` span. `end` is the run's
     /// last entry.
     pub fn spans(
         &self,
@@ -104,7 +101,7 @@ impl CountHandover {
             if common.resumes.is_some() && (later.since > end || is_open_here) {
                 let resumes = if later.may_be_older { later.since } else { later.since.prev() };
                 let span = spans.entry(later.job.clone()).or_insert(common);
-                span.resumes = span.resumes.min(Some(int(resumes.max(end).0)));
+                span.resumes = span.resumes.map(|known| known.min(int(resumes.max(end).0)));
             }
         }
         Ok(spans)
@@ -112,8 +109,9 @@ impl CountHandover {
 
     /// Returns a warning for each counter of a continued fault whose error has changed in a way that no entry explains.
     pub fn unexplained_changes(&self, conn: &Connection, faults: &[Fault]) -> Sqlite<Vec<String>> {
-        let sql = "SELECT coalesce(sum(final_value) FILTER (counter = ?), 0) FROM finding
-                    WHERE lasts = 1 AND kind = 'drift' AND namespace = ? AND parent = ? AND +idx <= ? GROUP BY parent";
+        let sql = "SELECT coalesce(sum(final_value) FILTER (WHERE counter = ?), 0) FROM finding
+                    WHERE lasts = 1 AND kind = 'drift' AND namespace = ? AND parent = ? AND +idx <= ?
+                    GROUP BY parent HAVING min(final_value NOT NULL OR counter = 'Dead')";
         let mut warnings = Vec::new();
         for fault in faults.iter().filter(|fault| fault.wrong_now && fault.since.at.index <= self.base) {
             let Some(own) = self.parents.get(&fault.key()) else { continue };

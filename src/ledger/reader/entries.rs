@@ -6,6 +6,7 @@ use super::LedgerFile;
 use crate::acts::{Act, ActStanding, Action};
 use crate::error::Error;
 use crate::history::Wanted;
+use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, int, time_at};
 use crate::replay::Reached;
@@ -33,6 +34,9 @@ pub struct StoredEntry {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
     pub counters: Vec<StoredCountMove>,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reconstructed: bool,
 }
 
 /// A child's move from one counter of its parent to another.
@@ -102,6 +106,7 @@ impl LedgerFile {
                     outcome: row.get(5)?,
                     detail: row.get(6)?,
                     counters: Vec::new(),
+                    reconstructed: row.get_ref(5)?.as_str()? == UNKNOWN_OUTCOME && !counters.is_empty(),
                 })
             })?;
             Ok(found.pop().map(|entry| StoredEntry { counters, ..entry }))

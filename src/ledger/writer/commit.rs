@@ -79,12 +79,18 @@ impl LedgerWriter<'_> {
         self.attempt(|writer| {
             let conn = &writer.ledger.conn;
             let handover = std::mem::take(&mut writer.handover);
-            if writer.ledger_resumes()?.is_none() {
+            let is_latest = writer.ledger_resumes()?.is_none();
+            if is_latest {
                 writer.warnings.extend(handover.unexplained_changes(conn, &audited.faults)?);
             }
             findings::recall(conn, audited.faults.iter_mut().filter(|fault| !handover.is_new(fault)))?;
             if !writer.has_committed {
                 findings::complete(conn, &audited.faults)?;
+            }
+            if !writer.has_committed && is_latest && writer.rules.fit == RulesFit::Same {
+                for fault in audited.faults.iter().filter(|fault| writer.reconstruction.covers(fault.since.at.index)) {
+                    findings::backdate(conn, fault)?;
+                }
             }
             let Some(span) = writer.audited_span(audited, int(complete_from.0))? else { return Ok(()) };
             let parents = handover.spans(conn, &audited.faults, span, index(writer.end))?;

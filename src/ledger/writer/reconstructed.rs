@@ -13,9 +13,10 @@ use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
 use crate::ledger::reader::gaps::state_before;
-use crate::ledger::sql::{CachedQueries, insert, int};
+use crate::ledger::sql::{CachedQueries, index, insert, int};
 use crate::questions::timeline::JobView;
 use crate::replay::Replay;
+use crate::replay::counts::Balance;
 use crate::replay::reconstruct::{AnchoredJob, CountAnchor, CountedEntry, CountedStretch};
 use crate::types::{Index, JobKey};
 
@@ -28,7 +29,7 @@ impl LedgerWriter<'_> {
             return Ok(None);
         }
         let index = state_before(conn, base)?;
-        if !self.shares_entry(index, replay)? {
+        if !self.shares_entry(index, replay)? && !self.is_continued_by(index, replay)? {
             return Ok(None);
         }
         let sql = "SELECT * FROM (
@@ -40,17 +41,50 @@ impl LedgerWriter<'_> {
         Ok(Some(CountAnchor { index, jobs: BTreeMap::from_iter(jobs) }))
     }
 
+    /// Returns true if the leader that wrote the ledger's entry at `last` also wrote the next one in the log.
+    fn is_continued_by(&self, last: Index, replay: &Replay) -> Sqlite<bool> {
+        let first = replay.evidence.window.terms.first().filter(|span| span.first_index == last.next());
+        let Some(first) = first else { return Ok(false) };
+        self.ledger.conn.has("SELECT 1 FROM entry WHERE idx = ? AND term = ?", [int(last.0), int(first.term.0)])
+    }
+
+    /// Ends the counts that hold after the entry `last`, unless they are `continued` or the next entry replaces them.
+    fn end_counts(&self, last: Index, continued: &BTreeMap<&JobKey, Balance>) -> Sqlite<()> {
+        let sql = "SELECT namespace, parent FROM (
+                       SELECT *, row_number() OVER (PARTITION BY namespace, parent ORDER BY idx DESC, id DESC) AS age
+                         FROM count_row
+                        WHERE idx <= ?1 + 1 AND idx >= (SELECT max(idx) FROM snapshot WHERE idx <= ?1 AND role != 'agrees'))
+                    WHERE age = 1 AND idx <= ?1 AND pending NOT NULL";
+        let key = |row: &Row<'_>| Ok(JobKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?));
+        for parent in self.ledger.conn.rows(sql, [int(last.0)], key)? {
+            if continued.get(&parent).and_then(Balance::known_counts).is_none() {
+                self.insert_count(int(last.next().0), &parent, None, None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// If this run ends among the entries that a newer copy has reconstructed, that copy's next row can be much later.
+    pub(super) fn end_counts_before_reconstructed(&self) -> Sqlite<()> {
+        let Some(resumes) = self.ledger_resumes()? else { return Ok(()) };
+        if self.ledger.conn.has("SELECT 1 FROM count_row WHERE idx > ? AND idx < ?", [self.end, resumes])? {
+            self.end_counts(index(self.end), &BTreeMap::new())?;
+        }
+        Ok(())
+    }
+
     /// Writes the part of a stretch that comes after the ledger's last state before its end.
     pub(super) fn write_reconstructed(&mut self, stretch: &CountedStretch) -> Sqlite<()> {
         let conn = &self.ledger.conn;
         let known = state_before(conn, int(stretch.end.index.0))?;
         let first = known.next().max(stretch.start.index);
-        self.first_uncommitted.get_or_insert(int(first.0));
+        self.first_uncommitted.get_or_insert(int(known.next().0));
         for table in ["count_row", "job_row"] {
             let range = [int(first.0), int(stretch.end.index.0)];
             conn.run(&format!("DELETE FROM {table} WHERE idx BETWEEN ? AND ?"), range)?;
         }
         let follows_gap = known < stretch.start.index;
+        self.end_counts(known, &stretch.balances_after(known))?;
         if follows_gap {
             for (parent, balance) in &stretch.opening {
                 self.insert_count(int(first.0), parent, None, balance.known_counts())?;

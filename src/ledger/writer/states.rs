@@ -137,6 +137,7 @@ impl LedgerWriter<'_> {
     /// next snapshot.
     pub(super) fn join_later_states(&mut self) -> Sqlite<()> {
         let Some(first) = self.first_uncommitted.take().filter(|first| *first <= self.last) else { return Ok(()) };
+        self.end_counts_before_reconstructed()?;
         let sql = "SELECT idx FROM snapshot
                     WHERE idx > ?1 AND idx <= coalesce((SELECT min(idx) FROM snapshot WHERE idx > ?2), ?2)
                       AND NOT EXISTS (SELECT 1 FROM entry WHERE entry.idx = snapshot.idx AND outcome != 'unknown')

@@ -132,5 +132,8 @@ fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
         let counts = format!("Pending {pending}, Running {running}, Dead {dead}");
         lines.push(format!("{parent} now counts {counts}: {child} went{from} to {}", count.to));
     }
+    if entry.reconstructed {
+        lines.push("these counts were reconstructed".to_owned());
+    }
     lines.join("\n") + "\n"
 }
