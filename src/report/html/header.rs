@@ -50,7 +50,7 @@ pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &Repo
         }
         @if let Some(omission) = outline.omission(mortem) { p.warn { (omission) } }
         @if report.evidence.base.index > Index(0) && !doctor.is_live() {
-            p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed." }
+            p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed, apart from wrong counts." }
         }
     }
 }

@@ -55,7 +55,7 @@
       cross.setAttribute("visibility", "visible");
       const head = timeOf(index).slice(0, 19) + " entry " + index;
       const counts = place < 0 ? [null] : data.counts.slice(3 * place, 3 * place + 3);
-      const values = counts[0] === null ? "no counts" : this.names.map((name, i) => name + " " + minus(counts[i])).join(", ");
+      const values = counts[0] === null ? "no known counts" : this.names.map((name, i) => name + " " + minus(counts[i])).join(", ");
       const entry = place < 0 ? "" : data.names[data.entry[place]];
       const child = place < 0 || data.child[place] < 0 ? "" : ", " + data.names[data.child[place]];
       const since = place < 0 ? "" : ", since entry " + data.index[place] + " (" + entry + ")";

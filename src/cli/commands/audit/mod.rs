@@ -378,6 +378,10 @@ impl AuditCommand {
         negatives.add_reconstructed(&replay.reconstruction());
         let reconstructed = ReconstructedRanges::in_replay(&replay);
         let mut omissions = Vec::from_iter(reconstructed.clause());
+        let mut causes = report.faults.iter().flat_map(|fault| &fault.causes);
+        if self.prove && causes.any(|cause| reconstructed.contains(cause.first.at.index)) {
+            omissions.push("--prove can test a cause among those entries only with an older backup in --backup".into());
+        }
         omissions.extend(self.take_older_origins(&mut report, &replay, source.paths())?);
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
         let coverage = CoverageLimits::of_audit(replay.state(), self.selection.filter.scope());
@@ -416,7 +420,7 @@ impl AuditCommand {
                 && report.take_origins(replay.state(), &mut older)?
             {
                 notes.push(format!(
-                    "the causes up to entry {last} come from {}, which ends with the same errors; missing entries after \
+                    "the causes up to entry {last} come from {}, which ends with the same errors; any missing entry after \
                      it could have repaired a count and broken it again",
                     path.display()
                 ));

@@ -158,7 +158,8 @@ impl DoctorCommand {
         if self.all && replay.base.index() > Index(0) {
             let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
             let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
-            reporter.note(format!("problems that ended before entry {} are not listed{hint}", replay.base.index()));
+            reporter
+                .note(format!("most problems that ended before entry {} are not listed{hint}", replay.base.index()));
         }
         let exit = self.print(diagnosis, live, reporter);
         if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {

@@ -5,14 +5,16 @@
 //! that replay. `follow.rs` and `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use clap::Args;
 use raftscope::error::Error;
 use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
 use raftscope::filter::attribution::roster::{JobRoster, can_select_parents, selects_parent};
 use raftscope::filter::attribution::{AttributedEntry, Attribution};
-use raftscope::filter::{Facts, carried};
+use raftscope::filter::{Facts, JobFact, carried};
 use raftscope::render::{Format, RowWriter};
+use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::Index;
@@ -204,6 +206,7 @@ struct Pass<'p> {
     unsure: Vec<Index>,
     /// `None` if the jobs that an entry names are enough.
     attribution: Option<Attribution>,
+    reconstruction: Arc<Reconstruction>,
     unattributed: Unattributed,
     damaged: bool,
     has_enterprise: bool,
@@ -229,6 +232,7 @@ impl<'p> Pass<'p> {
             terminal_width: terminal::width(),
             unsure: Vec::new(),
             attribution: None,
+            reconstruction: Arc::default(),
             unattributed: Unattributed::default(),
             damaged: false,
             has_enterprise: false,
@@ -343,6 +347,17 @@ impl<'p> Pass<'p> {
             Some(attribution) => attribution.attribute(record, replayed),
             None => AttributedEntry::of_carried(record),
         };
+        // The counts can prove that an entry moved a child of a parent, although nothing shows which child it was.
+        if !is_complete && let Some(entry) = self.reconstruction.entry(record.index) {
+            for (parent, _) in entry.parents.iter().filter(|(_, step)| step.changes_counts() && step.moves.is_empty()) {
+                let namespace = Some(parent.namespace.to_string().into());
+                facts.jobs.push(JobFact {
+                    namespace,
+                    parent: Some(parent.id.to_string().into()),
+                    ..JobFact::default()
+                });
+            }
+        }
         facts.sender = filter.sender_of_entry(record);
         let is_match = filter.matches(&facts, self.last);
         if error.is_some() && !is_match {

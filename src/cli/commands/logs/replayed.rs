@@ -104,6 +104,7 @@ impl<'l, 'p> Listing<'l, 'p> {
     /// The replay must be at its base.
     pub fn new(pass: &'l mut Pass<'p>, replay: &Replay, next: Index) -> Result<Self, Error> {
         pass.attribution = Some(Attribution::of_whole_log(replay)?);
+        pass.reconstruction = replay.reconstruction();
         // A followed log can start over, and its table keeps the columns that it began with.
         if pass.counts.is_none() && pass.printed == 0 {
             pass.add_count_columns(replay)?;
