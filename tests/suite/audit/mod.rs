@@ -1,6 +1,7 @@
 //! `audit`: the wrong counts that it finds, their causes, and its options and formats.
 
 mod command;
+mod compacted;
 mod findings;
 #[cfg(unix)]
 mod following;

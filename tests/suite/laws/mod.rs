@@ -21,6 +21,7 @@ macro_rules! law {
 }
 
 mod counts;
+mod cut;
 mod entries;
 mod filters;
 mod find;

@@ -70,14 +70,14 @@ fn a_narrower_selection_does_not_move_the_mark() {
 }
 
 #[test]
-fn a_negative_snapshot_leaves_no_mark_and_no_earlier_counts() {
+fn a_count_that_was_negative_before_the_log_leaves_no_mark() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = StandInServer::new(dir.path(), Backend::Bolt);
     Playback::of(&["oracles/compacted_mismatch"]).play(usize::MAX, &mut server, 30);
     let listed = run("logs --filter parent=stock_sync", dir.path().to_str().unwrap());
-    assert!(listed.stderr.contains("already negative at index 90"), "{}", listed.stderr);
+    assert!(listed.stderr.contains("already negative at index 60"), "{}", listed.stderr);
     assert!(marked(&listed.stdout).is_empty());
-    assert!(indexes(&listed.stdout)[0] < 90 && *counts(&listed.stdout).keys().next().unwrap() > 90);
+    assert!(*counts(&listed.stdout).keys().next().unwrap() < 90);
 }
 
 #[test]

@@ -75,6 +75,7 @@ fn packed_size(path: &Path) -> u64 {
 pub struct Recording {
     pub path: String,
     pub has_entries: bool,
+    /// The rows that have a whole state to be compared with. The law of the cut judges the reconstructed ones.
     pub timeline: Rows,
     /// The indexes that have a state.
     states: Vec<RangeInclusive<u64>>,
@@ -93,7 +94,8 @@ impl Recording {
 
     fn read(path: &str) -> Option<Self> {
         let info = document(&ask("info --json", path));
-        let timeline = Rows::ask("timeline", path);
+        let mut timeline = Rows::ask("timeline", path);
+        timeline.values.retain(|row| row["reconstructed"] != true);
         if info["complete"] != true || timeline.values.is_empty() {
             return None;
         }

@@ -1,0 +1,215 @@
+//! The law of the cut: drop the first entries of a whole log, and keep one later state. Every count, cause and negative
+//! entry that raftscope then gives is also in the answer from the whole log.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use raftscope::audit::finding::{FindingKind, Rule};
+use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::{Audit, Audited};
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::fsm::Fsm;
+use raftscope::fsm::state::State;
+use raftscope::replay::reconstruct::{Reconstruction, StatelessEntries};
+use raftscope::replay::{Replay, ReplayPlan, ReplaySource, Replayed, Subscriber};
+use raftscope::types::{Index, JobKey, Term};
+
+use crate::support::cases::{self, fixture};
+use crate::support::dice::{Dice, seed};
+use crate::support::{recordings, sampling};
+
+/// The state after every entry is kept, so a longer log is followed only this far.
+const LAST_ENTRY: u64 = 400;
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Statement {
+    Counts(Index, JobKey, [i64; 3]),
+    Cause(Index, JobKey, Rule),
+    Negative(Index, JobKey, &'static str),
+    Subtracted(Index, JobKey, String),
+    Wrong(Index, JobKey),
+}
+
+struct States(Vec<State>);
+
+impl Subscriber for States {
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.0.push(entry.state.clone());
+    }
+}
+
+struct WholeLog {
+    label: String,
+    replay: Replay,
+    states: Vec<State>,
+    truth: BTreeSet<Statement>,
+}
+
+fn statements(audited: &Audited, negatives: &NegativeTracker) -> BTreeSet<Statement> {
+    let mut said = BTreeSet::new();
+    for finding in audited.all_findings().into_iter().filter(|finding| finding.counter.is_some()) {
+        let Some(parent) = finding.parent_key() else { continue };
+        let index = finding.at.index;
+        said.insert(Statement::Wrong(index, parent.clone()));
+        let first = finding.cause.iter().map(|cause| (cause.clone(), vec![cause.at.index]));
+        for (cause, entries) in first.chain(finding.worsened.clone()).filter(|(cause, _)| cause.rule != Rule::Base) {
+            said.extend(entries.into_iter().map(|entry| Statement::Cause(entry, parent.clone(), cause.rule)));
+        }
+        if finding.kind == FindingKind::Negative && !finding.at.is_state() {
+            said.insert(Statement::Negative(index, parent.clone(), finding.counter.unwrap()));
+        }
+        if let Some(children) = negatives.children_of(finding) {
+            said.insert(Statement::Subtracted(index, parent, format!("{:?} {children:?}", finding.value)));
+        }
+    }
+    said
+}
+
+impl WholeLog {
+    /// Returns `None` unless the evidence is a whole log with a parent.
+    fn open(path: &Path, rules: &str) -> Option<Self> {
+        let plan = ReplayPlan { rules: rules.parse().unwrap(), ..ReplayPlan::default() };
+        let mut replay = ReplaySource::open(path, ()).ok()?.replay(&plan, ()).ok()??;
+        let mut states = States(vec![replay.state().clone()]);
+        let mut audit = Audit::new(MessageTypes::new());
+        let mut negatives = NegativeTracker::default();
+        let last = replay.last().0.min(LAST_ENTRY);
+        replay.run_to(Index(last), &mut [&mut states, &mut audit, &mut negatives]).ok()?;
+        let audited = audit.finish(replay.state());
+        let States(states) = states;
+        let is_one_history = audited.rebased.is_empty() && replay.chosen.stretches.len() < 2;
+        if states.len() as u64 != last + 1 || !is_one_history || audited.parents.is_empty() {
+            return None;
+        }
+        let mut truth = statements(&audited, &negatives);
+        for finding in audited.all_findings().into_iter().filter(|finding| finding.kind == FindingKind::Drift) {
+            let wrong = finding.at.index.0..finding.end().map_or(last + 1, |end| end.0);
+            truth.extend(wrong.map(|index| Statement::Wrong(Index(index), finding.parent_key().unwrap())));
+        }
+        for (pair, index) in states.windows(2).zip(1..) {
+            for job in pair[1].jobs().filter(|job| job.is_parent()) {
+                let counts = |state: &State| Some(state.summary(&job.key)?.children?.as_array());
+                if let Some(after) = counts(&pair[1]).filter(|after| counts(&pair[0]) != Some(*after)) {
+                    truth.insert(Statement::Counts(Index(index), job.key.clone(), after));
+                }
+            }
+        }
+        Some(WholeLog { label: format!("{} under {rules}", path.display()), replay, states, truth })
+    }
+
+    fn last(&self) -> usize {
+        self.states.len() - 1
+    }
+
+    /// Returns what raftscope says of the entries from `first` on, given the state after the entry `snapshot`.
+    fn cut(&self, first: usize, snapshot: usize) -> BTreeSet<Statement> {
+        let state = &self.states[snapshot];
+        let range = Index(first as u64)..=Index(snapshot as u64);
+        let entries = StatelessEntries { log: &*self.replay.evidence.log, range, snapshot: Some(state), anchor: None };
+        let stretches = Vec::from_iter(entries.reconstruct(Fsm::new(self.replay.chosen.rules.clone())));
+        let reconstruction = Arc::new(Reconstruction { stretches });
+        let mut audit = Audit::new(MessageTypes::new()).with_reconstruction(reconstruction.clone());
+        audit.base(state, Index(snapshot as u64), Term(1));
+        let mut negatives = NegativeTracker::default();
+        negatives.add_reconstructed(&reconstruction);
+        let mut said = statements(&audit.finish(state), &negatives);
+        for entry in reconstruction.entries() {
+            for (parent, step) in entry.parents.iter().filter(|(_, step)| step.changes_counts()) {
+                if let Some(counts) = step.after.known_counts() {
+                    said.insert(Statement::Counts(entry.at.index, parent.clone(), counts.as_array()));
+                }
+            }
+        }
+        said
+    }
+}
+
+#[derive(Debug, Default)]
+struct Share {
+    recovered: usize,
+    all: usize,
+}
+
+#[derive(Default)]
+struct Trial {
+    cuts: usize,
+    causes: Share,
+    counts: Share,
+    violations: Vec<String>,
+}
+
+impl Trial {
+    fn try_cut(&mut self, log: &WholeLog, first: usize, snapshot: usize) {
+        self.cuts += 1;
+        let said = log.cut(first, snapshot);
+        if let Some(wrong) = said.difference(&log.truth).next() {
+            self.violations.push(format!("{}, entries {first} to {snapshot}: {wrong:?}", log.label));
+        }
+        for statement in &log.truth {
+            let (index, share) = match statement {
+                Statement::Cause(index, ..) => (index, &mut self.causes),
+                Statement::Counts(index, ..) => (index, &mut self.counts),
+                _ => continue,
+            };
+            if (first..=snapshot).contains(&(index.0 as usize)) {
+                share.all += 1;
+                share.recovered += usize::from(said.contains(statement));
+            }
+        }
+    }
+
+    fn try_random_cuts(paths: impl IntoIterator<Item = PathBuf>, versions: &[&str], cuts: usize) -> Self {
+        let mut dice = Dice(seed(113));
+        let mut trial = Trial::default();
+        for path in paths {
+            for log in versions.iter().filter_map(|rules| WholeLog::open(&path, rules)) {
+                for _ in 0..cuts {
+                    let first = 2 + dice.below(log.last() - 1);
+                    trial.try_cut(&log, first, first + dice.below(log.last() + 1 - first));
+                }
+            }
+        }
+        trial
+    }
+
+    #[track_caller]
+    fn assert_lawful(&self) {
+        let Trial { cuts, causes, counts, violations } = self;
+        println!("{cuts} cuts, {} unlawful; causes: {causes:?}; counts: {counts:?}", violations.len());
+        assert!(violations.is_empty(), "{}", violations.join("\n"));
+        assert!(4 * causes.recovered >= causes.all && 4 * counts.recovered > counts.all, "{causes:?} {counts:?}");
+    }
+}
+
+#[test]
+fn holds_for_older_children_and_absent_parents() {
+    let mut trial = Trial::default();
+    for (path, cuts) in [
+        ("reports/run-restarted-by-hand/raft.tar.xz", 57..=61),
+        ("oracles/switch_idempotency_token", 11..=13),
+        ("compacted/eight-parents/whole.tar.xz", 98..=99),
+    ] {
+        let log = WholeLog::open(&fixture(path), "auto").unwrap();
+        cuts.for_each(|first| trial.try_cut(&log, first, log.last()));
+    }
+    trial.assert_lawful();
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn holds_for_the_recordings() {
+    let folders = sampling::size(&["compacted", "oracles"][..], &["compacted", "oracles", "reports"]);
+    let mut paths: Vec<PathBuf> = folders.iter().flat_map(|folder| recordings::logs(&fixture(folder))).collect();
+    paths.sort();
+    let versions = sampling::size(&["auto"][..], &["auto", "1.0.3", "1.0.4", "2.0.5"]);
+    Trial::try_random_cuts(paths, versions, sampling::size(4, 15)).assert_lawful();
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn holds_for_the_random_histories() {
+    let unpacked = cases::random();
+    let paths = sampling::every_nth(4, cases::below(unpacked.path())).map(|case| case.dir);
+    Trial::try_random_cuts(paths, &["1.0.3", "1.0.4", "1.11.3", "2.0.5"], sampling::size(2, 10)).assert_lawful();
+}
