@@ -98,6 +98,12 @@ impl WholeLog {
         Some(WholeLog { label: format!("{} under {rules}", path.display()), replay, states, truth })
     }
 
+    fn confirms(&self, statement: &Statement) -> bool {
+        let Statement::Counts(index, job, counts) = statement else { return self.truth.contains(statement) };
+        let after = |index: Index| Some(self.states[index.0 as usize].summary(job)?.children?.as_array());
+        after(*index) == Some(*counts) && after(index.prev()) != Some(*counts)
+    }
+
     fn last(&self) -> usize {
         self.states.len() - 1
     }
@@ -143,7 +149,7 @@ impl Trial {
     fn try_cut(&mut self, log: &WholeLog, first: usize, snapshot: usize) {
         self.cuts += 1;
         let said = log.cut(first, snapshot);
-        if let Some(wrong) = said.difference(&log.truth).next() {
+        if let Some(wrong) = said.iter().find(|statement| !log.confirms(statement)) {
             self.violations.push(format!("{}, entries {first} to {snapshot}: {wrong:?}", log.label));
         }
         for statement in &log.truth {

@@ -167,11 +167,10 @@ impl<'s> Scanner<'s> {
         // Most entries of a large cluster concern only services, whose rows would cost time and memory.
         if !touched.is_empty() || matches!(message, Message::EvalDelete(_)) {
             let outcome = apply(&mut self.fsm, record, decoded.as_ref(), &mut [&mut self.scanned]);
-            let is_refused =
-                matches!(outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_));
+            let is_accepted = matches!(outcome, Outcome::Applied | Outcome::NoEffect(_));
             for job in touched {
                 let trail = self.scanned.trail(&job);
-                trail.is_doubtful |= is_refused || self.may_be_refused;
+                trail.is_doubtful |= !is_accepted || self.may_be_refused;
                 let is_written = trail.rows.contains_key(&index);
                 if is_written && matches!(trail.touches.get(&index), Some(JobTouch::Write | JobTouch::Purge)) {
                     self.decided_jobs.insert(job);
@@ -269,9 +268,11 @@ impl<'s> Scanner<'s> {
         self.presuppose(&parent, if launch.is_some() { &launcher } else { &[] });
         let trail = self.scanned.trail(child);
         if !self.decided_jobs.contains(&parent) {
+            // A periodic parent refuses a part of the entry unless the child has the ID of a periodic launch. A parent
+            // that was itself dispatched can only be periodic.
+            let is_misnamed = parent.parent_by_name().is_some() && !child.id.contains("/periodic-");
+            trail.is_doubtful |= launch.is_none() || is_misnamed;
             trail.presupposed_parents.insert(index, parent);
-            // A periodic parent refuses a part of the entry unless the child's ID has a time.
-            trail.is_doubtful |= launch.is_none();
         }
         let Some((launch, first)) = launch.zip(self.first_second) else { return };
         if launch > first {
@@ -344,7 +345,8 @@ impl<'s> Scanner<'s> {
             // The state machine lacks the rows of a service, whose plan can still preempt a child.
             self.fsm.blind = !self.may_be_child(&job);
             if !copy.parent_id.is_empty() {
-                self.scanned.trail(&job).add_copy(copy, job_key(&copy.namespace, &copy.parent_id));
+                let start = self.scanned.span.first;
+                self.scanned.trail(&job).add_copy(copy, job_key(&copy.namespace, &copy.parent_id), start);
             }
         }
         for alloc in plan.stopped.iter().chain(&plan.preempted).chain(&plan.node_preemptions) {

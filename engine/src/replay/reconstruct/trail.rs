@@ -98,14 +98,14 @@ impl JobTrail {
     }
 
     /// A plan carries a copy of the job's row, which shows the job after the entry that last wrote that row.
-    pub fn add_copy(&mut self, copy: &JobBody<'_>, parent: JobKey) {
+    pub fn add_copy(&mut self, copy: &JobBody<'_>, parent: JobKey, start: Index) {
         let life = StateSpan { first: Index(copy.create_index), last: Index(copy.modify_index) };
         if life.first > Index(0) {
             self.add_life(life);
             self.claim(StateSpan::at(life.last), JobClaim::Parent(Some(parent)));
         }
         // Nothing else can show that an older child kept running when it was stopped.
-        if copy.status == "running" && self.touches.get(&life.last) == Some(&JobTouch::Stop) {
+        if life.first <= start && copy.status == "running" && self.touches.get(&life.last) == Some(&JobTouch::Stop) {
             self.claim(StateSpan::at(life.last), JobClaim::Status(Word::RUNNING));
         }
     }
@@ -153,9 +153,9 @@ impl JobTrail {
     fn add_alloc(&mut self, alloc: &Alloc, job: &Job, scanned: &ScannedEntries) {
         let mut first = alloc.indexes.create.max(job.indexes.create);
         let mut is_live = alloc.indexes.create > scanned.span.first;
-        for report in scanned.reports.get(&alloc.id).into_iter().flatten() {
-            // Clients repeat their last report, so the end of an allocation is only news if it changed the job.
-            let ended_job = report.index == job.indexes.modify && job.status != Word::RUNNING;
+        for (position, report) in scanned.reports.get(&alloc.id).into_iter().flatten().enumerate() {
+            // Clients repeat their last report, so an older allocation was only live if its first report ended the job.
+            let ended_job = position == 0 && report.index == job.indexes.modify && job.status == Word::DEAD;
             if is_live || ended_job {
                 self.claim(StateSpan { first, last: report.index.prev() }, JobClaim::Status(Word::RUNNING));
             }
