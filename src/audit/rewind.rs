@@ -141,7 +141,12 @@ impl CountHistory {
                 let first_state = self.reconstructed.next_state(finding.at.index).unwrap_or(finding.at.index);
                 let has_state = end.is_none_or(|end| first_state <= end);
                 let steps = self.steps.get(&job).map_or(&[][..], Vec::as_slice);
-                recount(finding, if has_state { steps } else { &[] }, first_state, is_cut);
+                recount(
+                    finding,
+                    if has_state { steps } else { &[] },
+                    first_state.min(end.unwrap_or(first_state)),
+                    is_cut,
+                );
             }
         }
         findings.sort_by(|a, b| a.order().cmp(&b.order()));

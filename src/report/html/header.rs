@@ -50,7 +50,13 @@ pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &Repo
         }
         @if let Some(omission) = outline.omission(mortem) { p.warn { (omission) } }
         @if report.evidence.base.index > Index(0) && !doctor.is_live() {
-            p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed, apart from wrong counts." }
+            p.quiet {
+                "Problems that ended before entry " (report.evidence.base.index) " are not listed"
+                @if page.log.range.0 < report.evidence.base.index {
+                    ", apart from wrong counts of children. Those counts were reconstructed where the evidence proves them"
+                }
+                "."
+            }
         }
     }
 }

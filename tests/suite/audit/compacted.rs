@@ -144,3 +144,29 @@ fn a_stored_fault_gains_its_cause_and_keeps_its_id() {
     run_to(0, &["audit", "--db", &ledger, "--fail-on", "new", &purge("raft.tar.xz")]);
     assert_eq!(stored(), "1 parent_recreated");
 }
+
+#[test]
+fn a_listing_notes_an_earlier_negative_count_and_leaves_out_reconciles() {
+    let listed = run_to(0, &["logs", "--filter", "parent=etl", "--since", "64", &purge("healed.tar.xz")]);
+    assert!(listed.stderr.contains("went negative at entry 63"), "{}", listed.stderr);
+    assert!(!listed.stdout.contains("Reconcile"), "{}", listed.stdout);
+}
+
+#[test]
+fn a_range_of_a_ledger_can_begin_among_reconstructed_entries() {
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = path_in(folder.path(), "ledger.db");
+    let log = purge("healed.tar.xz");
+    run_to(0, &["audit", "--db", &ledger, &log]);
+    let rows = |path: &str| run_to(0, &["timeline", "--json", "--since", "62", "--filter", "job=etl", path]).stdout;
+    assert_eq!(rows(&ledger), rows(&log));
+    assert_eq!(report(1, &["--since", "60", "--fail-on", "ever", &ledger])["healed"], 2);
+}
+
+#[test]
+fn a_report_says_that_its_counts_were_reconstructed() {
+    let folder = tempfile::tempdir().unwrap();
+    let page = path_in(folder.path(), "report.html");
+    run_to(0, &["report", "-o", &page, &purge("raft.tar.xz")]);
+    assert!(fs::read_to_string(page).unwrap().contains("counts were reconstructed"));
+}

@@ -17,9 +17,9 @@ use raftscope::fsm::state::State;
 use raftscope::replay::base::Base;
 use raftscope::replay::counts::CountEvent;
 use raftscope::replay::notes::{Level, Notes};
-use raftscope::replay::reconstruct::{CountedStretch, Reconstruction};
+use raftscope::replay::reconstruct::{CountedStretch, ParentStep, Reconstruction};
 use raftscope::replay::{Replay, Replayed};
-use raftscope::types::{Index, JobKey};
+use raftscope::types::{Index, JobKey, Term};
 use raftscope::words::{counted, first_of};
 
 use crate::cli::output::terminal::Reporter;
@@ -60,6 +60,7 @@ pub(super) struct ParentCounts<'f> {
     reconstruction: Arc<Reconstruction>,
     /// The reconstructed entry that first took a count of each parent below zero.
     reconstructed_firsts: BTreeMap<JobKey, Index>,
+    first_listed: Index,
     /// False while the replay has no real state to count from.
     has_state: bool,
     /// True if the replay has applied every entry since the first one.
@@ -77,6 +78,15 @@ fn is_negative(children: Option<Children>) -> bool {
     children.is_some_and(|children| children.as_array().iter().any(|count| *count < 0))
 }
 
+fn unlisted_negative(parent: &JobKey, index: Index, term: Term) -> String {
+    format!("a count of {} went negative at entry {index} (term {term}), which is not listed", job_name(parent))
+}
+
+/// Returns true if the entry changed the counts through a child that the evidence does not identify.
+pub(super) fn moves_unknown_child(step: &ParentStep) -> bool {
+    step.changes_counts() && step.moves.is_empty() && step.events.contains(&CountEvent::UnknownMoves)
+}
+
 impl<'f> ParentCounts<'f> {
     pub fn new(filter: &'f Filter, only_parent: Option<JobKey>) -> Self {
         ParentCounts {
@@ -86,6 +96,7 @@ impl<'f> ParentCounts<'f> {
             negative_since: BTreeMap::new(),
             reconstruction: Arc::default(),
             reconstructed_firsts: BTreeMap::new(),
+            first_listed: Index(0),
             has_state: false,
             is_whole: false,
             changes: Vec::new(),
@@ -96,7 +107,8 @@ impl<'f> ParentCounts<'f> {
     }
 
     /// The replay must be at its base.
-    pub fn start(&mut self, replay: &Replay) {
+    pub fn start(&mut self, replay: &Replay, first_listed: Index) {
+        self.first_listed = first_listed;
         self.has_state = !matches!(replay.base, Base::Nothing(_));
         self.is_whole = replay.base.index() == Index(0);
         self.reconstruction = replay.reconstruction();
@@ -131,6 +143,9 @@ impl<'f> ParentCounts<'f> {
                     self.add_inherited_negative(parent, index);
                 } else if is_negative(step.after.known_counts()) && self.add_negative(parent, index) {
                     self.reconstructed_firsts.insert(parent.clone(), index);
+                    if index < self.first_listed {
+                        self.notes.push(unlisted_negative(parent, index, entry.at.term));
+                    }
                 }
             }
         }
@@ -240,9 +255,7 @@ impl<'f> ParentCounts<'f> {
                 let first = if self.is_whole { "first" } else { "first known" };
                 self.notes.push(match fate {
                     RowFate::Printed => format!("{MARK} marks the {first} negative count of {name}, at entry {index}"),
-                    RowFate::Filtered | RowFate::BeforeRange => {
-                        format!("a count of {name} went negative at entry {index} (term {term}), which is not listed")
-                    }
+                    RowFate::Filtered | RowFate::BeforeRange => unlisted_negative(&change.parent, index, term),
                 });
             }
             is_reset |= !self.seen.insert(change.parent) && !self.has_moves;

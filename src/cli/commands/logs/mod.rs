@@ -349,7 +349,7 @@ impl<'p> Pass<'p> {
         };
         // The counts can prove that an entry moved a child of a parent, although nothing shows which child it was.
         if !is_complete && let Some(entry) = self.reconstruction.entry(record.index) {
-            for (parent, _) in entry.parents.iter().filter(|(_, step)| step.changes_counts() && step.moves.is_empty()) {
+            for (parent, _) in entry.parents.iter().filter(|(_, step)| counts::moves_unknown_child(step)) {
                 let namespace = Some(parent.namespace.to_string().into());
                 facts.jobs.push(JobFact {
                     namespace,

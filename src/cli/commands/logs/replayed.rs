@@ -110,7 +110,7 @@ impl<'l, 'p> Listing<'l, 'p> {
             pass.add_count_columns(replay)?;
         }
         if let Some(counts) = &mut pass.counts {
-            counts.start(replay);
+            counts.start(replay, next);
         }
         Ok(Listing { pass, evidence: replay.evidence.clone(), next })
     }

@@ -178,7 +178,8 @@ impl StoredCounts<'_> {
             if let Some(last_index) = finding.last_index {
                 summary.gaps.push(MissingEntries { first_index: finding.at.index, last_index });
                 if finding.at.index > self.reached {
-                    summary.stopped_at = Some(self.reached);
+                    summary.stopped_at =
+                        Some(if self.reconstructed.contains(self.to) { self.to } else { self.reached });
                 }
             }
         }

@@ -48,7 +48,11 @@ impl LedgerFile {
         let Some(base) = self.query(|conn| conn.value("SELECT min(idx) FROM snapshot", []))?.map(index) else {
             return Err(Error::OutOfEvidence(format!("{}: this ledger has no state, and so no counts", self.name)));
         };
-        let span = self.span_from(base.max(Index(1)), range, notes)?;
+        // The range can begin among the reconstructed entries, but it needs a state to end with.
+        self.span_from(base.max(Index(1)), &Range { since: None, ..*range }, ())?;
+        let early = self.query(|conn| reconstructed_ranges(conn, base))?;
+        let oldest = early.0.first().map_or(base, |range| range.first_index);
+        let span = self.span_from(oldest.max(Index(1)), range, notes)?;
         let Some((first, to)) = span.entries else { return Ok(None) };
         let from = if range.since.is_some() { first } else { Index(0) };
         let reached = self.query(|conn| last_state(conn, to))?;
