@@ -3,11 +3,11 @@
 //! A server keeps many more entries than its oldest snapshot needs. The whole state cannot be recovered for them, but a
 //! parent's counts often can, because Nomad only adds to them and subtracts from them. There are three steps:
 //!
-//! 1. [`scan`] reads the entries once. It notes in a [`trail`] which entries may have changed each job, and runs the
+//! 1. `scan` reads the entries once. It notes in a `trail` which entries may have changed each job, and runs the
 //!    state machine on the rows that it has.
-//! 2. [`job`] turns each trail into the moves of a child. They are those of the state machine if the log has the
+//! 2. `job` turns each trail into the moves of a child. They are those of the state machine if the log has the
 //!    child's whole life. For an older child, they follow from what the snapshot and the entries prove of it.
-//! 3. [`family`] sorts the moves by parent, and [`solve`] carries each parent's balance forwards and backwards across
+//! 3. `family` sorts the moves by parent, and `solve` carries each parent's balance forwards and backwards across
 //!    them, from every index at which a part of it is known.
 //!
 //! `docs/internals/counts.md` lists what this assumes about the entries that a leader writes.
