@@ -9,10 +9,11 @@ use crate::support::commands::{fixture, run, run_to};
 use serde_json::Value;
 
 /// The rows of a timeline without `Queued`, which a scheduler run inside the server decides after a reconcile, and
-/// without those that only `Queued` made.
+/// without those that only `Queued` made. Reconstructed rows have no groups, so a test of their own compares them.
 fn rows(args: &[&str]) -> Vec<Value> {
     let mut seen: BTreeMap<String, Value> = BTreeMap::new();
     let mut rows = run_to(0, &[&["timeline", "--format", "ndjson", "-q"], args].concat()).ndjson();
+    rows.retain(|row| row["reconstructed"] != true);
     rows.retain_mut(|row| {
         if let Some(groups) = row.get_mut("groups").and_then(Value::as_object_mut) {
             groups.values_mut().for_each(|group| drop(group.as_object_mut().unwrap().remove("Queued")));
@@ -26,6 +27,22 @@ fn rows(args: &[&str]) -> Vec<Value> {
 
 fn behind(rows: &[Value], index: u64, last: u64) -> Vec<&Value> {
     rows.iter().filter(|row| (index + 1..=last).contains(&row["index"].as_u64().unwrap())).collect()
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn reconstructed_rows_are_in_the_timeline_of_a_server_with_the_whole_log() {
+    let [whole, mut compacted] = ["s1", "s2.tar.gz"].map(|server| {
+        run_to(0, &["timeline", "--format", "ndjson", &fixture(&format!("oracles/real-2.0.5/{server}"))]).ndjson()
+    });
+    compacted.retain(|row| row["reconstructed"] == true);
+    assert!(!compacted.is_empty());
+    for row in &compacted {
+        let keys = ["index", "term", "namespace", "job", "status", "deleted"];
+        let replayed = whole.iter().find(|replayed| keys.iter().all(|key| replayed[key] == row[key]));
+        let replayed = replayed.unwrap_or_else(|| panic!("the whole log lacks {row}"));
+        assert!(row["children"].is_null() || row["children"] == replayed["children"], "{row}");
+    }
 }
 
 #[test]
