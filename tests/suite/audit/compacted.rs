@@ -158,7 +158,7 @@ fn a_range_of_a_ledger_can_begin_among_reconstructed_entries() {
     let ledger = path_in(folder.path(), "ledger.db");
     let log = purge("healed.tar.xz");
     run_to(0, &["audit", "--db", &ledger, &log]);
-    let rows = |path: &str| run_to(0, &["timeline", "--json", "--since", "62", "--filter", "job=etl", path]).stdout;
+    let rows = |path: &str| run_to(0, &["timeline", "--json", "--since", "60", "--filter", "job=etl", path]).stdout;
     assert_eq!(rows(&ledger), rows(&log));
     assert_eq!(report(1, &["--since", "60", "--fail-on", "ever", &ledger])["healed"], 2);
 }

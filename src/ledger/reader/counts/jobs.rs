@@ -33,7 +33,10 @@ impl StoredCounts<'_> {
                 let [before, after] = [&change.before, &change.after].map(|job| job.as_ref().map(|job| &job.view));
                 let status = after.map(|view| view.status.as_str().into());
                 let job = JobFact { parent: Some(change.parent().into()), status, ..JobFact::of(&change.job) };
-                if change.index >= self.from && (before != after || self.is_in_base(change)) && filter.asks_for(&job) {
+                if change.index >= self.from
+                    && (before != after || self.is_always_listed(change))
+                    && filter.asks_for(&job)
+                {
                     let at = entry_of(conn, change)?;
                     if self.matches(filter, &at, vec![job]) {
                         let row = TimelineRow::new(at.index, at.term, (change.job.clone(), after.cloned()));
@@ -46,9 +49,13 @@ impl StoredCounts<'_> {
         Ok(rows)
     }
 
-    /// The first state lists every job, even if a reconstructed row before it looks the same.
-    fn is_in_base(&self, change: &StoredJobChange) -> bool {
-        change.is_from_snapshot && change.index == self.base && change.after.is_some()
+    /// The first state lists every job, even if a reconstructed row before it looks the same. A reconstructed entry
+    /// can remove a job that has no earlier row.
+    fn is_always_listed(&self, change: &StoredJobChange) -> bool {
+        if change.is_from_snapshot {
+            return change.index == self.base && change.after.is_some();
+        }
+        self.reconstructed.contains(change.index)
     }
 
     pub(super) fn matches(&self, filter: &Filter, at: &EntryRef, jobs: Vec<JobFact<'_>>) -> bool {
@@ -77,7 +84,7 @@ impl StoredCounts<'_> {
         for change in statement.query_map(params![int(self.to.0), names], change_in)? {
             let mut change = change?;
             change.before = jobs.remove(&change.job);
-            if (change.before != change.after || self.is_in_base(&change)) && visit(&change)?.is_break() {
+            if (change.before != change.after || self.is_always_listed(&change)) && visit(&change)?.is_break() {
                 break;
             }
             if let Some(job) = change.after {
