@@ -4,6 +4,7 @@
 //! finds nothing, everything below it is looked through, within bounds and always in the same order.
 
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use super::file::File;
 use super::joined::{GapFill, JoinedLog};
 use super::json::{self, JsonLog, TypeNumber};
 use super::listed::print;
-use super::log::{EvidenceError, Log, NoLog, Remarks};
+use super::log::{EvidenceError, Log, LogSink, NoLog, Remarks};
 use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
@@ -23,6 +24,7 @@ use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
 use super::{node_id, pipe, wal};
+use crate::types::{Index, IndexSpan};
 
 /// A backup in a compressed tar in a zip is as deep as anybody packs.
 pub(super) const MOST_LAYERS: usize = 5;
@@ -39,12 +41,43 @@ pub struct Located {
     pub snapshots: Vec<Snapshot>,
     pub remarks: Remarks,
     pub(super) node_id: Option<String>,
+    /// These warnings say why the user may have meant other evidence in the same folder.
+    pub(super) warnings: Vec<String>,
+}
+
+/// A log with what was found beside it.
+pub(super) struct LocatedLog {
+    pub log: Box<dyn Log>,
+    pub node_id: Option<String>,
+    pub warnings: Vec<String>,
+}
+
+impl Log for LocatedLog {
+    fn bounds(&self) -> IndexSpan {
+        self.log.bounds()
+    }
+
+    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        self.log.scan(range, sink)
+    }
+
+    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        self.log.data(index)
+    }
+
+    fn node_id(&self) -> Option<&str> {
+        self.node_id.as_deref()
+    }
+
+    fn search_warnings(&self) -> &[String] {
+        &self.warnings
+    }
 }
 
 impl Located {
     pub fn new(stores: impl Into<RaftStores>, snapshots: Vec<Snapshot>, remarks: Remarks) -> Self {
         let RaftStores { live, retired } = stores.into();
-        Located { store: live, retired, snapshots, remarks, node_id: None }
+        Located { store: live, retired, snapshots, remarks, node_id: None, warnings: Vec::new() }
     }
 
     /// Adds the ID of the server to which the directory `raft` belongs.
@@ -255,8 +288,9 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
     }
     match search(dir, remarks)? {
         SearchResult::Opened(located) => Ok(*located),
-        SearchResult::File(LooseFile { file, dir }, remarks) => {
+        SearchResult::File { file: LooseFile { file, dir }, remarks, warnings } => {
             let mut located = in_file(file.open()?, None, layer, numbers, remarks)?;
+            located.warnings.extend(warnings);
             if located.snapshots.is_empty() {
                 located.snapshots = snapshot::beside(&dir);
             }

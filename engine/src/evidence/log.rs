@@ -89,7 +89,7 @@ impl Damage {
         let detail = match (first, last) {
             (Some(a), Some(b)) if a == b => format!("entry {a} is missing"),
             (Some(a), Some(b)) => format!("entries {a} to {b} are missing"),
-            (Some(a), None) => format!("entries from {a} on are missing"),
+            (Some(a), None) => format!("entry {a} and any later entries are missing"),
             (None, Some(b)) => format!("entries up to {b} are missing"),
             (None, None) => "entries are missing".into(),
         };
@@ -148,6 +148,12 @@ pub trait Log: Send + Sync {
     #[doc(hidden)]
     fn node_id(&self) -> Option<&str> {
         None
+    }
+
+    /// Says why the user may have meant other evidence in the same folder. An altered or followed log has no warnings.
+    #[doc(hidden)]
+    fn search_warnings(&self) -> &[String] {
+        &[]
     }
 }
 

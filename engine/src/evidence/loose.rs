@@ -13,7 +13,7 @@ use super::parcel::{self, Packing};
 use super::place::{Dir, PlacedFile};
 use super::product::Product;
 use super::snapshot::{self, Snapshot};
-use super::{EvidenceError, Remarks, json};
+use super::{EvidenceError, Remarks, clusters, json};
 use crate::types::Index;
 
 /// Enough for the `meta.json` of a backup and the start of its state.
@@ -37,22 +37,36 @@ enum Content {
     CompressedBolt,
 }
 
-impl Content {
-    fn of(file: &PlacedFile) -> Option<Self> {
-        let head = parcel::peek(&file.open().ok()?, HEAD).ok()?;
-        match parcel::packing(&head) {
-            Some(Packing::Tar) => Some(Self::of_backup(head).unwrap_or(Content::Archive)),
-            Some(_) => Some(Content::Archive),
-            None if meta::has_magic(&head) => Some(Content::CompressedBolt),
-            None if print::start_in(&head).is_some() => Some(Content::Print),
-            None => json::begins_with_entries(&head).then_some(Content::JsonLog),
-        }
-    }
+struct Candidate {
+    content: Content,
+    loose: LooseFile,
+    /// This is set for a backup of Nomad. It has only the beginning of the state.
+    backup: Option<Snapshot>,
+}
 
-    fn of_backup(head: Vec<u8>) -> Option<Self> {
-        let backup = backup_in(head)?;
-        let is_foreign = Product::of_snapshot(&backup).is_some_and(Product::is_foreign);
-        Some(if is_foreign { Content::ForeignBackup } else { Content::Backup(backup.info().index) })
+impl Candidate {
+    fn recognise(loose: LooseFile) -> Option<Self> {
+        let head = parcel::peek(&loose.file.open().ok()?, HEAD).ok()?;
+        let content = match parcel::packing(&head) {
+            Some(_) => match backup_in(head) {
+                Some(backup) if Product::of_snapshot(&backup).is_some_and(Product::is_foreign) => {
+                    Content::ForeignBackup
+                }
+                Some(backup) => {
+                    return Some(Candidate {
+                        content: Content::Backup(backup.info().index),
+                        loose,
+                        backup: Some(backup),
+                    });
+                }
+                None => Content::Archive,
+            },
+            None if meta::has_magic(&head) => Content::CompressedBolt,
+            None if print::start_in(&head).is_some() => Content::Print,
+            None if json::begins_with_entries(&head) => Content::JsonLog,
+            None => return None,
+        };
+        Some(Candidate { content, loose, backup: None })
     }
 }
 
@@ -75,21 +89,23 @@ pub(super) fn choose(
     files: Vec<LooseFile>,
     has_snapshots: bool,
     remarks: &mut Remarks,
+    warnings: &mut Vec<String>,
 ) -> Result<Option<LooseFile>, EvidenceError> {
     let is_alone = files.len() == 1;
-    let mut found: Vec<_> = files.into_iter().filter_map(|loose| Some((Content::of(&loose.file)?, loose))).collect();
-    found.retain(|(content, _)| !has_snapshots || *content >= Content::JsonLog);
-    found.sort_by_key(|(content, _)| std::cmp::Reverse(*content));
-    let [(best, chosen), others @ ..] = found.as_slice() else { return Ok(None) };
+    let mut found = Vec::from_iter(files.into_iter().filter_map(Candidate::recognise));
+    found.retain(|candidate| !has_snapshots || candidate.content >= Content::JsonLog);
+    let foreign = clusters::remove_other_clusters(&mut found, |candidate| candidate.backup.as_ref().map(Into::into));
+    found.sort_by_key(|candidate| std::cmp::Reverse(candidate.content));
+    let [Candidate { content: best, loose: chosen, .. }, others @ ..] = found.as_slice() else { return Ok(None) };
     let refuse = |detail| Err(EvidenceError::NotEvidence { path: root.shown(), detail });
     let why = match best {
         Content::Archive if !is_alone => {
             return refuse(format!("{}, or one of its archives: {}", no_log_in(root), names(&found)));
         }
-        Content::JsonLog | Content::CompressedBolt if others.iter().any(|(content, _)| content == best) => {
+        Content::JsonLog | Content::CompressedBolt if others.iter().any(|other| other.content == *best) => {
             return refuse(format!("it holds several logs; give one of {}", names(&found)));
         }
-        Content::Print if others.iter().any(|(content, _)| content == best) => {
+        Content::Print if others.iter().any(|other| other.content == *best) => {
             return refuse(format!("it holds several printed states; give one of {}", names(&found)));
         }
         Content::Backup(index) => format!(", the newest backup (index {index})"),
@@ -97,11 +113,14 @@ pub(super) fn choose(
     };
     let ignored = if others.is_empty() { String::new() } else { format!("; ignoring {}", names(others)) };
     remarks.notes.push(format!("reading {}{why}{ignored}", chosen.file.shown()));
-    Ok(found.into_iter().next().map(|(_, loose)| loose))
+    if matches!(best, Content::Backup(_)) && !foreign.is_empty() {
+        warnings.push(clusters::warning(&chosen.file.shown(), &names(&foreign)));
+    }
+    Ok(found.into_iter().next().map(|candidate| candidate.loose))
 }
 
-fn names(files: &[(Content, LooseFile)]) -> String {
-    let names: Vec<String> = files.iter().take(MOST_NAMED).map(|(_, loose)| loose.file.shown()).collect();
+fn names(files: &[Candidate]) -> String {
+    let names: Vec<String> = files.iter().take(MOST_NAMED).map(|candidate| candidate.loose.file.shown()).collect();
     match files.len() - names.len() {
         0 => names.join(", "),
         more => format!("{} and {more} more", names.join(", ")),

@@ -34,6 +34,7 @@
 mod backend;
 pub(crate) mod backups;
 pub mod bolt;
+mod clusters;
 pub mod configuration;
 #[doc(hidden)]
 pub mod coverage;
@@ -74,9 +75,8 @@ use std::path::Path;
 use crate::types::{Index, Term};
 use joined::JoinedLog;
 use json::TypeNumber;
-use locate::{Located, locate};
+use locate::{Located, LocatedLog, locate};
 use log::DoubtfulLog;
-use node_id::IdentifiedLog;
 
 #[doc(hidden)]
 pub use listed::answers;
@@ -113,9 +113,7 @@ impl From<Located> for Evidence {
         }
         let log = if doubts.is_empty() { log } else { Box::new(DoubtfulLog { log, doubts }) };
         let mut evidence = Evidence { log, snapshots: found.snapshots, window }.with_lost_entries();
-        if let Some(node_id) = found.node_id {
-            evidence.log = Box::new(IdentifiedLog { log: evidence.log, node_id });
-        }
+        evidence.log = Box::new(LocatedLog { log: evidence.log, node_id: found.node_id, warnings: found.warnings });
         evidence
     }
 }

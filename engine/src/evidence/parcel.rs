@@ -321,7 +321,7 @@ pub fn open_tar(file: &File, remarks: &mut Remarks) -> io::Result<Parcel> {
         }
         files.insert(path, inner);
         if files.len() >= MOST_FILES {
-            damage = Some(format!("it holds more than {MOST_FILES} files"));
+            damage = Some(format!("it holds more than {MOST_FILES} files, which is the limit"));
             break;
         }
     }

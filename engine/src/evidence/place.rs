@@ -8,7 +8,8 @@ use std::sync::Arc;
 use super::EvidenceError;
 use super::file::File;
 
-const MOST_ENTRIES: usize = 20_000;
+/// A listing is one longer than a search allows, so that the search notices when it leaves something out.
+const MOST_ENTRIES: usize = super::search::MAX_ENTRIES + 1;
 
 /// The files of an archive by their paths in it, which have neither `.` nor `..` in them.
 #[derive(Debug)]

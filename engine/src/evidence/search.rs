@@ -1,8 +1,10 @@
 //! Looks through a directory for logs where Nomad's own paths lead to none.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 use super::backend::{RaftStores, stores_of};
+use super::clusters::{self, ClusterCopy};
 use super::describe::no_log_in;
 use super::listed::bundle;
 use super::locate::Located;
@@ -24,13 +26,34 @@ const MAX_CANDIDATES: usize = 32;
 pub(super) enum SearchResult {
     Opened(Box<Located>),
     /// A file that still has to be unpacked or parsed.
-    File(LooseFile, Remarks),
+    File {
+        file: LooseFile,
+        remarks: Remarks,
+        warnings: Vec<String>,
+    },
+}
+
+struct FoundLog {
+    stores: RaftStores,
+    raft: Dir,
+    snapshots: Vec<Snapshot>,
+}
+
+impl FoundLog {
+    fn as_copy(&self) -> Option<ClusterCopy<'_>> {
+        let is_in_server_dir =
+            self.raft.name() == "raft" && self.raft.parent().is_some_and(|dir| dir.name() == "server");
+        Some(ClusterCopy { log: self.stores.live.log()?, snapshots: &self.snapshots, is_in_server_dir })
+    }
+}
+
+fn paths(logs: &[FoundLog]) -> String {
+    Vec::from_iter(logs.iter().map(|log| log.stores.live.path())).join(", ")
 }
 
 #[derive(Default)]
 struct Findings {
-    /// Logs, with the directory whose snapshots belong to them.
-    logs: Vec<(RaftStores, Dir)>,
+    logs: Vec<FoundLog>,
     snapshots: Vec<Snapshot>,
     /// Unpacked debug bundles, which matter only if there is nothing better.
     bundles: Vec<Dir>,
@@ -45,6 +68,7 @@ struct Findings {
     /// True if a directory was skipped because it lies deeper than [`MAX_DEPTH`].
     is_too_deep: bool,
     remarks: Remarks,
+    warnings: Vec<String>,
 }
 
 /// Looks through everything below `root`, breadth first and in order of name.
@@ -62,10 +86,11 @@ pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, Evide
         }
         for (name, entry) in entries {
             if left == 0 || found.logs.len() >= MAX_CANDIDATES {
-                found
-                    .remarks
-                    .notes
-                    .push(format!("{} holds more than could be looked through; give the raft.db itself", root.shown()));
+                let limit = if left == 0 { format!("{MAX_ENTRIES} files") } else { format!("{MAX_CANDIDATES} logs") };
+                found.warnings.push(format!(
+                    "the search stops after {limit}, and {} has more; give the log's own folder",
+                    root.shown()
+                ));
                 return found.finish(root);
             }
             left -= 1;
@@ -107,64 +132,82 @@ impl Findings {
 
     fn take(&mut self, stores: Result<impl Into<RaftStores>, EvidenceError>, raft: &Dir) {
         match stores {
-            Ok(stores) => self.logs.push((stores.into(), raft.clone())),
+            Ok(stores) => {
+                self.logs.push(FoundLog {
+                    stores: stores.into(),
+                    raft: raft.clone(),
+                    snapshots: snapshot::beside(raft),
+                });
+            }
             Err(error) => self.refusal = self.refusal.take().or(Some(error)),
         }
     }
 
     fn finish(mut self, root: &Dir) -> Result<SearchResult, EvidenceError> {
+        if self.logs.is_empty() && self.is_too_deep {
+            self.warnings.push(format!("the search stops {MAX_DEPTH} levels down, and there are deeper folders"));
+        }
         // An old backup must not stand in for a log that is damaged.
         let is_damaged = matches!(self.refusal, Some(EvidenceError::Unreadable { .. } | EvidenceError::Io { .. }));
         if self.logs.is_empty() && !is_damaged {
             let files = std::mem::take(&mut self.files);
-            if let Some(file) = loose::choose(root, files, !self.snapshots.is_empty(), &mut self.remarks)? {
+            if let Some(file) =
+                loose::choose(root, files, !self.snapshots.is_empty(), &mut self.remarks, &mut self.warnings)?
+            {
                 self.remarks.notes.extend(self.refusal.map(|refusal| format!("ignoring {refusal}")));
                 self.remarks.notes.extend(self.closed.map(|closed| format!("ignoring {closed}: {CLOSED}")));
-                return Ok(SearchResult::File(file, self.remarks));
+                return Ok(SearchResult::File { file, remarks: self.remarks, warnings: self.warnings });
             }
         }
         // Consul and Vault often run on the same machine.
-        let is_foreign = |(stores, _): &(RaftStores, Dir)| stores.live.product().is_some_and(Product::is_foreign);
+        let is_foreign = |log: &FoundLog| log.stores.live.product().is_some_and(Product::is_foreign);
         if !self.logs.iter().all(is_foreign) {
             self.logs.retain(|log| !is_foreign(log));
         }
         Ok(SearchResult::Opened(Box::new(self.choose(root)?)))
     }
 
-    /// Of several logs the one that knows most: the highest last term, then the highest last index, then the first found.
+    /// Among the logs of one cluster, the highest last term wins, then the highest last index, and then the first found.
     fn choose(mut self, root: &Dir) -> Result<Located, EvidenceError> {
-        let reach = |store: &Store| store.last_entry().map(|(index, term)| (term, index));
-        let ranked =
-            self.logs.iter().enumerate().map(|(n, (stores, _))| ((reach(&stores.live), std::cmp::Reverse(n)), n));
-        let Some((_, best)) = ranked.max() else {
-            if self.snapshots.is_empty() {
-                return self.only_bundle(root);
-            }
-            self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
-            let store = match self.without_log {
-                Some(raft) => {
-                    self.remarks.doubts.push(format!(
-                        "the log is missing: neither raft.db nor wal/ lies beside the snapshots; to read only these, \
-                         give {raft}/snapshots"
-                    ));
-                    Store::Missing(raft)
-                }
-                None => Store::None(root.shown()),
-            };
-            return Ok(Located::new(store, self.snapshots, self.remarks));
-        };
-        let (stores, raft) = self.logs.remove(best);
+        if self.logs.is_empty() {
+            return self.only_snapshots(root);
+        }
+        let foreign = clusters::remove_other_clusters(&mut self.logs, FoundLog::as_copy);
+        self.logs.sort_by_cached_key(|log| Reverse(log.stores.live.last_entry().map(|(index, term)| (term, index))));
+        let FoundLog { stores, raft, snapshots } = self.logs.remove(0);
+        if !foreign.is_empty() {
+            self.warnings.push(clusters::warning(stores.live.path(), &paths(&foreign)));
+        }
         if !self.logs.is_empty() {
-            let names: Vec<&str> = self.logs.iter().map(|(stores, _)| stores.live.path()).collect();
             self.remarks.notes.push(format!(
                 "{} logs were found; reading {}, which has the newest entry, and ignoring {}",
-                names.len() + 1,
+                self.logs.len() + 1,
                 stores.live.path(),
-                names.join(", ")
+                paths(&self.logs)
             ));
         }
-        let snapshots = snapshot::beside(&raft);
-        Ok(Located::new(stores, snapshots, self.remarks).with_node_id(&raft))
+        Ok(Located { warnings: self.warnings, ..Located::new(stores, snapshots, self.remarks).with_node_id(&raft) })
+    }
+
+    fn only_snapshots(mut self, root: &Dir) -> Result<Located, EvidenceError> {
+        let foreign = clusters::remove_other_clusters(&mut self.snapshots, |snapshot| Some(snapshot.into()));
+        self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
+        let Some(newest) = self.snapshots.last() else { return self.only_bundle(root) };
+        if !foreign.is_empty() {
+            let paths = Vec::from_iter(foreign.iter().map(|snapshot| snapshot.info().path.as_str()));
+            self.warnings.push(clusters::warning(&newest.info().path, &paths.join(", ")));
+        }
+        let store = match self.without_log {
+            Some(raft) => {
+                self.remarks.doubts.push(format!(
+                    "the log is missing: neither raft.db nor wal/ lies beside the snapshots; to read only these, give \
+                     {raft}/snapshots"
+                ));
+                Store::Missing(raft)
+            }
+            None => Store::None(root.shown()),
+        };
+        Ok(Located { warnings: self.warnings, ..Located::new(store, self.snapshots, self.remarks) })
     }
 
     fn only_bundle(mut self, root: &Dir) -> Result<Located, EvidenceError> {
@@ -172,7 +215,10 @@ impl Findings {
             [] => Err(self.nothing_in(root)),
             [only] => {
                 let snapshot = bundle::read(only, &mut self.remarks)?;
-                Ok(Located::new(Store::None(only.shown()), vec![snapshot], self.remarks))
+                Ok(Located {
+                    warnings: self.warnings,
+                    ..Located::new(Store::None(only.shown()), vec![snapshot], self.remarks)
+                })
             }
             several => {
                 let names = Vec::from_iter(several.iter().map(Dir::shown)).join(", ");
@@ -184,13 +230,12 @@ impl Findings {
 
     fn nothing_in(self, root: &Dir) -> EvidenceError {
         let path = root.shown();
+        let limits = [self.remarks.doubts, self.warnings].concat().join("; ");
         let detail = match (self.closed, self.refusal) {
             (Some(closed), _) if closed == path => CLOSED.into(),
             (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {CLOSED}"),
+            (None, None) if !limits.is_empty() => format!("the part that was read has no raft log; {limits}"),
             (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(root)),
-            (None, None) if self.is_too_deep => {
-                format!("{} (the search stops {MAX_DEPTH} levels down, and there are deeper folders)", no_log_in(root))
-            }
             (None, None) => no_log_in(root),
         };
         EvidenceError::NotEvidence { path, detail }

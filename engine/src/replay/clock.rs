@@ -169,8 +169,7 @@ impl EntryTime {
 
 /// When a snapshot was taken, in milliseconds at the end of its ID (docs/nomad/storage.md 6.1).
 pub fn taken_at(snapshot: &SnapshotInfo) -> Option<EntryTime> {
-    let millis = snapshot.id.as_ref()?.rsplit('-').next()?.parse().ok()?;
-    Some(EntryTime { time: Timestamp::from_millisecond(millis).ok()?, time_from: Some(TimeSource::Snapshot) })
+    Some(EntryTime { time: snapshot.taken_at()?, time_from: Some(TimeSource::Snapshot) })
 }
 
 /// The time that a message itself carries, in unix nanoseconds; can be 0.

@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::env;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::rc::Rc;
 
 use raftscope::error::Error;
@@ -12,8 +12,8 @@ use raftscope::replay::{Replay, Subscriber};
 use raftscope::types::Index;
 
 use super::exit::Exit;
-use super::pager;
 use super::progress::{Progress, ProgressWhen};
+use super::{pager, streams};
 use crate::cli::args::flags::{ColorWhen, MessageFlags};
 use crate::cli::args::source::salvage;
 
@@ -223,6 +223,13 @@ impl Reporter {
         self.say(Level::Warning, &text.into());
     }
 
+    /// Warns once, even if `--quiet` is given and the command succeeds.
+    pub fn warn_always(&self, text: &str) {
+        if !self.attempts.borrow().current.iter().any(|said| said == text) {
+            self.immediate().warn(text);
+        }
+    }
+
     fn say(&self, level: Level, text: &str) {
         let color = if level == Level::Note { "36" } else { "33" };
         let Attempts { earlier, current } = &mut *self.attempts.borrow_mut();
@@ -297,7 +304,6 @@ pub fn plain(text: &str) {
 /// Writes a line on stderr, after the output if a pager holds that back.
 fn say(line: &str) {
     if !pager::keeps(line) {
-        // Nobody is left to tell when stderr is closed.
-        let _ = writeln!(io::stderr(), "{line}");
+        streams::write_stderr_line(line);
     }
 }

@@ -40,11 +40,12 @@ fn a_log_is_found_from_every_directory_above_it_and_under_any_name() {
 #[test]
 fn of_several_logs_the_one_with_the_newest_entry_is_read_and_a_note_says_so() {
     let dir = tempfile::tempdir().unwrap();
-    put("oracles/healthy/raft.db", &dir.path().join("a/server/raft/raft.db"));
-    put("horizontal_hey/raft.db", &dir.path().join("b/server/raft/raft.db"));
-    put("oracles/last_index/raft.db", &dir.path().join("c/server/raft/raft.db"));
+    let playback = crate::follow::recordings::Playback::of(&["oracles/healthy/raft.db"]);
+    for (server, last) in [("a", 20), ("b", 22), ("c", 21)] {
+        crate::support::commands::copy_tree(playback.compacted(0, 0, last).path(), &dir.path().join(server));
+    }
     let evidence = replay::open(dir.path()).unwrap();
-    assert_eq!(last(&evidence), 3045);
+    assert_eq!(last(&evidence), 22);
     assert_eq!(evidence.window.notes.len(), 1);
     let note = &evidence.window.notes[0];
     assert!(note.starts_with("3 logs were found") && note.contains("newest"), "{note}");

@@ -44,6 +44,13 @@ pub struct SnapshotInfo {
     pub problems: Vec<String>,
 }
 
+impl SnapshotInfo {
+    /// Returns the time at the end of the snapshot's ID (docs/nomad/storage.md 6.1).
+    pub(crate) fn taken_at(&self) -> Option<jiff::Timestamp> {
+        jiff::Timestamp::from_millisecond(self.id.as_ref()?.rsplit('-').next()?.parse().ok()?).ok()
+    }
+}
+
 /// What the description promises of the state.
 #[derive(Clone, Debug, Default)]
 struct Promise {

@@ -1,4 +1,4 @@
-//! Warns if the files of a server show a change of identity. The warnings change no exit code.
+//! Warns if the evidence may be that of another cluster or server than the user meant. The warnings change no exit code.
 
 use std::path::Path;
 
@@ -13,8 +13,16 @@ fn is_checked_by(line: &CommandLine) -> bool {
     ["doctor", "audit", "info"].contains(&line.command.as_str())
 }
 
+/// A quiet success would hide that the wrong log may have been read.
+pub(super) fn warn_of_search(evidence: &Evidence, reporter: &Reporter) {
+    for warning in evidence.log.search_warnings() {
+        reporter.warn_always(warning);
+    }
+}
+
 /// An error is ignored here, because the command reports a log that it cannot read.
 pub(super) fn warn(evidence: &Evidence, line: &CommandLine, reporter: &Reporter) {
+    warn_of_search(evidence, reporter);
     if !is_checked_by(line) {
         return;
     }
@@ -30,8 +38,7 @@ pub(super) fn warn(evidence: &Evidence, line: &CommandLine, reporter: &Reporter)
 
 /// Checks a server's directory once, because `--follow` opens the log by itself, and does so many times.
 pub(super) fn warn_before_following(path: &Path, line: &CommandLine, reporter: &Reporter) {
-    if is_checked_by(line)
-        && path.is_dir()
+    if path.is_dir()
         && let Ok(evidence) = replay::open(path)
     {
         warn(&evidence, line, reporter);

@@ -1,0 +1,151 @@
+//! Chooses one cluster if a folder holds the logs or backups of several, as it does after a rebuild.
+//!
+//! Terms and indexes order only the copies of one cluster. Between clusters, the log in `server/raft` is preferred, and
+//! then the copy with the latest time.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use memchr::memmem;
+
+use super::configuration::Server;
+use super::log::{Log, NoLog, Record, last_entry};
+use super::msgpack::Reader;
+use super::snapshot::Snapshot;
+use crate::types::{Index, Term};
+
+/// This many entries are read at each end of a log, and where two logs begin to overlap.
+const SAMPLE: u64 = 64;
+
+/// The first byte of the entry in which a cluster gives itself an ID (docs/nomad/storage.md 6.3).
+const CLUSTER_METADATA: u8 = 32;
+
+/// A log with its snapshots, or a backup.
+pub(super) struct ClusterCopy<'c> {
+    pub log: &'c dyn Log,
+    pub snapshots: &'c [Snapshot],
+    pub is_in_server_dir: bool,
+}
+
+impl<'c> From<&'c Snapshot> for ClusterCopy<'c> {
+    fn from(snapshot: &'c Snapshot) -> Self {
+        ClusterCopy { log: &NoLog, snapshots: std::slice::from_ref(snapshot), is_in_server_dir: false }
+    }
+}
+
+/// Removes the candidates that do not belong to the preferred cluster, and returns them. A candidate stays if `as_copy`
+/// returns `None` for it.
+pub(super) fn remove_other_clusters<T>(
+    candidates: &mut Vec<T>,
+    as_copy: impl Fn(&T) -> Option<ClusterCopy<'_>>,
+) -> Vec<T> {
+    if candidates.len() < 2 {
+        return Vec::new();
+    }
+    let written = candidates.iter().filter_map(&as_copy).filter(|copy| copy.end().is_some());
+    let Some(preferred) = written.min_by_key(|copy| Reverse((copy.is_in_server_dir, copy.latest_time()))) else {
+        return Vec::new();
+    };
+    let is_other = |candidate: &T| as_copy(candidate).is_some_and(|copy| !copy.has_cluster_of(&preferred));
+    let mut verdicts = Vec::from_iter(candidates.iter().map(is_other)).into_iter();
+    candidates.extract_if(.., |_| verdicts.next() == Some(true)).collect()
+}
+
+pub(super) fn warning(chosen: &str, ignored: &str) -> String {
+    format!(
+        "another cluster seems to have written {ignored}; reading {chosen}, so give the other path if you meant that"
+    )
+}
+
+impl ClusterCopy<'_> {
+    /// Two copies belong to one cluster unless something shows that they do not.
+    fn has_cluster_of(&self, other: &ClusterCopy<'_>) -> bool {
+        if let Some(are_equal) = self.compare_entries(other) {
+            return are_equal;
+        }
+        // A cluster that was rebuilt from a backup has the old ID, but its terms begin again.
+        if self.is_later_but_behind(other) || other.is_later_but_behind(self) {
+            return false;
+        }
+        if let Some((own_id, other_id)) = self.cluster_id().zip(other.cluster_id()) {
+            return own_id == other_id;
+        }
+        let is_shared = |server: &Server| other.servers().iter().any(|known| known.id == server.id);
+        self.servers().is_empty() || other.servers().is_empty() || self.servers().iter().any(is_shared)
+    }
+
+    /// In one cluster, two entries with the same index and term are equal. Returns `None` if no such pair is found.
+    fn compare_entries(&self, other: &ClusterCopy<'_>) -> Option<bool> {
+        let (own_first, _) = self.log.bounds()?;
+        let (other_first, _) = other.log.bounds()?;
+        // Each server writes its own entry 1.
+        let first = own_first.max(other_first).max(Index(2));
+        let mut own = BTreeMap::new();
+        self.sample(first, &mut |record| {
+            own.insert((record.index, record.term), (record.hash(), record.appended_at));
+        });
+        let mut are_equal = None;
+        other.sample(first, &mut |record| {
+            if let Some((hash, time)) = own.get(&(record.index, record.term)) {
+                let has_same_time = time.zip(record.appended_at).is_none_or(|(own, other)| own == other);
+                are_equal = Some(are_equal != Some(false) && *hash == record.hash() && has_same_time);
+            }
+        });
+        are_equal
+    }
+
+    fn is_later_but_behind(&self, other: &ClusterCopy<'_>) -> bool {
+        let Some(((own_term, own_index), (other_term, other_index))) = self.end().zip(other.end()) else {
+            return false;
+        };
+        let is_later = self.latest_time().zip(other.latest_time()).is_some_and(|(own, other)| own > other);
+        is_later && (own_term < other_term || own_index < other_index)
+    }
+
+    fn end(&self) -> Option<(Term, Index)> {
+        match last_entry(self.log) {
+            Some((index, term)) => Some((term, index)),
+            None => self.snapshots.last().map(|snapshot| (snapshot.info().term, snapshot.info().index)),
+        }
+    }
+
+    fn latest_time(&self) -> Option<Timestamp> {
+        let Some((_, last)) = self.log.bounds() else { return self.snapshots.last()?.info().taken_at() };
+        let mut latest = None;
+        self.sample(Index(last.0.saturating_sub(SAMPLE)), &mut |record| {
+            latest = latest.max(record.appended_at.or_else(|| time_in_body(&record)));
+        });
+        latest
+    }
+
+    fn cluster_id(&self) -> Option<String> {
+        let mut id = self.snapshots.last().and_then(Snapshot::cluster_id);
+        self.sample(Index(1), &mut |record| {
+            if id.is_none() && record.data.first() == Some(&CLUSTER_METADATA) {
+                id = value_after(&record, b"\xa9ClusterID").and_then(|mut value| Some(value.text().ok()?.into_owned()));
+            }
+        });
+        id
+    }
+
+    fn servers(&self) -> &[Server] {
+        self.snapshots.last().map_or(&[], |snapshot| &snapshot.info().servers)
+    }
+
+    fn sample(&self, first: Index, visit: &mut dyn FnMut(Record<'_>)) {
+        // If a log that cannot be read is chosen, its reader reports the error.
+        let _ = self.log.entries(first..=Index(first.0.saturating_add(SAMPLE)), visit);
+    }
+}
+
+/// Before Nomad 1.3, an entry has only the times of the jobs, evaluations and allocations that it carries.
+fn time_in_body(record: &Record<'_>) -> Option<Timestamp> {
+    let values = [b"\xaaModifyTime", b"\xaaSubmitTime"].into_iter().filter_map(|key| value_after(record, key));
+    let nanos = values.filter_map(|mut value| value.int().ok()).filter(|nanos| *nanos > 0).max()?;
+    Timestamp::from_nanosecond(nanos.into()).ok()
+}
+
+fn value_after<'r>(record: &Record<'r>, key: &[u8]) -> Option<Reader<'r>> {
+    Some(Reader::at(record.data, memmem::find(record.data, key)? + key.len()))
+}
