@@ -51,7 +51,7 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
         let size = len.map(|len| format!(" ({len} bytes in all)")).unwrap_or_default();
         format!("the file begins with zeros{size}; if it was a raft.db, try `logs --salvage`")
     } else if is_text(head) && json::looks_like(head) {
-        "this is a text file without JSON log entries, which have the keys LogType and Index".to_owned()
+        "this is a text file without JSON log entries, which need the key Index, and CommandType or LogType".to_owned()
     } else if is_text(head) {
         "this is a text file".to_owned()
     } else if let Some(len) = len.filter(|len| *len < 1024) {

@@ -210,7 +210,7 @@ impl ReplaySource {
             None => {
                 let first = evidence.log.bounds().map_or(last, |(first, _)| first);
                 let text =
-                    format!("{path}: the log begins at index {first} and there is no state to start from below it");
+                    format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
                 if !plan.from_nothing {
                     return Err(Error::OutOfEvidence(format!(
                         "{text}; copy the server's snapshots folder as well, give a backup with --backup FILE, or \

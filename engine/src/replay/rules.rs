@@ -130,6 +130,9 @@ pub struct VersionStretch {
     pub(super) from: RulesFrom,
     pub(super) dissents: Vec<Dissent>,
     pub(super) too_old: Option<OldWriter>,
+    /// True if the log has too few keys to show its version.
+    #[doc(hidden)]
+    pub is_guess: bool,
 }
 
 /// A writer that is older than the oldest known rules.
@@ -306,7 +309,16 @@ impl Chosen {
         let version = rules.version;
         let (fitting, dissents) = (vec![version], Vec::new());
         let terms = Vec::new();
-        let all = VersionStretch { first_index: Index(0), version, fitting, terms, from, dissents, too_old: None };
+        let all = VersionStretch {
+            first_index: Index(0),
+            version,
+            fitting,
+            terms,
+            from,
+            dissents,
+            too_old: None,
+            is_guess: false,
+        };
         Chosen { rules, from, also_possible: Vec::new(), stretches: vec![all], foreign_snapshots: Vec::new() }
     }
 
@@ -362,6 +374,11 @@ impl Chosen {
     pub(super) fn explain(&self, mut notes: impl Notes) {
         if let Some(writer) = self.stretches.iter().find_map(|stretch| stretch.too_old) {
             notes.warn(format!("{writer}; replaying it as {}, whose rules may differ", Version::OLDEST));
+        }
+        if self.stretches.iter().any(|stretch| stretch.is_guess) {
+            let versions = self.versions();
+            notes.warn(format!("the JSON has too few keys to show its version; replaying it as Nomad {versions}, so give yours with --rules"));
+            return;
         }
         if self.stretches.len() > 1 {
             notes.note(format!("the servers changed their version: Nomad {}", self.versions()));

@@ -47,6 +47,15 @@ impl Part {
         })
     }
 
+    /// Returns some of the keys that every release writes, even if their values are empty.
+    pub fn constant_keys(self) -> &'static [&'static str] {
+        match self {
+            Part::Request(JOB_REGISTER) => &["Region"],
+            Part::Job => &["AllAtOnce", "Meta", "Periodic", "StatusDescription"],
+            _ => &[],
+        }
+    }
+
     /// True for a struct that has to be read for its children, even if none of its own keys changed.
     pub fn is_read_for_children(self) -> bool {
         matches!(self, Part::Request(_) | Part::Alloc | Part::Processors)

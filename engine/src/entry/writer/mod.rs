@@ -89,6 +89,8 @@ pub(crate) struct WriterSigns {
     outdated_by: Option<Version>,
     /// Only a hint, since newer releases still know that message.
     uses_old_keyring: bool,
+    /// True if a registration lacks a key that every release writes.
+    pub is_abridged: bool,
     /// The highest `nomad.version` of a client. Only a hint: clients can lag behind their servers.
     pub newest_client: Option<Version>,
 }
@@ -125,10 +127,19 @@ impl WriterSigns {
     pub fn add(&mut self, other: &WriterSigns) {
         self.has |= other.has;
         self.lacks |= other.lacks;
+        self.is_abridged |= other.is_abridged;
         self.uses_old_keyring |= other.uses_old_keyring;
         self.newest_type = self.newest_type.max(other.newest_type);
         self.outdated_by = self.outdated_by.into_iter().chain(other.outdated_by).min();
         self.newest_client = self.newest_client.max(other.newest_client);
+    }
+
+    /// Keeps only what the present keys show. Somebody who writes or filters a log can leave out any key.
+    pub fn ignore_missing_keys(&mut self) {
+        let removals = changes(KeySet::MAX).filter(|(_, change)| change.removed_beside.is_some());
+        let removals = removals.fold(0, |set, (bit, _)| set | bit);
+        self.has &= !removals;
+        self.lacks &= removals;
     }
 
     pub fn include_keys(&self) -> bool {
@@ -191,7 +202,9 @@ impl WriterSigns {
             return r.skip();
         }
         let (mut present, mut has_younger): (KeySet, KeySet) = (0, 0);
+        let mut constant_keys = 0;
         r.fields(|key, r| {
+            constant_keys += usize::from(part.constant_keys().iter().any(|constant| constant.as_bytes() == key));
             for (bit, change) in &own {
                 if change.key.as_bytes() == key {
                     present |= bit;
@@ -205,6 +218,7 @@ impl WriterSigns {
                 _ => self.read_part(child, r, wanted),
             }
         })?;
+        self.is_abridged |= constant_keys < part.constant_keys().len();
         for (bit, change) in own {
             match (change.removed_beside.is_some(), present & bit != 0) {
                 (false, true) => self.has |= bit,

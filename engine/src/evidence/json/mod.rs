@@ -24,8 +24,8 @@ use split::ObjectFault;
 const BATCH_DEREGISTER: u8 = 26;
 
 /// What this form has lost, for a note.
-const LOST: &str = "the log is read from JSON, in which bytes that are no text were replaced; counts and statuses do \
-                    not depend on them";
+const LOST: &str = "the log is read from JSON, which does not preserve binary values; counts and statuses do not \
+                    depend on them";
 
 /// More places that cannot be read are not told apart.
 const MOST_LOST: usize = 1000;
@@ -57,7 +57,7 @@ struct EntryText {
 #[serde(rename_all = "PascalCase")]
 struct Head<'a> {
     #[serde(rename = "LogType")]
-    kind: NameOrNumber,
+    kind: Option<NameOrNumber>,
     index: Index,
     #[serde(default)]
     term: Term,
@@ -68,6 +68,17 @@ struct Head<'a> {
     #[serde(borrow)]
     body: Option<&'a RawValue>,
     error: Option<String>,
+}
+
+impl<'a> Head<'a> {
+    /// An entry with a CommandType needs no LogType, because it can only be a command.
+    fn parse(text: &'a [u8]) -> serde_json::Result<Self> {
+        let head: Head<'_> = serde_json::from_slice(text)?;
+        if head.kind.is_none() && head.command_type.is_none() {
+            return Err(serde::de::Error::custom("it has neither a CommandType nor a LogType"));
+        }
+        Ok(head)
+    }
 }
 
 #[derive(Deserialize)]
@@ -103,9 +114,9 @@ pub(super) fn looks_like(head: &[u8]) -> bool {
     begins_with_bracket(text) || has_entry(text)
 }
 
-/// Returns true if the text has the key with which a log entry begins.
+/// Returns true if the text has a key that gives the type of a log entry.
 pub(super) fn has_entry(text: &[u8]) -> bool {
-    memchr::memmem::find(text, split::FIRST_KEY).is_some()
+    [split::FIRST_KEY, b"\"CommandType\""].iter().any(|key| memchr::memmem::find(text, key).is_some())
 }
 
 /// A stricter test for files that nobody named: it passes over a manual or script that quotes an entry.
@@ -113,7 +124,7 @@ pub(super) fn begins_with_entries(head: &[u8]) -> bool {
     const MOST_STRAY_LINES: usize = 5;
     let has = |key: &[u8]| memchr::memmem::find(head, key).is_some();
     let mut first_lines = head.split(|byte| *byte == b'\n').take(MOST_STRAY_LINES + 1);
-    has(split::FIRST_KEY) && has(b"\"Index\"") && first_lines.any(begins_with_bracket)
+    has_entry(head) && has(b"\"Index\"") && first_lines.any(begins_with_bracket)
 }
 
 fn begins_with_bracket(text: &[u8]) -> bool {
@@ -133,7 +144,7 @@ impl JsonLog {
         let mut bad_start = None;
         let mut first_too_long = None;
         split::objects(&log.file, |offset, object| {
-            let detail = match object.map(|text| (text, serde_json::from_slice::<Head<'_>>(text))) {
+            let detail = match object.map(|text| (text, Head::parse(text))) {
                 Ok((text, Ok(head))) if head.index > Index(0) => {
                     clocks |= head.appended_at.is_some();
                     if log.entries.is_empty() && head.index == Index(1) && bad_start.is_none() {
@@ -178,14 +189,14 @@ impl JsonLog {
         }
         if strangers > 0 {
             notes.push(format!(
-                "{strangers} objects are no log entries, the first at byte {first_stranger}; they are not read"
+                "{strangers} objects are not log entries, the first at byte {first_stranger}; they are not read"
             ));
         }
         if !clocks {
             notes.push("the JSON has no AppendedAt: when an entry was appended is not known".into());
         }
         if !log.entries.is_sorted_by(|a, b| a.index < b.index) {
-            notes.push("the entries are not in order of index in the file; they are read in that order".into());
+            notes.push("the entries in the file are out of order, so they were sorted by index".into());
             log.entries.sort_by_key(|entry| entry.index);
             let text = |entry: &EntryText| log.file.read_up_to(entry.offset, entry.len as usize).unwrap_or_default();
             let mut differ = false;
@@ -216,7 +227,7 @@ impl JsonLog {
         let text = pieces.read(entry.offset, entry.len as usize);
         let text = text.map_err(|source| EvidenceError::Io { path: self.file.path().into(), source })?;
         data.clear();
-        let head = serde_json::from_slice::<Head<'_>>(text).map_err(|error| error.to_string());
+        let head = Head::parse(text).map_err(|error| error.to_string());
         Ok(match head.and_then(|head| Ok((decode(&head, self.numbers, data)?, head))) {
             Ok((kind, Head { term, appended_at, .. })) => {
                 Ok(Record { index: entry.index, term, kind, data, appended_at })
@@ -234,7 +245,8 @@ fn is_like_entry(text: &[u8]) -> bool {
 
 /// The type of an entry; its payload is appended to `data`.
 fn decode(head: &Head<'_>, numbers: TypeNumber, data: &mut Vec<u8>) -> Result<LogType, String> {
-    let kind = head.kind.log_type().ok_or("its LogType is none of raft's")?;
+    let kind = head.kind.as_ref().map_or(Some(LogType::Command), NameOrNumber::log_type);
+    let kind = kind.ok_or("its LogType is none of raft's")?;
     let mut batch = false;
     if kind == LogType::Command {
         // Without a type the payload is empty, as it was in the log.

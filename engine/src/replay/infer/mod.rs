@@ -161,7 +161,16 @@ impl Inference<'_> {
         let own: Vec<&TermSigns> = era.terms.iter().filter(|term| (first..=last).contains(&term.first)).collect();
         let terms = terms::fit_each(&own, &fitting, &exclusions);
         let fit = Fit {
-            stretch: VersionStretch { first_index: first, version, fitting, terms, from, dissents, too_old },
+            stretch: VersionStretch {
+                first_index: first,
+                version,
+                fitting,
+                terms,
+                from,
+                dissents,
+                too_old,
+                is_guess: self.survey.is_abridged,
+            },
             conflict: probe.conflict,
             election: era.terms.iter().map(|term| term.first).rfind(is_between),
         };

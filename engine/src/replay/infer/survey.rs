@@ -8,6 +8,7 @@ use crate::entry::message_type::{MAX_NUMBER, MessageTypes};
 use crate::entry::split;
 use crate::entry::writer::WriterSigns;
 use crate::evidence::snapshot::Snapshot;
+use crate::evidence::window::StoreKind;
 use crate::evidence::{Evidence, EvidenceError, LogType, Record};
 use crate::types::{Index, Term};
 
@@ -44,6 +45,8 @@ pub(super) struct Survey {
     pub foreign_snapshots: Vec<Index>,
     /// The last entry or snapshot that can contradict a replay.
     pub last_witness: Index,
+    /// True for a JSON log that lacks keys which every release writes.
+    pub is_abridged: bool,
 }
 
 impl Survey {
@@ -55,7 +58,14 @@ impl Survey {
             evidence.log.entries(first..=last, &mut |record| log.add(record))?;
         }
         let LogSurvey { mut terms, last_witness, .. } = log;
-        let mut survey = Survey { eras: vec![Era::default()], foreign_snapshots: Vec::new(), last_witness };
+        let is_abridged = evidence.window.store == StoreKind::Json && terms.iter().any(|term| term.signs.is_abridged);
+        if is_abridged {
+            for term in &mut terms {
+                term.signs.ignore_missing_keys();
+            }
+        }
+        let mut survey =
+            Survey { eras: vec![Era::default()], foreign_snapshots: Vec::new(), last_witness, is_abridged };
         // A restored backup can come from any older release.
         let is_own = |snapshot: &&Snapshot| snapshot.is_usable() && !evidence.restored_at(snapshot.info().index);
         for snapshot in evidence.snapshots.iter().filter(is_own) {
