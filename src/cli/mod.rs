@@ -28,7 +28,7 @@ use args::{guess, help, operands, usage, zone};
 use commands::front::FrontPage;
 pub use output::exit::Exit;
 use output::terminal::Reporter;
-use output::{json_out, pager};
+use output::{json_out, pager, streams};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -113,6 +113,12 @@ commands! {
 }
 
 impl Commands {
+    /// Returns true if the command has no verdict, and its output can be long or endless.
+    fn is_listing(&self, line: &CommandLine) -> bool {
+        use Commands::{History, Logs, Record, State, Timeline, Watch};
+        matches!(self, History(_) | Logs(_) | Record(_) | State(_) | Timeline(_) | Watch(_)) || line.has("follow")
+    }
+
     /// The other commands judge a job by its allocations and its acts.
     fn shows_job_status(&self) -> bool {
         use Commands::{Doctor, History, Report, Restarts, Spec};
@@ -176,6 +182,9 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             if !cli.command.shows_job_status() {
                 reporter = reporter.without_job_status();
             }
+            if cli.command.is_listing(&line) {
+                streams::stop_at_closed_pipe();
+            }
             target.select();
             let suggests_commands = !matches!(cli.command, Commands::Spec(_) | Commands::State(_));
             let mut first = Some(cli);
@@ -210,7 +219,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             ended(&reporter, if is_unpaged { print(text.as_bytes()) } else { print_paged(&text) })
         }
         Err(e) if e.kind() == clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            eprint!("{}", help::introduction(&command));
+            streams::write_stderr_line(help::introduction(&command).trim_end());
             Exit::Failure
         }
         Err(e) => {

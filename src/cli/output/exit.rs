@@ -28,7 +28,7 @@ impl From<Exit> for ExitCode {
 }
 
 impl From<&Error> for Exit {
-    /// A closed pipe is no failure: whoever read the output had enough.
+    /// Only a listing ends at a closed pipe. That is not a failure, because its reader has had enough.
     fn from(error: &Error) -> Self {
         match error {
             Error::OutOfEvidence(_) => Exit::Incomplete,

@@ -8,6 +8,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use super::streams;
 use super::terminal::{self, Reporter};
 
 const DEFAULT_PAGER: &str = "less";
@@ -101,8 +102,7 @@ fn show_or_print(program: &str, text: &[u8]) -> io::Result<()> {
 
 pub fn print(text: &[u8]) -> io::Result<()> {
     page().has_printed = true;
-    let mut out = io::stdout().lock();
-    out.write_all(text).and_then(|()| out.flush())
+    streams::write_stdout(text).and_then(|()| streams::flush_stdout())
 }
 
 /// Standard output, or the page that is held back.
@@ -115,12 +115,12 @@ impl Write for Out {
         page.has_printed |= page.text.is_none() && !bytes.is_empty();
         match &mut page.text {
             Some(text) => text.write(bytes),
-            None => io::stdout().write(bytes),
+            None => streams::write_stdout(bytes).map(|()| bytes.len()),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        if page().text.is_some() { Ok(()) } else { io::stdout().flush() }
+        if page().text.is_some() { Ok(()) } else { streams::flush_stdout() }
     }
 }
 
@@ -144,8 +144,7 @@ pub fn finish() -> io::Result<()> {
         None => print(&text),
     };
     for line in said {
-        // Nobody is left to tell when stderr is closed.
-        let _ = writeln!(io::stderr(), "{line}");
+        streams::write_stderr_line(&line);
     }
     written
 }

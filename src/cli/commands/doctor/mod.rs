@@ -238,8 +238,8 @@ impl DoctorCommand {
         }
         let listing = ProblemListing { all: self.all || id.is_some(), limit: self.selection.limit, live };
         let verdict = match (listing.print(diagnosis, &self.output, reporter), &self.gate) {
-            // A reader that closes the pipe must not turn a failed deploy into a success.
-            (Err(error), Some(gate)) if Exit::from(&error) == Exit::Success => verdict_of(gate),
+            // `halt` in a jq expression must not turn a failed deploy into a success.
+            (Err(Error::Halt(0)), Some(gate)) => verdict_of(gate),
             (printed, _) => printed?,
         };
         Ok(self.replay.exit(verdict))
@@ -367,6 +367,13 @@ impl ProblemListing<'_> {
                 }
                 words.totals(&tally);
                 output.ready_text(&words.text)?;
+                // After a rollback, no error is open, and the totals alone would read as a success.
+                if let Some(gate) = &report.answer.gate
+                    && verdict != AuditVerdict::Clean
+                    && !report.problems.iter().any(Problem::is_open_error)
+                {
+                    output.text(&format!("\n{}", gate.text))?;
+                }
             }
             Format::Json => output.document(&DoctorDocument { report: &report, earlier_failure })?,
             _ => output.records(COLUMNS, &report.problems)?,
