@@ -52,6 +52,13 @@ impl Fingerprint {
         }
     }
 
+    /// A line about a counter accepts that counter whether or not it is negative at the moment.
+    fn accepts(&self, found: &Fingerprint) -> bool {
+        let has_negative = [self, found].iter().any(|one| one.kind == FindingKind::Negative.name());
+        (&self.namespace, &self.parent, &self.counter) == (&found.namespace, &found.parent, &found.counter)
+            && (self.kind == found.kind || has_negative)
+    }
+
     fn job(&self) -> Option<JobKey> {
         Some(JobKey::new(self.namespace.clone()?, self.parent.clone()?))
     }
@@ -107,7 +114,8 @@ impl Baseline {
     }
 
     pub fn knows(&self, finding: &Finding) -> bool {
-        self.findings.contains(&Fingerprint::of(finding))
+        let found = Fingerprint::of(finding);
+        self.findings.iter().any(|line| line.accepts(&found))
     }
 
     /// Notes the lines that excuse nothing in a report. No baseline may have been applied to that report yet.
@@ -117,8 +125,8 @@ impl Baseline {
         }
         let faults = report.faults.iter().filter(|fault| fault.wrong_now || fail_on.fails_by(fault));
         let others = report.findings.iter().filter(|f| f.until == Some(Until::Never) || fail_on.fails(f));
-        let needed = faults.flat_map(|fault| &fault.findings).chain(others).map(Fingerprint::of).collect();
-        let unneeded = self.findings.difference(&needed);
+        let needed: BTreeSet<_> = faults.flat_map(|fault| &fault.findings).chain(others).map(Fingerprint::of).collect();
+        let unneeded = self.findings.iter().filter(|line| !needed.iter().any(|found| line.accepts(found)));
         let stale =
             Vec::from_iter(unneeded.filter(|line| line.can_excuse(fail_on) && line.is_within(selection, fail_on)));
         if stale.is_empty() {

@@ -40,9 +40,9 @@ fn a_limit_keeps_the_totals_and_the_failure() {
 #[test]
 fn a_baseline_names_the_new_count_and_does_not_list_its_job() {
     let log = fixture(ETL);
-    let (_dir, file) = baseline_of(&["--until", "48", &log]);
+    let (_dir, file) = baseline_of(&["etl", &log]);
     let text = run_to(1, &["audit", "--baseline", &file, &log]).stdout;
-    assert!(text.starts_with("In the baseline: etl\nNew since the baseline: Running of tick (negative)\n"), "{text}");
+    assert!(text.starts_with("In the baseline: etl\nNew since the baseline: Running of tick (drift)"), "{text}");
 }
 
 #[test]
