@@ -146,10 +146,14 @@ fn a_stored_fault_gains_its_cause_and_keeps_its_id() {
 }
 
 #[test]
-fn a_listing_notes_an_earlier_negative_count_and_leaves_out_reconciles() {
+fn a_listing_notes_an_earlier_negative_count_and_shows_the_reconcile() {
     let listed = run_to(0, &["logs", "--filter", "parent=etl", "--since", "64", &purge("healed.tar.xz")]);
     assert!(listed.stderr.contains("went negative at entry 63"), "{}", listed.stderr);
-    assert!(!listed.stdout.contains("Reconcile"), "{}", listed.stdout);
+    assert!(
+        listed.stdout.lines().any(|line| line.contains("Reconcile") && line.contains("(context)")),
+        "{}",
+        listed.stdout
+    );
 }
 
 #[test]

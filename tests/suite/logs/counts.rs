@@ -56,7 +56,7 @@ fn each_parent_has_one_mark() {
     assert_eq!(marked(&run("logs --filter parent=*", &log).stdout), [48, 49]);
     let children = run("logs --filter parent=etl", &log);
     assert_eq!(marked(&children.stdout), [48]);
-    assert!(children.stderr.contains("reset at entries 42, 44"), "{}", children.stderr);
+    assert_eq!(children.stdout.matches("(context)").count(), 2, "{}", children.stdout);
 }
 
 #[test]

@@ -20,14 +20,14 @@ use raftscope::replay::notes::{Level, Notes};
 use raftscope::replay::reconstruct::{CountedStretch, ParentStep, Reconstruction};
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::{Index, JobKey, Term};
-use raftscope::words::{counted, first_of};
+use raftscope::words::counted;
 
 use crate::cli::output::terminal::Reporter;
 
 /// This sign marks the first negative count of a parent.
 pub(super) const MARK: &str = "✗";
 
-/// The notes name at most this many parents, and this many entries.
+/// The notes name at most this many parents.
 const LISTED: usize = 5;
 
 /// The counts of one parent after an entry that changed them.
@@ -67,10 +67,12 @@ pub(super) struct ParentCounts<'f> {
     is_whole: bool,
     /// The changes of the entry that is being listed.
     changes: Vec<ListedCounts>,
-    /// True if the entry that is being listed moved a child.
-    has_moves: bool,
-    /// The unlisted entries that set counts without any change of a child, as a purge of the parent does.
-    unlisted_resets: Vec<Index>,
+    /// The parents whose counts the entry that is being listed has reset.
+    resets: BTreeSet<JobKey>,
+    /// The parents that an entry has removed. Unlike a first registration, their next one resets their counts.
+    removed: BTreeSet<JobKey>,
+    /// The counts in each snapshot that the replay has continued from.
+    in_snapshots: BTreeMap<Index, Vec<ListedCounts>>,
     notes: Vec<String>,
 }
 
@@ -100,8 +102,9 @@ impl<'f> ParentCounts<'f> {
             has_state: false,
             is_whole: false,
             changes: Vec::new(),
-            has_moves: false,
-            unlisted_resets: Vec::new(),
+            resets: BTreeSet::new(),
+            removed: BTreeSet::new(),
+            in_snapshots: BTreeMap::new(),
             notes: Vec::new(),
         }
     }
@@ -155,17 +158,42 @@ impl<'f> ParentCounts<'f> {
         if let Some(stretch) = self.reconstruction.clone().leading_to(index) {
             self.read_stretch(stretch);
         }
+        let mut counts = Vec::new();
         for (parent, summary) in state.summaries() {
             if !selects_parent(self.filter, parent) {
                 continue;
             }
             if state.job(parent).is_some_and(|job| job.is_parent()) {
                 self.seen.insert(parent.clone());
+                counts.push(ListedCounts {
+                    parent: parent.clone(),
+                    children: summary.children,
+                    is_first_negative: false,
+                });
             }
             if is_negative(summary.children) {
                 self.add_inherited_negative(parent, index);
             }
         }
+        counts.sort_by(|a, b| a.parent.cmp(&b.parent));
+        self.in_snapshots.insert(index, counts);
+    }
+
+    /// Returns the counts for the rows of a restore. A single row without counts stands for parents that are unknown.
+    pub fn after_restore(&self, index: Index) -> Vec<RowCounts> {
+        let mut rows = Vec::new();
+        for counts in self.in_snapshots.get(&index).into_iter().flatten() {
+            rows.push(RowCounts { parent: Some(counts.parent.clone()), own: Some(counts.clone()), others: Vec::new() });
+        }
+        if rows.is_empty() {
+            rows.push(RowCounts { parent: self.only_parent.clone(), ..RowCounts::default() });
+        }
+        rows
+    }
+
+    /// Returns the counts for a row of context, if the current entry has reset those of a parent.
+    pub fn after_reset(&self) -> Option<RowCounts> {
+        Some(self.led_by(Some(self.resets.first()?.clone())))
     }
 
     /// Returns true if no negative count of this parent was known.
@@ -189,7 +217,6 @@ impl<'f> ParentCounts<'f> {
         if !self.has_state {
             return;
         }
-        self.has_moves = !entry.step.moves.is_empty();
         for row in &entry.net.summaries {
             let before = row.before.and_then(|summary| summary.children);
             let children = row.after.and_then(|summary| summary.children);
@@ -202,6 +229,11 @@ impl<'f> ParentCounts<'f> {
                 || before.iter().chain(&children).any(|counts| counts.as_array() != [0; 3]);
             if !is_parent {
                 continue;
+            }
+            let is_first_registration =
+                before.is_none() && !self.removed.contains(row.key) && entry.state.children(row.key).next().is_none();
+            if !is_first_registration && (children.is_none() || entry.step.moves.is_empty()) {
+                self.resets.insert(row.key.clone());
             }
             // An upgrade can change the state between two entries.
             if is_negative(before) {
@@ -216,10 +248,17 @@ impl<'f> ParentCounts<'f> {
     /// Finds the known changes of an entry without a state, before its row is made.
     pub fn begin_unreplayed(&mut self, index: Index) {
         let Some(entry) = self.reconstruction.entry(index) else { return };
-        self.has_moves = entry.parents.values().flat_map(|step| &step.events).any(|event| event.child_move().is_some());
         for (parent, step) in entry.parents.iter().filter(|(parent, _)| selects_parent(self.filter, parent)) {
-            self.has_moves |= step.events.contains(&CountEvent::UnknownMoves);
-            if step.changes_counts() && step.after.stored.exact().is_some() {
+            let is_reset = step.events.iter().any(|event| match event {
+                CountEvent::ParentRemoved { .. } => true,
+                CountEvent::ParentCreated => self.removed.contains(parent) || !step.after.actual.can_be_zero(),
+                CountEvent::Reconciled { .. } => step.changes_counts() || step.before.stored.exact().is_none(),
+                _ => false,
+            });
+            if is_reset {
+                self.resets.insert(parent.clone());
+            }
+            if (is_reset || step.changes_counts()) && step.after.stored.exact().is_some() {
                 let is_first_negative = self.reconstructed_firsts.get(parent) == Some(&index);
                 let children = step.after.known_counts();
                 self.changes.push(ListedCounts { parent: parent.clone(), children, is_first_negative });
@@ -240,42 +279,38 @@ impl<'f> ParentCounts<'f> {
             (None, None) => of_first_job,
         };
         jobs.sort_by_cached_key(|job| (!self.filter.asks_for(job), selected_parent(self.filter, job) != parent));
+        self.led_by(parent)
+    }
+
+    fn led_by(&self, parent: Option<JobKey>) -> RowCounts {
         let (mut own, others): (Vec<_>, Vec<_>) =
             self.changes.iter().cloned().partition(|change| Some(&change.parent) == parent.as_ref());
         RowCounts { parent, own: own.pop(), others }
     }
 
     /// Prepares the notes about an entry, once it is known whether the table has its row.
-    pub fn end_entry(&mut self, record: &Record<'_>, fate: RowFate) {
+    pub fn end_entry(&mut self, record: &Record<'_>, is_printed: bool) {
         let Record { index, term, .. } = *record;
-        let mut is_reset = false;
+        self.resets.clear();
         for change in take(&mut self.changes) {
             if change.is_first_negative {
                 let name = job_name(&change.parent);
                 let first = if self.is_whole { "first" } else { "first known" };
-                self.notes.push(match fate {
-                    RowFate::Printed => format!("{MARK} marks the {first} negative count of {name}, at entry {index}"),
-                    RowFate::Filtered | RowFate::BeforeRange => unlisted_negative(&change.parent, index, term),
+                self.notes.push(if is_printed {
+                    format!("{MARK} marks the {first} negative count of {name}, at entry {index}")
+                } else {
+                    unlisted_negative(&change.parent, index, term)
                 });
             }
-            is_reset |= !self.seen.insert(change.parent) && !self.has_moves;
-        }
-        if is_reset && fate == RowFate::Filtered {
-            self.unlisted_resets.push(index);
+            if change.children.is_none() {
+                self.removed.insert(change.parent.clone());
+            }
+            self.seen.insert(change.parent);
         }
     }
 
     /// Prints the notes that were added since the last call.
     pub fn report(&mut self, reporter: &Reporter) {
-        let resets = Vec::from_iter(take(&mut self.unlisted_resets).iter().map(Index::to_string));
-        if !resets.is_empty() {
-            let entries = if resets.len() == 1 { "entry" } else { "entries" };
-            reporter.note(format!(
-                "a parent's counts were also reset at {entries} {}, which the filter leaves out; `raftscope timeline` \
-                 lists every change",
-                first_of(&resets, LISTED)
-            ));
-        }
         let notes = take(&mut self.notes);
         notes.iter().take(LISTED).for_each(|note| reporter.note(note));
         if notes.len() > LISTED {
@@ -283,14 +318,6 @@ impl<'f> ParentCounts<'f> {
             reporter.note(format!("{more} had a negative count; see `raftscope audit --all`"));
         }
     }
-}
-
-/// Says whether the table has a row for an entry.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum RowFate {
-    Printed,
-    Filtered,
-    BeforeRange,
 }
 
 /// Keeps the notes of a replay that nobody asked for. They matter only if the table turns out to have counts.

@@ -92,7 +92,7 @@ fn check_start(pass: &Pass<'_>, evidence: &Evidence, from: Index) -> Result<(), 
 }
 
 fn flush(pass: &mut Pass<'_>) -> Result<(), Error> {
-    if pass.printed > 0 {
+    if pass.first_printed.is_some() {
         pass.out.finish()?;
     }
     pass.report();

@@ -12,7 +12,7 @@ use raftscope::error::Error;
 use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
 use raftscope::filter::attribution::roster::{JobRoster, can_select_parents, selects_parent};
 use raftscope::filter::attribution::{AttributedEntry, Attribution};
-use raftscope::filter::{Facts, JobFact, carried};
+use raftscope::filter::{EntryType, Facts, JobFact, carried};
 use raftscope::render::{Format, RowWriter};
 use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::rules::RulesName;
@@ -40,7 +40,7 @@ pub mod salvage;
 mod status;
 mod unattributed;
 
-use counts::{ParentCounts, RowFate};
+use counts::ParentCounts;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;
@@ -67,7 +67,8 @@ const STATUS_NOTE: &str = "the filter on status matches only the status that an 
   # Print the ID of each job that was registered.
   raftscope logs --filter type=JobRegister --jq '.[].Body.Job.ID' server/raft",
     after_help = "With `--filter parent=JOB`, or with a JOB that has children, the table shows the parent's counts after \
-each entry that changes them. ✗ marks the first negative count."
+each entry that changes them. ✗ marks the first negative count. A purge, registration, reconcile or restore that reset \
+the counts is shown as context."
 )]
 pub struct LogsCommand {
     #[command(flatten)]
@@ -197,6 +198,7 @@ struct Pass<'p> {
     last: Index,
     decoder: RowDecoder,
     out: RowWriter<'p, LogRow>,
+    /// The number of matching entries so far. Rows of context do not count.
     printed: usize,
     first_printed: Option<Index>,
     /// This is `None` unless the table shows the counts of parents.
@@ -287,15 +289,33 @@ impl<'p> Pass<'p> {
                     self.unreplayed_entry(record);
                 }
                 Scanned::Damaged(damage) => match restore_at(evidence, damage) {
-                    Some(index) => {
-                        self.reporter.note(format!("snapshot restored at index {index}; no entry is missing there"))
-                    }
+                    Some(index) => self.restore(evidence, index),
                     None => self.damage(damage),
                 },
             }
             if self.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         Ok(())
+    }
+
+    fn restore(&mut self, evidence: &Evidence, index: Index) {
+        self.reporter.note(format!("snapshot restored at index {index}; no entry is missing there"));
+        // A restore has no entry, but the same leader writes the one after it.
+        if let Some(counts) = &self.counts
+            && let Some((_, term)) = evidence::at_or_after(&*evidence.log, index)
+            && self.command.selection.filter.may_match(index, term, EntryType::Snapshot, self.last)
+        {
+            for counts in counts.after_restore(index) {
+                self.write(&LogRow::for_restore(index, term).into_context(counts));
+            }
+        }
+    }
+
+    fn write(&mut self, row: &LogRow) {
+        self.first_printed.get_or_insert(row.index);
+        if let Err(error) = self.out.row(row) {
+            self.failed = Some(error);
+        }
     }
 
     fn unreplayed_entry(&mut self, record: &Record<'_>) {
@@ -305,7 +325,7 @@ impl<'p> Pass<'p> {
         let printed_before = self.printed;
         self.entry(record, None, None);
         if let Some(counts) = &mut self.counts {
-            counts.end_entry(record, if self.printed > printed_before { RowFate::Printed } else { RowFate::Filtered });
+            counts.end_entry(record, self.printed > printed_before);
         }
     }
 
@@ -321,6 +341,10 @@ impl<'p> Pass<'p> {
         if filter.needs_body() || self.attribution.is_some() {
             facts = self.matching_facts(record, replayed);
             if facts.is_none() {
+                if let Some(counts) = self.counts.as_ref().and_then(ParentCounts::after_reset) {
+                    let row = self.decoder.row(record, types, None, replayed, None);
+                    self.write(&row.into_context(counts));
+                }
                 return;
             }
         }
@@ -336,8 +360,7 @@ impl<'p> Pass<'p> {
                 .note(format!("entry {} is from Nomad Enterprise, whose types have only numbers", record.index));
         }
         self.printed += 1;
-        self.first_printed.get_or_insert(record.index);
-        self.failed = self.out.row(&row).err();
+        self.write(&row);
     }
 
     /// Returns the facts to show for an entry, or `None` if the filter rejects it.

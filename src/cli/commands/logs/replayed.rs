@@ -9,7 +9,7 @@ use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Rebased, Replay, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
 
-use super::counts::{self, DeferredNotes, RowFate};
+use super::counts::{self, DeferredNotes};
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
@@ -150,15 +150,13 @@ impl Subscriber for Listing<'_, '_> {
         if let Some(counts) = &mut self.pass.counts {
             counts.begin_entry(&entry);
         }
-        let mut fate = RowFate::BeforeRange;
+        let printed_before = self.pass.printed;
         if index == self.next {
-            let printed_before = self.pass.printed;
             self.pass.entry(entry.record, Some(&entry), None);
             self.next = index.next();
-            fate = if self.pass.printed > printed_before { RowFate::Printed } else { RowFate::Filtered };
         }
         if let Some(counts) = &mut self.pass.counts {
-            counts.end_entry(entry.record, fate);
+            counts.end_entry(entry.record, self.pass.printed > printed_before);
         }
     }
 

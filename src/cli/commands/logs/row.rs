@@ -42,6 +42,19 @@ pub(super) struct LogRow {
 }
 
 impl LogRow {
+    /// Returns a row for the index that a snapshot restore has taken.
+    pub fn for_restore(index: Index, term: Term) -> Self {
+        let record = Record { index, term, kind: LogType::Noop, data: &[], appended_at: None };
+        let row = RowDecoder::new(Redactor::hiding(), true).row(&record, &MessageTypes::new(), None, None, None);
+        LogRow { command_type: Some("snapshot restore".to_owned()), ..row }
+    }
+
+    /// Marks a row that does not match the filter, but explains why the counts of a parent jump.
+    pub fn into_context(self, counts: RowCounts) -> Self {
+        let job = counts.parent.as_ref().map(job_name).unwrap_or_default();
+        LogRow { job, status: "(context)".to_owned(), counts, ..self }
+    }
+
     /// Shortens the name of a child to the part that follows the name of the row's parent.
     pub fn omit_parent(&mut self) {
         if let Some(parent) = &self.counts.parent
