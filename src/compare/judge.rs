@@ -155,8 +155,9 @@ fn committed(tally: &ComparisonTally<'_>) -> (CommitSummary, Option<HeldEntry>) 
     let proof = proof(tally);
     let by_majority = proof.as_ref().ok().map(|held| held.index).filter(|index| *index >= snapshot);
     let by_snapshot = (snapshot > Index(0)).then_some(CommitProof::Snapshot);
+    let by_entries = tally.servers.iter().map(|server| server.proven).max().unwrap_or_default();
     let committed = CommitSummary {
-        proven_to: by_majority.unwrap_or(snapshot),
+        proven_to: by_majority.unwrap_or(if by_snapshot.is_some() { snapshot } else { by_entries }),
         by: by_majority.map(|_| CommitProof::Majority).or(by_snapshot),
         majority_to: tally.held.as_ref().map(|held| held.index),
         detail: proof.as_ref().err().cloned(),
@@ -192,7 +193,7 @@ fn settle(difference: &mut Difference, servers: &[ComparedServer<'_>], proof: Op
     let proves = |n: &usize| {
         let Some(server) = servers.get(*n) else { return false };
         let held = proof.is_some_and(|held| held.index >= first && held.members.contains(n));
-        !server.holes.iter().any(|hole| hole.0 > first) && (server.applied >= first || held)
+        !server.holes.iter().any(|hole| hole.0 > first) && (server.applied.max(server.proven) >= first || held)
     };
     let proven: Vec<bool> = difference.groups.iter().map(|group| group.members.iter().any(proves)).collect();
     let settled = proven.iter().filter(|proven| **proven).count() == 1;

@@ -140,6 +140,7 @@ pub struct Configuration {
 pub struct CommitSummary {
     /// The last entry that is proven; 0 when none is. All before it are.
     pub proven_to: Index,
+    /// This is `None` if nothing is proven, or if the proof is a later entry of the same log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<CommitProof>,
     /// The last index at which a majority of the voters hold the same entry.

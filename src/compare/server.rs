@@ -16,6 +16,7 @@ use crate::evidence::msgpack::Reader;
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::window::StoreKind;
 use crate::evidence::{DamageKind, Evidence, EvidenceError, LogType, Record, Scanned, last_entry_of};
+use crate::replay::committed;
 use crate::types::{Index, Term};
 
 /// The message types Autopilot and SchedulerConfig. Every new cluster of one version writes the same defaults.
@@ -154,6 +155,8 @@ pub struct ComparedServer<'g> {
     pub position: Option<(Term, Index)>,
     /// The last entry of which it is known that the server had applied it.
     pub applied: Index,
+    /// The last entry that a later one in the same log shows to be committed.
+    pub proven: Index,
     /// False for a parcel of its state or what a tool printed of its log: they do not show all that it holds.
     pub votes: bool,
     pub entries: u64,
@@ -224,6 +227,7 @@ impl<'g> ComparedServer<'g> {
             given,
             position: given.position(),
             applied: snapshot.map_or(Index(0), |info| info.index),
+            proven: committed::proven(&given.evidence, Index(0))?,
             votes: matches!(store, StoreKind::Boltdb | StoreKind::Wal),
             entries,
             shared: 0,

@@ -245,6 +245,7 @@ fn committed(comparison: &Comparison) -> String {
     let proof = match committed.by {
         Some(CommitProof::Majority) => "A majority",
         Some(CommitProof::Snapshot) => "A snapshot",
+        None if committed.proven_to > Index(0) => "A later entry",
         None => {
             let reason = committed.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
             return format!("No entry is proven to be committed{reason}.");
@@ -252,7 +253,7 @@ fn committed(comparison: &Comparison) -> String {
     };
     let mut text = format!("{proof} proves that the log is committed up to entry {}.", committed.proven_to);
     if let Some(detail) = &committed.detail {
-        text.push_str(&format!(" No later entry is proven: {detail}."));
+        text.push_str(&format!(" Counting the servers proves no more: {detail}."));
     }
     text
 }

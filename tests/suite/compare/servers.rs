@@ -196,7 +196,8 @@ fn what_raft_logs_printed_is_compared_by_term_and_type_and_is_no_vote() {
     let printed = printed.to_str().unwrap();
     let document = compare(0, &[&fixture("oracles/real-2.0.5/s1"), printed]);
     assert_eq!(document["servers"][1]["content_compared"], false);
-    assert_eq!(document["committed"]["proven_to"], 0);
+    // Only the log's own later entries prove anything.
+    assert_eq!(json!([document["committed"]["by"], document["committed"]["proven_to"]]), json!([null, 298]));
 }
 
 #[test]

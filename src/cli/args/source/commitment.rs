@@ -15,6 +15,7 @@ pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Er
     let open = |path: &PathBuf| {
         let evidence = replay::open(path)?;
         evidence.window.notes.iter().for_each(|n| reporter.note(format!("{}: {n}", path.display())));
+        super::identity::warn_of_search(&evidence, reporter);
         Ok(ServerLog { name: path.display().to_string().into(), evidence })
     };
     paths.iter().map(open).collect()
@@ -39,7 +40,8 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
     let proven = comparison.proven_of(0);
     let by = match comparison.committed.by {
         Some(CommitProof::Majority) => "a majority",
-        _ => "a snapshot",
+        Some(CommitProof::Snapshot) => "a snapshot",
+        None => "a later entry",
     };
     if proven > Index(0) {
         reporter.note(format!("{name}: entries up to {proven} were committed, as {by} proves"));
