@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::subject::{Haystack, Subject};
+use super::subject::{Haystack, Subject, unambiguous_name};
 use crate::acts::object::{self, ClusterObject, ObjectKind};
 use crate::acts::senders::{self, Sender, Senders};
 use crate::acts::{Act, Action, Target, TargetKind, decode, job_key};
@@ -20,7 +20,7 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{self, Bodies, LogBodies};
 use crate::types::{Index, JobKey, suggest};
-use crate::words::BACKUP_LACKS_THE_PAST;
+use crate::words::{BACKUP_LACKS_THE_PAST, first_few};
 
 /// How well a subject fits the text, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,8 +122,16 @@ impl<'t> Search<'t> {
 
     /// Returns true once a job has the whole name. Neither a lesser match nor a hint can matter then.
     fn needs_only_namesakes(&self) -> bool {
-        let mut whole = self.found.get(&Fit::Whole).into_iter().flatten();
-        !self.is_for_sender && whole.any(|subject| matches!(subject, Subject::Job(_)))
+        !self.is_for_sender && self.wholly_named_jobs().next().is_some()
+    }
+
+    fn wholly_named_jobs(&self) -> impl Iterator<Item = &JobKey> {
+        let whole = self.found.get(&Fit::Whole).into_iter().flatten();
+        whole.filter_map(|subject| if let Subject::Job(job) = subject { Some(job) } else { None })
+    }
+
+    pub fn names_several_jobs(&self) -> bool {
+        self.wholly_named_jobs().count() > 1
     }
 
     fn state(&mut self, state: &State, bodies: &LogBodies<'_>) -> Result<(), Error> {
@@ -347,9 +355,13 @@ impl<'t> Search<'t> {
             [Subject::Token(_, name), ..] if found.iter().all(is_namesake) => {
                 Ok(Subject::Token(String::new(), name.clone()))
             }
+            _ if self.names_several_jobs() && found.iter().all(|subject| matches!(subject, Subject::Job(_))) => {
+                let names = first_few(&Vec::from_iter(self.wholly_named_jobs().map(unambiguous_name)));
+                Err(Error::Usage(format!("several jobs have the name `{text}`; give one of {names}")))
+            }
             _ => {
                 let names: Vec<String> = found.iter().map(ToString::to_string).collect();
-                Err(Error::Usage(format!("`{text}` can be {}; write more of it", crate::words::first_few(&names))))
+                Err(Error::Usage(format!("`{text}` can be {}; write more of it", first_few(&names))))
             }
         }
     }

@@ -65,7 +65,20 @@ pub struct JobLookup {
 
 impl JobLookup {
     pub fn in_log(text: &str, namespace: Option<&str>, replay: &Replay) -> Result<Self, Error> {
-        let search = Search::through(Haystack::Log(replay), text, namespace)?;
-        Ok(JobLookup { job: search.job_key(), roster: search.roster })
+        JobLookup::after(Search::through(Haystack::Log(replay), text, namespace)?)
     }
+
+    /// Fails if several jobs have the whole name, because the text is then neither a typo nor a path.
+    pub(crate) fn after(search: Search<'_>) -> Result<Self, Error> {
+        match search.job_key() {
+            Err(error) if search.names_several_jobs() => Err(error),
+            job => Ok(JobLookup { job, roster: search.roster }),
+        }
+    }
+}
+
+/// Returns a name such as `etl@prod`. The usual `prod/etl` can also be the ID of a job in another namespace.
+#[doc(hidden)]
+pub fn unambiguous_name(job: &JobKey) -> String {
+    format!("{}@{}", job.id, job.namespace)
 }

@@ -11,7 +11,7 @@ use raftscope::error::Error;
 use raftscope::evidence::{self, EvidenceError};
 use raftscope::filter::Filter;
 use raftscope::filter::attribution::roster::JobRoster;
-use raftscope::history::subject::{self, Haystack, JobLookup, Subject};
+use raftscope::history::subject::{self, Haystack, JobLookup, Subject, unambiguous_name};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Replay};
@@ -136,7 +136,7 @@ impl AskedName {
             [] => mistake,
             [only] => mistake.suggesting(&self.text, job_name(only)),
             _ => {
-                let names = Vec::from_iter(similar.iter().map(ToString::to_string));
+                let names = Vec::from_iter(similar.into_iter().map(unambiguous_name));
                 mistake.with_advice(format!("give one of {}", first_of(&names, LISTED)))
             }
         }
@@ -146,7 +146,7 @@ impl AskedName {
         if !self.is_job {
             return self.confirm(ledger.find(&self.text, namespace));
         }
-        let found = ledger.find_job(&self.text, namespace).map(Subject::Job);
+        let found = ledger.look_up_job(&self.text, namespace)?.job.map(Subject::Job);
         let Some(mistake) = self.mistake_in(&found) else { return found };
         Err(Error::from(match found {
             Ok(Subject::Job(job)) if self.can_be_mistyped_job() => mistake.suggesting(&self.text, job_name(&job)),
@@ -165,7 +165,7 @@ impl AskedName {
         // `70` is more likely an index than the beginning of an ID.
         let is_meant = match found {
             Ok(Subject::Job(key)) => {
-                let spellings = [key.id.to_string(), key.to_string(), format!("{}@{}", key.id, key.namespace)];
+                let spellings = [key.id.to_string(), key.to_string(), unambiguous_name(key)];
                 spellings.iter().any(|name| *name == self.text || self.text.strip_prefix("job:") == Some(name))
             }
             Ok(Subject::Node(_, name)) if *name == self.text => true,

@@ -15,6 +15,8 @@ pub struct OperandMistake {
 pub enum OperandFlaw {
     /// There are more operands than the command takes.
     Surplus,
+    /// PATH is a ledger, which the command cannot read.
+    Ledger,
     /// This operand is neither a path nor the whole name of a job.
     Unknown(String),
     /// The operand `typed` resembles the name of exactly one job.

@@ -113,7 +113,8 @@ pub fn split_off<'g, const N: usize>(
     };
     let mut operands = [const { String::new() }; N];
     for ((operand, own), name) in operands.iter_mut().zip(own).zip(names) {
-        let text = own.to_str().ok_or_else(|| Error::Usage(format!("{command}: {name} is no text; {}", usage())))?;
+        let text =
+            own.to_str().ok_or_else(|| Error::Usage(format!("{command}: {name} is not valid text; {}", usage())))?;
         text.clone_into(operand);
     }
     Ok((operands, paths))

@@ -11,6 +11,7 @@ use crate::error::Error;
 use crate::filter::Filter;
 use crate::fsm::id::Id;
 use crate::history::search::Search;
+use crate::history::subject::JobLookup;
 use crate::ledger::LedgerError;
 use crate::ledger::act_row::kind_of;
 use crate::ledger::sql::CachedQueries;
@@ -49,13 +50,18 @@ impl LedgerFile {
     /// As [`subject::find_job`](crate::history::subject::find_job).
     #[doc(hidden)]
     pub fn find_job(&self, text: &str, namespace: Option<&str>) -> Result<JobKey, Error> {
+        self.look_up_job(text, namespace)?.job
+    }
+
+    #[doc(hidden)]
+    pub fn look_up_job(&self, text: &str, namespace: Option<&str>) -> Result<JobLookup, Error> {
         let mut search = self.search(text, namespace)?;
         // Only the counts have the jobs of schema 4, and the children whose events have expired.
         if !search.has_whole_match() || search.job_key().is_err() {
             let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row";
             self.query(|conn| conn.rows(sql, [], target))?.iter().for_each(|job| search.target(job));
         }
-        search.job_key()
+        JobLookup::after(search)
     }
 
     /// Refuses a filter whose job, namespace, index or term is nowhere in the ledger. A typo must not look like a clean

@@ -109,12 +109,38 @@ pub fn correct_operand(error: Error, args: &[OsString], program: &Command) -> Er
         OperandFlaw::Misspelt { typed, meant } => {
             with_whole_name(typed, meant, line, program).map(|advice| format!("{mistake} If so, {advice}"))
         }
+        OperandFlaw::Ledger => {
+            as_timeline(line, program).map(|advice| format!("{}; for the counts, {advice}", mistake.complaint))
+        }
         OperandFlaw::Unknown(operand) if !is_misplaced(operand) => None,
         OperandFlaw::Unknown(_) | OperandFlaw::Surplus => {
             with_options(line, program).map(|advice| format!("{}; {advice}", mistake.complaint))
         }
     };
     corrected.map_or(error, Error::Usage)
+}
+
+/// Turns a question about counts into one for `timeline`, which can answer it from a ledger.
+fn as_timeline(mut line: TypedLine, program: &Command) -> Option<String> {
+    const RANGE_OPTIONS: [&str; 4] = ["since", "until", "from-index", "last-index"];
+    let command = line.command.replace("timeline".to_owned())?;
+    for option in std::mem::take(&mut line.options) {
+        let value = option.value.as_deref().unwrap_or_default();
+        let filter = match (option.name.as_str(), value.split_once('=')) {
+            // In `timeline`, the counts of children are in the rows of the parent itself.
+            ("filter", Some(("parent" | "job", job))) => format!("job={job}"),
+            ("filter", Some(("namespace" | "index" | "term", _))) => value.to_owned(),
+            ("namespace", _) => format!("namespace={value}"),
+            (name, _) if RANGE_OPTIONS.contains(&name) => {
+                line.options.push(option);
+                continue;
+            }
+            _ => continue,
+        };
+        line.options.push(TypedOption::new("filter", Some(&filter)));
+    }
+    let is_selective = line.has("filter") || line.operands.len() > 1;
+    if command == "state" || (command == "logs" && is_selective) { advice(&line, program) } else { None }
 }
 
 /// A lone operand is taken for PATH, so a mistake in it shows only when it is opened.

@@ -12,6 +12,7 @@ mod rules;
 pub mod words;
 
 use std::ffi::OsString;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use clap::Command;
@@ -120,7 +121,7 @@ pub fn suggest_cluster(error: Error, args: &[OsString], program: &Command) -> Er
     if line.asks_about_entry() || (!is_lone_name && !has_address()) {
         return error;
     }
-    line.operands.retain(|operand| is_name || operand != path);
+    line.operands.retain(|operand| is_name || !Path::new(path).starts_with(operand));
     let cluster = if has_address() { "the cluster at NOMAD_ADDR" } else { "a running cluster" };
     match CorrectedLine::of(line, program) {
         Some(correction) => Error::Usage(format!("{text}; to ask {cluster}, {}", correction.advice())),
@@ -144,5 +145,6 @@ fn can_be_name(operand: &str) -> bool {
     let path = Path::new(operand);
     let is_like_file =
         operand.rsplit_once('.').is_some_and(|(_, extension)| suggest::nearest(extension, EXTENSIONS).is_some());
-    !path.exists() && !is_like_file && !ask::is_spelled_as_path(path) && !path.ends_with("raft")
+    let may_exist = path.try_exists().unwrap_or_else(|error| error.kind() == ErrorKind::PermissionDenied);
+    !may_exist && !is_like_file && !ask::is_spelled_as_path(path) && !path.ends_with("raft")
 }

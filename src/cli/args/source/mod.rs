@@ -32,6 +32,7 @@ use raftscope::ledger::LedgerFile;
 use raftscope::replay::{self, Purpose, Replay, ReplaySource};
 use raftscope::types::Index;
 
+use super::mistake::{OperandFlaw, OperandMistake};
 use super::operands::OperandForm;
 use super::selection::Selection;
 use crate::cli::output::terminal::Reporter;
@@ -198,7 +199,7 @@ impl EvidenceSource {
         let source = EvidenceSource::new(line, flags, paths, content);
         if source.ledger().is_some() {
             source.check_options(SourceKind::Ledger, reporter)?;
-        } else if line.has("follow") {
+        } else if line.has("follow") || ["record", "watch"].contains(&line.command.as_str()) {
             identity::warn_before_following(source.path(), line, reporter);
         }
         Ok(source)
@@ -375,11 +376,11 @@ impl EvidenceSource {
 
 fn refusal_of_ledger(path: &Path) -> Error {
     let [others @ .., last] = LEDGER_COMMANDS;
-    Error::Usage(format!(
-        "{}: this is a ledger, but this command needs a raft log or a backup; to read a ledger, use `{}` or `{last}`",
-        path.display(),
-        others.join("`, `")
-    ))
+    Error::from(OperandMistake {
+        kind: OperandFlaw::Ledger,
+        complaint: format!("{}: this is a ledger, but this command needs a raft log or a backup", path.display()),
+        advice: Some(format!("to read a ledger, use `{}` or `{last}`", others.join("`, `"))),
+    })
 }
 
 /// A ledger that cannot be opened counts as one, so that it gets its own error.

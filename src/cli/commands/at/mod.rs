@@ -72,13 +72,19 @@ impl AtCommand {
         let moment = operands::moment("at", "MOMENT", &moment)?;
         let range = Range { since: None, until: Some(moment) };
         let source = EvidenceSource::at(line, &self.replay, &path, reporter)?;
-        let replay = source.replay(&Selection::within(range, &self.types.0), Purpose::State, reporter)?;
-        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
-        crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
-        if !self.replay.allow_incomplete && moment.is_past_end(&*replay.evidence.log, replay.last())? {
+        let opened = source.open(&self.types.0, reporter)?;
+        let log = &*opened.evidence.log;
+        if let Some((_, last)) = log.bounds()
+            && !self.replay.allow_incomplete
+            && moment.is_past_end(log, last)?
+        {
             let text = "the log ends before that time, so nothing ran; write -1 for the last entry";
             return Err(Error::OutOfEvidence(text.into()));
         }
+        let plan = self.replay.plan(&Selection::within(range, &self.types.0), Purpose::State)?;
+        let mut replay =
+            opened.replay(&plan, reporter)?.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        crate::cli::args::source::partial::note_missing_tables(replay.state(), reporter);
         reporter.run(&mut replay, &mut [])?;
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         let (reached, asked) = (replay.reached.index, replay.range.1);

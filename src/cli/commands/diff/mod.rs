@@ -258,12 +258,12 @@ impl DiffCommand {
             let heading = match &parting.first {
                 None => format!("{a} and {b} come to the same state after every entry{scope}\n"),
                 Some(at) => format!(
-                    "A is {a}, B is {b}; they part{scope} at entry {} ({}{}), and {} at the end{selected}\n",
+                    "A is {a}, B is {b}; they first differ{scope} at entry {} ({}{}), and {} at the end{selected}\n",
                     at.index,
                     short(&at.entry),
                     at.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default(),
                     match rows + unselected {
-                        0 => "come together again".to_owned(),
+                        0 => "agree again".to_owned(),
                         1 => "1 row differs".to_owned(),
                         n => format!("{n} rows differ"),
                     }

@@ -9,6 +9,7 @@ mod columns;
 mod json;
 
 use clap::Args;
+use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
 use raftscope::fsm::state::State;
@@ -18,6 +19,7 @@ use raftscope::questions::diff::TableRows;
 use raftscope::render::Format;
 use raftscope::replay::Purpose;
 use raftscope::rows::TablePrinter;
+use raftscope::shell::{backup_options, quote};
 use raftscope::words::counted;
 
 pub use choice::RowChoice;
@@ -110,7 +112,8 @@ impl StateCommand {
         if self.claims {
             return self.print_claims(&source, reporter);
         }
-        let Some(mut replay) = self.db.open(&source, &self.selection, Purpose::State, reporter)? else {
+        let replay = self.db.open(&source, &self.selection, Purpose::State, reporter);
+        let Some(mut replay) = replay.map_err(|error| self.suggest_timeline(error, &source, reporter))? else {
             self.print_empty(&tables)?;
             return Ok(Exit::Success);
         };
@@ -152,6 +155,21 @@ impl StateCommand {
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
         Ok(self.replay.judge_tables(replay, has_tables, reporter))
+    }
+
+    /// Adds the `timeline` command to the error for an entry that has no state, but has reconstructed counts.
+    fn suggest_timeline(&self, error: Error, source: &EvidenceSource, reporter: &Reporter) -> Error {
+        if let Error::OutOfEvidence(text) = &error
+            && self.selection.range.until.is_some()
+            && let Ok(Some(replay)) = source.replay_counts(&self.selection, &reporter.muted())
+            && ReconstructedRanges::in_replay(&replay).contains(replay.range.1)
+        {
+            let job = self.selection.name_text().map(|job| format!("{} ", quote(job))).unwrap_or_default();
+            let path = quote(&source.path().to_string_lossy()).into_owned() + &backup_options(&replay.evidence);
+            let command = format!("raftscope timeline --until {} {job}{path}", replay.range.1);
+            return Error::OutOfEvidence(format!("{text}; for the counts of children, run `{command}`"));
+        }
+        error
     }
 
     fn warn_of_hidden_tables(&self, reporter: &Reporter) {
