@@ -56,15 +56,20 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     if !is_sqlite(path)? {
         return Err(LedgerProblem::NotALedger("not a SQLite file"));
     }
+    let conn = begin_writing(path)?;
+    if is_small(&conn)? {
+        check_integrity(&conn)?;
+    }
+    export::adopt(&conn)?;
+    Ok(conn)
+}
+
+pub(super) fn begin_writing(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     conn.busy_timeout(Duration::from_secs(2))?;
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     conn.busy_timeout(PATIENCE)?;
     check(&conn)?;
-    if is_small(&conn)? {
-        check_integrity(&conn)?;
-    }
-    export::adopt(&conn)?;
     Ok(conn)
 }
 

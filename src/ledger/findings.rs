@@ -5,12 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use rusqlite::{Connection, OptionalExtension, Result, params};
 use serde::Serialize;
 
-use super::handover::CountHandover;
 use super::sql::{CachedQueries, index, int};
 use crate::audit::Audited;
 use crate::audit::fault::Fault;
 use crate::audit::origin::FaultOrigin;
-use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 /// A table of what lasts from `idx` to `until_idx`.
@@ -287,36 +285,6 @@ impl Lasting {
         }
         Ok(())
     }
-}
-
-/// Marks what the ledger knew before this run. Its last entry was `last` then.
-pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64, handover: &CountHandover) -> Result<()> {
-    type Subject = (String, Option<String>, Option<String>);
-    // A harmless fault has failed no run, so it is still news if it begins to do harm.
-    let sql = "SELECT 'fault', namespace, coalesce(parent, job) FROM finding
-                WHERE lasts = 1 AND (kind IN ('negative', 'group_drift') OR (kind = 'drift' AND severity = 'error'))
-               INTERSECT SELECT 'fault', namespace, job FROM fault WHERE lasts = 1
-               UNION SELECT kind, namespace, coalesce(parent, job) FROM finding WHERE lasts OR until_idx IS NULL";
-    let mut known = conn.prepare(sql)?;
-    let known = known.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
-    let known = known.collect::<Result<BTreeSet<Subject>>>()?;
-    // What was wrong in the first snapshot after the ledger's end may have been so all the time.
-    let is_old = |at: &EntryRef| int(at.index.0) <= last || *at.entry == *"snapshot";
-    let subject = |kind: &str, namespace: Option<&str>, job: Option<&str>| {
-        (kind.to_owned(), namespace.map(str::to_owned), job.map(str::to_owned))
-    };
-    for fault in &mut audited.faults {
-        let subject = subject("fault", Some(&fault.namespace), Some(&fault.parent));
-        fault.known = is_old(&fault.since.at)
-            && (int(fault.since.at.index.0) <= last || !handover.is_new(fault))
-            && known.contains(&subject);
-    }
-    for finding in &mut audited.findings {
-        let job = finding.parent.as_deref().or(finding.job.as_deref());
-        let subject = subject(finding.kind.name(), finding.namespace.as_deref(), job);
-        finding.known = is_old(&finding.at) && known.contains(&subject);
-    }
-    Ok(())
 }
 
 /// Gives faults that are older than the log the beginning and the causes that the ledger knows.

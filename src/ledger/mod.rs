@@ -5,6 +5,7 @@
 //! log from another one's; it must not know what a command prints.
 
 mod act_row;
+mod alarms;
 mod coverage;
 mod error;
 mod export;
@@ -39,6 +40,8 @@ use rusqlite::Connection;
 use file::NewLedger;
 use lock::RecorderLock;
 
+#[doc(hidden)]
+pub use alarms::ReportedFindings;
 pub use coverage::{LedgerGap, LedgerInfo};
 pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;

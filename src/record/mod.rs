@@ -20,6 +20,8 @@ use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::restarts::threshold::Amount;
 use crate::rows::LogBodies;
+#[doc(hidden)]
+pub use recorder::FindingDelivery;
 pub use recorder::{LedgerOptions, Recorder};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -39,6 +41,18 @@ pub fn audit(
     replay: &mut Replay,
     options: AuditOptions<'_>,
     run: impl FnOnce(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error>,
+    notes: impl Notes,
+) -> Result<AuditReport, Error> {
+    audit_with_delivery(plan, replay, options, FindingDelivery::Returned, run, notes)
+}
+
+#[doc(hidden)]
+pub fn audit_with_delivery(
+    plan: &AuditPlan<'_>,
+    replay: &mut Replay,
+    options: AuditOptions<'_>,
+    delivery: FindingDelivery,
+    run: impl FnOnce(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error>,
     mut notes: impl Notes,
 ) -> Result<AuditReport, Error> {
     let evidence = replay.evidence.clone();
@@ -47,7 +61,7 @@ pub fn audit(
         check_recordable(&evidence)?;
         Recorder::new(Ledger::open(path)?, replay, &bodies, plan.types, options.ledger)
     };
-    let mut recorder = options.db.map(recorder).transpose()?;
+    let mut recorder = options.db.map(recorder).transpose()?.map(|recorder| recorder.with_delivery(delivery));
     // The recorder comes first, because it anchors the reconstructed counts in the ledger's.
     let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
     run(replay, &mut subscribers(&mut audit, recorder.as_mut()))?;

@@ -22,7 +22,7 @@ use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::history::{ActHistory, SummedUp};
-use crate::ledger::{Durability, Ledger, LedgerSummary, LedgerWriter, Retention};
+use crate::ledger::{Durability, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -40,6 +40,16 @@ pub struct LedgerOptions {
     /// Also save each submitted specification.
     pub keep_specs: bool,
     pub retention: Option<Retention>,
+}
+
+/// Decides when a saved fault stops being new to `--fail-on new`.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum FindingDelivery {
+    /// The fault is known once it is saved, because the caller gets it as a value.
+    Returned,
+    /// The fault stays new until the caller confirms that it was reported.
+    Confirmed,
 }
 
 pub struct Recorder<'b> {
@@ -68,6 +78,7 @@ pub struct Recorder<'b> {
     /// The last entry of the replay, unless the log grows.
     last_entry: Index,
     nomad_version: Version,
+    delivery: FindingDelivery,
 }
 
 impl<'b> Recorder<'b> {
@@ -115,7 +126,17 @@ impl<'b> Recorder<'b> {
             entries_since_handover: 0,
             last_entry: replay.range.1,
             nomad_version: replay.chosen.rules.version,
+            delivery: FindingDelivery::Returned,
         })
+    }
+
+    pub(super) fn with_delivery(self, delivery: FindingDelivery) -> Self {
+        Recorder { delivery, ..self }
+    }
+
+    /// The replay must not be ahead of the last commit.
+    pub(super) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), Error> {
+        Ok(self.writer.mark_reported(reported)?)
     }
 
     /// For tests, which check that the ledger does not depend on this number.
@@ -263,6 +284,9 @@ impl<'b> Recorder<'b> {
         }
         if let Some(audited) = audited {
             self.writer.write_findings(audited, audited_from);
+            if self.delivery == FindingDelivery::Returned {
+                self.writer.take_as_reported(audited);
+            }
             audited.faults.iter_mut().for_each(|fault| fault.reconsider_upgrade(self.nomad_version));
             self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
         }

@@ -9,6 +9,7 @@ use super::undone::{UndoneEntries, UndoneReason};
 use super::{LedgerWriter, Written};
 use crate::audit::Audited;
 use crate::fsm::state::State;
+use crate::ledger::alarms::{self, OpenAlarms, ReportedFindings};
 use crate::ledger::findings::{self, AuditedSpan};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::{Durability, Ledger, LedgerError, LedgerGap, LedgerSummary, coverage};
@@ -32,7 +33,25 @@ impl LedgerWriter<'_> {
 
     /// Marks what an audit of the same replay found and the ledger knew before.
     pub fn mark_known(&mut self, audited: &mut Audited) {
-        self.attempt(|writer| Ok(findings::mark_known(&writer.ledger.conn, audited, writer.last, &writer.handover)?));
+        self.attempt(|writer| {
+            Ok(alarms::mark_known(&writer.ledger.conn, audited, index(writer.last), &writer.handover)?)
+        });
+    }
+
+    /// Treats all findings as reported with the next commit, for a caller that gets them as a value.
+    pub(crate) fn take_as_reported(&mut self, audited: &Audited) {
+        let reported = ReportedFindings { findings: audited.all_findings(), last: index(self.end) };
+        self.attempt(|writer| Ok(reported.remove_from_unreported(&writer.ledger.conn)?));
+    }
+
+    /// Saves that these findings were reported. The replay must not be ahead of the last commit.
+    pub(crate) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), LedgerError> {
+        let removed = reported.remove_from_unreported(&self.ledger.conn).map_err(Into::into);
+        removed
+            .and_then(|()| self.ledger.commit(Durability::Deferred))
+            .map_err(|problem| self.ledger.failed(problem))?;
+        self.changes = self.ledger.conn.total_changes();
+        Ok(())
     }
 
     /// Why [`LedgerWriter::finish`] will leave the ledger as it was, after a replay without an error.
@@ -53,6 +72,7 @@ impl LedgerWriter<'_> {
     pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
         self.attempt(|writer| writer.write_waiting(None));
         self.write_findings(audited, Index(0));
+        self.take_as_reported(audited);
         let replaced = self.replaced;
         self.commit(state, Durability::Flushed, ())?;
         Ok((self.ledger, replaced))
@@ -94,7 +114,9 @@ impl LedgerWriter<'_> {
             }
             let Some(span) = writer.audited_span(audited, int(complete_from.0))? else { return Ok(()) };
             let parents = handover.spans(conn, &audited.faults, span, index(writer.end))?;
-            Ok(findings::replace(conn, audited, span, &parents)?)
+            let earlier = OpenAlarms::read(conn)?;
+            findings::replace(conn, audited, span, &parents)?;
+            Ok(earlier.list_newer_as_unreported(conn)?)
         });
     }
 
