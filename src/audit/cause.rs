@@ -31,8 +31,9 @@ pub(super) fn base(at: &EntryRef, reason: BaseReason) -> Cause {
     let index = at.index;
     let detail = match reason {
         BaseReason::Partial(source) => format!(
-            "The count was already wrong at entry {index}. The {source} does not show the entry that caused it; a \
-             server's log may still have that entry."
+            "The count was already wrong at entry {index}. The {} does not show the entry that caused it; a \
+             server's log may still have that entry.",
+            if source == PartialSource::Live { "cluster".to_owned() } else { source.to_string() }
         ),
         BaseReason::Restored => format!(
             "The snapshot restore at index {index} brought back a wrong count. It was already wrong when the backup was \

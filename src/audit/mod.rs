@@ -6,10 +6,12 @@
 //!
 //! [`cause`](self) identifies the [`mechanism`] that made a count wrong, and [`prove`] tests that cause by replaying an
 //! altered log. [`fault`] joins the findings about one job into a fault, and [`remedy`] tests whether reconciling the
-//! summaries would repair it. [`report`] assembles the results and the verdict, and [`words`] turns them into
-//! sentences. `rewind` prepares the findings of a ledger for the same report. This module prints nothing and reads no
-//! files.
+//! summaries would repair it. [`report`] assembles the results, and [`words`] turns them into sentences. `verdict`
+//! sums them up within the `scope` of what was checked. `rewind` prepares the findings of a ledger for the same report.
+//! This module prints nothing and reads no files.
 
+#[doc(hidden)]
+pub mod broken;
 pub mod fault;
 pub mod finding;
 pub mod mechanism;
@@ -25,9 +27,13 @@ pub mod report;
 pub mod restarts;
 pub mod restore;
 pub(crate) mod rewind;
+#[doc(hidden)]
+pub mod scope;
 pub(crate) mod selection;
 #[doc(hidden)]
 pub mod summary;
+#[doc(hidden)]
+pub mod verdict;
 pub mod words;
 
 mod cause;
@@ -358,8 +364,10 @@ impl Subscriber for Audit<'_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        let at = EntryRef { time: self.time, ..EntryRef::snapshot(rebased.index, rebased.term) };
-        let stretch = self.reconstruction.leading_to(at.index);
+        let stretch = self.reconstruction.leading_to(rebased.index);
+        // A count that is wrong in this snapshot can be younger than the last entry before a gap.
+        let time = if self.last < rebased.index { stretch.and_then(|stretch| stretch.end.time) } else { self.time };
+        let at = EntryRef { time, ..EntryRef::snapshot(rebased.index, rebased.term) };
         let gap = self.last.next()..=stretch.map_or(at.index, |stretch| stretch.start.index);
         if !gap.is_empty() {
             self.children.cross_gap(gap, rebased.state, &mut self.findings);

@@ -304,7 +304,9 @@ impl AuditPlan<'_> {
         let report = self.report_on_range(whole, notes);
         let restores = restore::indexes(replay).filter(|index| (from..=replay.range.1).contains(index)).collect();
         let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
-        AuditReport { versions, version_words, restores, ..report }
+        let mut report = AuditReport { versions, version_words, restores, ..report };
+        report.judge_again(self.fail_on);
+        report
     }
 }
 
@@ -345,7 +347,8 @@ impl AuditReport {
         Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
     }
 
-    /// Marks the findings that a baseline lists, and decides the verdict again. A fault is known if all its findings are.
+    /// Marks the findings that a baseline lists, and decides the verdict again. A fault is known if the baseline
+    /// lists each of its findings that could fail the audit.
     pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
         for finding in self.faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(&mut self.findings) {
             finding.known |= lists(finding);
@@ -353,21 +356,33 @@ impl AuditReport {
         for fault in &mut self.faults {
             // A baseline from a snapshot or from an older release lacks the symptoms that had ended before the base.
             let base = self.evidence.base.index;
-            let mut later = fault.findings.iter().filter(|finding| finding.reaches(base)).peekable();
+            let ignores_healed = fault.wrong_now && matches!(fail_on, FailOn::Now | FailOn::New);
+            let can_fail =
+                |finding: &&Finding| if ignores_healed { finding.end().is_none() } else { finding.reaches(base) };
+            let mut later = fault.findings.iter().filter(can_fail).peekable();
             if later.peek().is_some() && later.all(|finding| finding.known) {
                 fault.findings.iter_mut().for_each(|finding| finding.known = true);
             }
             fault.known |= fault.findings.iter().all(|finding| finding.known);
         }
         self.has_baseline = true;
-        self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
+        self.verdict = self.verdict_under(fail_on);
     }
 
     /// Renews the totals and the verdict after the lists have changed.
     pub(super) fn judge_again(&mut self, fail_on: FailOn) {
         self.wrong_now = self.faults.iter().filter(|fault| fault.wrong_now).count();
         self.healed = self.faults.len() - self.wrong_now;
-        self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
+        self.verdict = self.verdict_under(fail_on);
+    }
+
+    fn verdict_under(&self, fail_on: FailOn) -> AuditVerdict {
+        fail_on.verdict(&self.faults, &self.findings, self.complete && !self.depends_on_guessed_version())
+    }
+
+    /// Returns true if the log does not show its version, and another one would count or refuse some entry differently.
+    pub(super) fn depends_on_guessed_version(&self) -> bool {
+        self.versions.iter().any(|stretch| stretch.is_guess && stretch.rivals_in_words().is_some())
     }
 
     /// Keeps at most `limit` faults and as many other findings, and prefers those that fail the audit. The verdict and

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::scope::has_lost_group;
 use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, Summary};
@@ -38,6 +39,9 @@ pub struct ExplainedCount {
     pub value: Option<i64>,
     /// The number of allocations or children that have this status. Queued has none, since it counts unplaced ones.
     pub existing: Option<i64>,
+    /// True for a Queued above 0 in a group that the job no longer has.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stale: bool,
     #[serde(flatten)]
     pub gone: GoneCounts,
 }
@@ -203,6 +207,7 @@ fn child_counts(job: &JobKey, summary: &Summary, state: &State) -> Vec<Explained
         kind,
         value: Some(value),
         existing: Some(state.children(job).filter(|child| child.status.as_str() == status).count() as i64),
+        stale: false,
         gone: GoneCounts::default(),
     };
     vec![
@@ -227,10 +232,13 @@ fn group_counts(job: &JobKey, summary: &Summary, state: &State) -> Vec<Explained
             kind,
             value: Some(value),
             existing: Some(existing.get(&(&**name, counter)).copied().unwrap_or_default()),
+            stale: false,
             gone: GoneCounts::default(),
         };
+        let stale = group.queued.is_some_and(|queued| queued > 0)
+            && state.job(job).is_some_and(|job| has_lost_group(job, name));
         counts.extend([
-            ExplainedCount { value: group.queued, existing: None, ..count("Queued", CountKind::Current, 0) },
+            ExplainedCount { value: group.queued, existing: None, stale, ..count("Queued", CountKind::Current, 0) },
             count("Starting", CountKind::Current, group.starting),
             count("Running", CountKind::Current, group.running),
             count("Failed", CountKind::Total, group.failed),

@@ -9,17 +9,16 @@ use super::mechanism::Mechanism;
 use super::negative::NegativeTracker;
 use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
-use super::report::{AuditReport, LEDGER, NothingChecked};
+use super::report::{AuditReport, LEDGER};
+use super::scope::AuditScope;
+use super::verdict::ScopedVerdict;
 use super::{negative, restore};
-use crate::coverage::CoverageLimits;
 use crate::entry::message_type::short;
-use crate::evidence::coverage::PartialSource;
-use crate::replay::clock::EntryRef;
+use crate::replay::clock::{EntryRef, TimeSource};
 use crate::replay::committed::Committed;
 use crate::types::{JobKey, Version};
+use crate::words::times::TimeStyle;
 use crate::words::{capitalized, times};
-
-pub(crate) const ALL_RIGHT: &str = "Every count is right.";
 
 pub(crate) const RECONCILE_SIDE_EFFECT: &str =
     "The command also lowers Dead of every parent job to the dead children that still exist.";
@@ -59,6 +58,26 @@ impl FaultWords {
         FaultWords { headline, since, explanation, remedy }
     }
 
+    /// Leaves out the repair and the sentences that were `said` already, if the cause is as unknown as that of `like`.
+    fn without_repetition(mut self, like: Option<&str>, said: &mut HashSet<String>) -> Self {
+        for paragraph in &mut self.explanation {
+            let sentences = paragraph.split_inclusive(". ").map(str::trim_end);
+            let kept = sentences.filter(|sentence| said.insert((*sentence).to_owned()) || like.is_none());
+            *paragraph = Vec::from_iter(kept).join(" ");
+        }
+        if let Some(like) = like {
+            let advice = if self.remedy.is_empty() {
+                String::new()
+            } else {
+                format!(" The advice for {like} applies here too.")
+            };
+            self.explanation.retain(|paragraph| !paragraph.is_empty());
+            self.explanation.insert(0, format!("The cause of this fault is not fully known either.{advice}"));
+            self.remedy.clear();
+        }
+        self
+    }
+
     pub fn text(&self) -> String {
         let first = [&self.headline, &self.since];
         first.into_iter().chain(&self.explanation).chain(&self.remedy).cloned().collect::<Vec<_>>().join("\n")
@@ -76,20 +95,26 @@ pub fn of_all_with<'f>(
     faults: impl IntoIterator<Item = &'f Fault>,
     negatives: &NegativeTracker,
 ) -> Vec<(&'f Fault, FaultWords)> {
-    let (mut told, mut said) = (Vec::<&Fault>::new(), HashSet::new());
-    let words = |fault: &'f Fault| {
-        let is_like = |known: &&&Fault| has_same_causes(known, fault) && known.remedy == fault.remedy;
-        let like = told.iter().find(is_like).filter(|_| can_share(fault)).map(|known| job_name(&known.key()));
-        if like.is_none() && can_share(fault) {
-            told.push(fault);
+    let mut explained: Vec<&Fault> = Vec::new();
+    let mut said = HashSet::new();
+    let mut all = Vec::new();
+    for fault in faults {
+        let like = explained.iter().find(|known| has_same_causes(known, fault) && known.remedy == fault.remedy);
+        let like = like.map(|known| job_name(&known.key()));
+        let mut words = if can_share(fault) {
+            FaultWords::with_negatives(fault, like.as_deref(), negatives)
+        } else {
+            FaultWords::with_negatives(fault, None, negatives).without_repetition(like.as_deref(), &mut said)
+        };
+        if like.is_none() {
+            explained.push(fault);
         }
-        let mut words = FaultWords::with_negatives(fault, like.as_deref(), negatives);
         // The repair itself is always named, and what else is to be said of it only once.
         let mut is_first = true;
         words.remedy.retain(|sentence| said.insert(sentence.clone()) | std::mem::take(&mut is_first));
-        (fault, words)
-    };
-    faults.into_iter().map(words).collect()
+        all.push((fault, words));
+    }
+    all
 }
 
 fn has_same_causes(one: &Fault, other: &Fault) -> bool {
@@ -111,7 +136,7 @@ pub(crate) fn is_restored(fault: &Fault) -> bool {
 
 /// The job's name, with its namespace unless that is `default`.
 pub fn job_name(job: &JobKey) -> String {
-    if &*job.namespace == "default" { job.id.to_string() } else { job.to_string() }
+    crate::words::short_job_name(job)
 }
 
 pub(crate) fn headline(fault: &Fault) -> String {
@@ -123,8 +148,10 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
     let (is, should_be) = if fault.wrong_now { ("is", "should be") } else { ("was", "should have been") };
     let counters = fault.counters.iter().map(|counter| (None, counter));
     let groups = fault.groups.iter().flat_map(|(group, counts)| counts.iter().map(|counter| (Some(&**group), counter)));
-    let wrong = counters.chain(groups).filter(|(_, (_, count))| count.now != count.should_be);
-    let words = wrong.map(|(group, (counter, WrongCount { now, should_be: due, .. }))| {
+    let mut wrong = Vec::from_iter(counters.chain(groups).filter(|(_, (_, count))| count.now != count.should_be));
+    // People notice a negative count first, and a low Dead does the least harm.
+    wrong.sort_by_key(|(_, (counter, count))| (count.now >= 0, **counter == Counter::Dead.name()));
+    let words = wrong.into_iter().map(|(group, (counter, WrongCount { now, should_be: due, .. }))| {
         let least = if fault.has_only_bound(group, counter) { "at least " } else { "" };
         let name = group.map_or_else(|| (*counter).to_owned(), |group| format!("{counter} in group {group}"));
         format!("{name} {is} {now}, {should_be} {least}{due}")
@@ -150,7 +177,7 @@ pub(crate) fn changed_error(counter: Counter, before: i64, after: i64) -> String
 }
 
 /// Returns the first numbers of a finding about a counter, or a word for them if they are unknown.
-fn first_count(finding: &Finding) -> String {
+pub(super) fn first_count(finding: &Finding) -> String {
     match (finding.kind, finding.stored.zip(finding.recount), finding.value) {
         (_, Some((stored, recount)), _) => format!("{stored}, should be {recount}"),
         (FindingKind::Negative, _, Some(value)) => value.to_string(),
@@ -184,12 +211,18 @@ fn dated_count(entry: &DatedEntry) -> Prose {
     if !entry.at.is_state() {
         return dated(entry);
     }
-    time_before(entry).then("entry ").entry(entry.at.index).then(" or earlier")
+    let bound = match entry.time {
+        Some(at) if at.time_from == Some(TimeSource::Body) => format!(" (no later than {})", times::of_entry(at)),
+        Some(at) => format!(" (no later than {})", TimeStyle::Full.of(at.time)),
+        None => String::new(),
+    };
+    Prose::from("entry ").entry(entry.at.index).then(" or earlier").then(bound)
 }
 
 /// When the count went wrong, when that showed as a negative number, and whether a restore ended it.
 pub(crate) fn since(fault: &Fault) -> Prose {
     let preposition = match &fault.until {
+        Some(FaultEnd::Entry(_)) if fault.since.at.is_state() => "from ",
         Some(FaultEnd::Entry(until)) if fault.since.time.is_some() && until.time.is_some() => "from ",
         Some(FaultEnd::Entry(_)) => "",
         Some(FaultEnd::Between { .. }) | None => "since ",
@@ -219,6 +252,9 @@ pub(crate) fn period(fault: &Fault) -> Prose {
 fn stretch(fault: &Fault) -> Prose {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
     let until = match &fault.until {
+        Some(FaultEnd::Entry(until)) if fault.since.at.is_state() => {
+            return dated_count(&fault.since).then(" to ").then(dated_count(until));
+        }
         Some(FaultEnd::Entry(until)) => until,
         Some(FaultEnd::Between { between: (last, next) }) => {
             return dated_count(&fault.since).then(format!("; healed between entries {last} and {next}{undated}"));
@@ -389,7 +425,7 @@ fn doubt(fault: &Fault) -> Option<String> {
 }
 
 /// `a, b and c`, of many only the first.
-fn list(names: impl IntoIterator<Item = impl ToString>, and: &str) -> String {
+pub(super) fn list(names: impl IntoIterator<Item = impl ToString>, and: &str) -> String {
     const SHOWN: usize = 6;
     let mut names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
     if names.len() > SHOWN + 1 {
@@ -464,16 +500,16 @@ pub fn unverified_remedy(report: &AuditReport) -> Option<String> {
     }
     let mut hint = format!("{hint} This remedy was not checked, because that needs a log or a backup to replay.");
     if let Some((Fault { wrong_now: true, .. }, advice)) = upgrade_advice(report) {
-        hint += &advice;
+        hint += &format!(" {advice}");
     }
     Some(hint)
 }
 
-/// Returns the first fault that would come back without an upgrade, and a sentence about it with a space in front.
-fn upgrade_advice(report: &AuditReport) -> Option<(&Fault, String)> {
+/// Returns the first fault that would come back without an upgrade, and a sentence about it.
+pub(super) fn upgrade_advice(report: &AuditReport) -> Option<(&Fault, String)> {
     let rules: Version = report.evidence.rules.parse().ok()?;
     let (fault, version) = report.faults.iter().find_map(|fault| Some((fault, remedy::upgrade(fault, rules)?)))?;
-    Some((fault, format!(" Upgrade to Nomad {version} or newer: until then, a launch can break a count again.")))
+    Some((fault, format!("Upgrade to Nomad {version} or newer: until then, a launch can break a count again.")))
 }
 
 /// Returns `None` if the fault needs no repair, or if its remedy was checked.
@@ -513,11 +549,11 @@ pub fn finding(finding: &Finding) -> String {
 }
 
 pub(crate) fn finding_prose(finding: &Finding) -> Prose {
-    // The detail of a gap with a known end already says which entries are missing.
-    if let (FindingKind::Gap, Some(_), Some(detail)) = (finding.kind, finding.last_index, &finding.detail) {
+    // The detail of a gap already says which entries are missing.
+    if let (FindingKind::Gap, Some(detail)) = (finding.kind, &finding.detail) {
         return detail.as_str().into();
     }
-    let dated = if finding.children_counter().is_some() { dated_count } else { dated };
+    let dated = if finding.counter.is_some() { dated_count } else { dated };
     let place = match (finding.last_index, finding.end()) {
         (Some(last), _) if last != finding.at.index => format!("entries {} to {last}", finding.at.index).into(),
         (_, Some(until)) => dated(&(&finding.at).into()).then(format!(" until {until}")),
@@ -538,102 +574,10 @@ pub(crate) fn finding_prose(finding: &Finding) -> Prose {
 
 /// `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
 pub fn totals(report: &AuditReport) -> String {
-    totals_with(report, ALL_RIGHT)
-}
-
-/// The totals of an audit in words. `all_right` is the first sentence if the log is complete and no count is wrong.
-#[doc(hidden)]
-pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
-    format!("{} {}", answer(report, all_right), totals_after_answer(report))
-}
-
-/// Returns the totals without an all-clear for the jobs that a running cluster was not asked for.
-#[doc(hidden)]
-pub fn totals_within(report: &AuditReport, limits: Option<&CoverageLimits>) -> String {
-    match limits {
-        Some(limits) if limits.is_for_one_object => totals_with(report, "Every matching count is right."),
-        _ => totals(report),
-    }
-}
-
-/// The first sentence of the totals.
-pub(crate) fn answer(report: &AuditReport, all_right: &str) -> String {
-    let when =
-        report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
-    let harmless = if report.has_only_harmless_faults() { ", which is harmless" } else { "" };
-    let first_entry = report.evidence.first_index.unwrap_or_default();
-    let starts_from_nothing = report.evidence.base.kind == "empty" && first_entry.0 > 1;
-    match report.wrong_now {
-        _ if report.nothing_checked.is_some() => "Nothing was checked.".into(),
-        0 if !report.wrong_outside_filter.is_empty() => "No wrong count matches the filter.".into(),
-        0 if report.complete => all_right.into(),
-        0 if report.evidence.partial_source().is_some() || starts_from_nothing => "No wrong count was found.".into(),
-        0 => "No count is wrong in the entries that could be read.".into(),
-        1 => format!("1 job is counted wrong {when}{harmless}."),
-        n => format!("{} jobs are counted wrong {when}{harmless}.", number(n)),
-    }
-}
-
-/// Names the version of the replay, and says what to do if the answer depends on that choice.
-fn version(report: &AuditReport) -> String {
-    if let [only] = report.versions.as_slice()
-        && let Some(rivals) = only.rivals_in_words()
-    {
-        return format!(
-            "{}. That version was inferred from the log; if you ran {rivals}, give yours with --rules",
-            only.version
-        );
-    }
-    report.version_words.clone()
-}
-
-/// The other sentences of the totals.
-pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
-    let outside = match report.wrong_outside_filter.len() {
-        0 => String::new(),
-        1 => " 1 job outside the filter is counted wrong.".into(),
-        n => format!(" {} jobs outside the filter are counted wrong.", number(n)),
-    };
-    match report.nothing_checked {
-        Some(NothingChecked::NoEntries) => return "The log or the range has no entries.".into(),
-        Some(NothingChecked::NoMatch) => return format!("The filter matches no count.{outside}"),
-        None => {}
-    }
-    let known_faults = report.faults.iter().filter(|fault| fault.wrong_now && fault.known).count();
-    let are_known = report.wrong_now > 0 && known_faults == report.wrong_now;
-    let known = match (are_known, report.has_baseline) {
-        (false, _) => "",
-        (true, false) => " The ledger knew that already.",
-        (true, true) => " The baseline lists that already.",
-    };
-    let healed = match report.healed {
-        0 => String::new(),
-        1 => " 1 earlier fault healed.".into(),
-        n => format!(" {} earlier faults healed.", number(n)),
-    };
-    let restored = match report.restores.as_slice() {
-        [] => String::new(),
-        indexes => format!(" A backup was restored at index {}.", list(indexes, "and")),
-    };
-    let evidence = &report.evidence;
-    // The open faults come first, and their remedy has this advice.
-    let upgrade = upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice);
-    let checked = match evidence.entries {
-        0 if evidence.base.kind == "snapshot" => {
-            let source = evidence.partial_source().map_or("snapshot".to_owned(), |source| source.to_string());
-            format!("The {source} at entry {}", evidence.base.index)
-        }
-        1 => "1 entry".to_owned(),
-        entries => format!("{} entries", number(entries as usize)),
-    };
-    let (upgrade, version) = (upgrade.unwrap_or_default(), version(report));
-    // The lists of a running cluster do not show which release its servers run.
-    let is_live = evidence.partial_source() == Some(PartialSource::Live);
-    let rules = if is_live { " was checked".to_owned() } else { format!(", replayed as Nomad {version}") };
-    format!("{known}{outside}{healed}{restored}{upgrade} {checked}{rules}.").trim_start().to_owned()
+    ScopedVerdict { report, scope: &AuditScope::default() }.totals()
 }
 
 /// `3,045`
-fn number(n: usize) -> String {
+pub(super) fn number(n: usize) -> String {
     if n < 1000 { n.to_string() } else { format!("{},{:03}", number(n / 1000), n % 1000) }
 }

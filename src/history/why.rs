@@ -23,6 +23,7 @@ use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, RowError};
 use crate::types::{Index, Term};
+use crate::words::short_job_name;
 use crate::words::times::TimeStyle;
 
 /// The outcome of an entry that had no state to be applied to.
@@ -378,7 +379,7 @@ impl<'e> Explanation<'e> {
             let from = if old.as_str().is_empty() { String::new() } else { format!(" from {}", old.as_str()) };
             lines.push(format!(
                 "{} now counts Pending {pending}, Running {running}, Dead {dead}: {} went{from} to {}",
-                parent.id,
+                short_job_name(parent),
                 child.id,
                 new.as_str()
             ));

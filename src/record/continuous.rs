@@ -8,15 +8,16 @@ use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
 
-use super::{AuditOptions, Recorder, subscribers};
+use super::{AuditOptions, FindingDelivery, Recorder, subscribers};
 use crate::audit::negative::NegativeTracker;
 use crate::audit::report::{AuditPlan, AuditReport, FailOn};
+use crate::audit::scope::AuditScope;
 use crate::audit::{Audit, Audited};
 use crate::doctor::IncidentWatch;
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::follow::{FollowedBodies, StartCause};
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, ReportedFindings};
 use crate::metrics::{MetricsServer, Observation};
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
@@ -75,13 +76,13 @@ pub struct ContinuousAudit<'a> {
 }
 
 impl ContinuousAudit<'_> {
-    /// Runs until the log says to stop. Returns the last report, or `None` if no replay ever began.
+    /// Runs until the log says to stop. Returns the last report with its scope, or `None` if no replay ever began.
     pub fn run(
         &self,
         log: &mut impl GrowingLog,
         listener: &mut impl FindingListener,
         mut notes: impl Notes,
-    ) -> Result<Option<AuditReport>, Error> {
+    ) -> Result<Option<(AuditScope, AuditReport)>, Error> {
         let bodies = log.bodies();
         let mut watch = IncidentWatch::new(self.path.to_owned());
         let mut ledger = self.options.db.map(Ledger::open_to_record).transpose()?;
@@ -95,7 +96,7 @@ impl ContinuousAudit<'_> {
             let mut recorder = None;
             if let Some(ledger) = ledger.take() {
                 let new = Recorder::new(ledger, &replay, &bodies, self.plan.types, self.options.ledger)?;
-                recorder = Some(new.deferring_flushes(log.longest_turn()));
+                recorder = Some(new.with_delivery(FindingDelivery::Confirmed).deferring_flushes(log.longest_turn()));
             }
             let mut audit = Audit::of_log(&replay, &bodies, self.plan.types.clone(), self.options.min_running);
             let mut revision = None;
@@ -134,13 +135,20 @@ impl ContinuousAudit<'_> {
                 if !found.is_subset(&reported) {
                     let report = self.report_so_far(&audit, audited, &mut replay, listener)?;
                     listener.found(&report, &negatives)?;
+                    if let Some(recorder) = &mut recorder {
+                        recorder.mark_reported(&ReportedFindings {
+                            findings: report.all_findings(),
+                            last: replay.reached.index,
+                        })?;
+                    }
                 }
                 reported = found;
                 audit.forget_settled(replay.state());
             }
             ledger = recorder.map(|recorder| recorder.stop(replay.state())).transpose()?;
             // The files can be gone if the replay starts over; the next one then brings the summary.
-            summary = Some(self.report_so_far(&audit, audit.so_far(replay.state()), &mut replay, listener));
+            let report = self.report_so_far(&audit, audit.so_far(replay.state()), &mut replay, listener);
+            summary = Some(report.map(|report| (AuditScope::after_replay(&replay, &report, self.plan.filter), report)));
         }
         summary.transpose()
     }

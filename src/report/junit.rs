@@ -7,8 +7,9 @@ use quick_xml::Writer;
 use quick_xml::events::BytesText;
 
 use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
+use crate::audit::scope::AuditScope;
+use crate::audit::verdict::ScopedVerdict;
 use crate::audit::words::{self, FaultWords};
-use crate::coverage::CoverageLimits;
 use crate::types::JobKey;
 
 #[derive(Default)]
@@ -22,18 +23,18 @@ struct Case {
 
 /// Faults fail their case as they fail the audit.
 pub fn write(report: &AuditReport, fail_on: FailOn, out: &mut dyn io::Write) -> io::Result<()> {
-    write_with_limits(report, None, fail_on, out)
+    write_with_verdict(report, ScopedVerdict { report, scope: &AuditScope::default() }, fail_on, out)
 }
 
-/// Also says what partial evidence has left unchecked.
+/// The cases are those of `report`, which a limit can have shortened.
 #[doc(hidden)]
-pub fn write_with_limits(
+pub fn write_with_verdict(
     report: &AuditReport,
-    limits: Option<&CoverageLimits>,
+    verdict: ScopedVerdict<'_>,
     fail_on: FailOn,
     mut out: &mut dyn io::Write,
 ) -> io::Result<()> {
-    let cases = cases(report, limits, fail_on);
+    let cases = cases(report, verdict, fail_on);
     let failures = cases.iter().filter(|(_, case)| !case.failures.is_empty()).count();
     let mut xml = Writer::new_with_indent(&mut out, b' ', 2);
     xml.write_event(quick_xml::events::Event::Decl(quick_xml::events::BytesDecl::new("1.0", Some("UTF-8"), None)))?;
@@ -55,7 +56,7 @@ pub fn write_with_limits(
 }
 
 /// One for each parent and each other job with a fault, and one for all that is about no count.
-fn cases(report: &AuditReport, limits: Option<&CoverageLimits>, fail_on: FailOn) -> Vec<(JobKey, Case)> {
+fn cases(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_on: FailOn) -> Vec<(JobKey, Case)> {
     let parents = report.parents.iter().filter(|_| report.lists_all_faults());
     let mut cases: BTreeMap<JobKey, Case> = parents.map(|key| (key.clone(), Case::default())).collect();
     for fault in &report.faults {
@@ -67,13 +68,11 @@ fn cases(report: &AuditReport, limits: Option<&CoverageLimits>, fail_on: FailOn)
             case.mentioned.push(words::summary(fault));
         }
     }
-    let mut log = Case { error: report.nothing_checked.map(|_| words::totals(report)), ..Case::default() };
-    match limits {
-        Some(limits) if report.verdict == AuditVerdict::Inconclusive && !limits.answered => {
-            log.error = Some(clean(&limits.text));
-        }
-        Some(limits) if !limits.text.is_empty() => log.mentioned.push(limits.text.clone()),
-        _ => {}
+    let mut log = Case::default();
+    if report.verdict == AuditVerdict::Inconclusive {
+        log.error = Some(clean(&verdict.caveats().join(" ")));
+    } else {
+        log.mentioned = verdict.caveats();
     }
     for finding in &report.findings {
         let text = words::finding(finding);

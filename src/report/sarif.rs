@@ -6,8 +6,9 @@ use sha2::{Digest, Sha256};
 use crate::audit::fault::Fault;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
+use crate::audit::scope::AuditScope;
+use crate::audit::verdict::ScopedVerdict;
 use crate::audit::words::{self, FaultWords};
-use crate::coverage::CoverageLimits;
 use crate::types::Index;
 
 /// The name of our fingerprint; its number changes when what goes into it does.
@@ -62,15 +63,17 @@ impl<'r> Alert<'r> {
 
 /// What healed is left out unless `all` or `fail_on` asks for it, so that code-scanning views close its alert.
 pub fn log(report: &AuditReport, fail_on: FailOn, all: bool) -> Value {
-    log_with_limits(report, None, fail_on, all)
+    log_with_verdict(report, ScopedVerdict { report, scope: &AuditScope::default() }, fail_on, all)
 }
 
-/// Also says what partial evidence has left unchecked.
+/// The results are those of `report`, which a limit can have shortened.
 #[doc(hidden)]
-pub fn log_with_limits(report: &AuditReport, limits: Option<&CoverageLimits>, fail_on: FailOn, all: bool) -> Value {
+pub fn log_with_verdict(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_on: FailOn, all: bool) -> Value {
     let mut invocation = json!({"executionSuccessful": report.verdict != AuditVerdict::Inconclusive});
-    if let Some(limits) = limits.filter(|limits| !limits.text.is_empty()) {
-        invocation["toolExecutionNotifications"] = json!([{"level": "note", "message": {"text": limits.text}}]);
+    let caveats = verdict.caveats();
+    if !caveats.is_empty() {
+        invocation["toolExecutionNotifications"] =
+            caveats.iter().map(|text| json!({"level": "note", "message": {"text": text}})).collect();
     }
     let rule = |name: &str, text: &str, level: &str| json!({"id": name, "shortDescription": {"text": text}, "defaultConfiguration": {"level": level}});
     let wrong_count = rule(WRONG_COUNT, "A job's children or allocations are counted wrong.", "error");
@@ -99,6 +102,7 @@ pub fn log_with_limits(report: &AuditReport, limits: Option<&CoverageLimits>, fa
                 "wrong_now": report.wrong_now,
                 "healed": report.healed,
                 "complete": report.complete,
+                "summary": verdict.lines().join(" "),
             },
             "invocations": [invocation],
         }],
@@ -120,7 +124,8 @@ fn result(alert: Alert<'_>, uri: &str, has_baseline: bool) -> Value {
             "physicalLocation": {"artifactLocation": {"uri": uri, "index": 0}, "region": {"startLine": 1}},
             "logicalLocations": logical_locations(&alert),
         }],
-        "partialFingerprints": {FINGERPRINT: fingerprint},
+        // GitHub reads only the second key.
+        "partialFingerprints": {FINGERPRINT: fingerprint, "primaryLocationLineHash": fingerprint},
         "properties": alert.properties.unwrap_or_default(),
     });
     if has_baseline {

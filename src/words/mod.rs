@@ -50,6 +50,11 @@ pub(crate) fn capitalized(clause: &str) -> String {
     String::from_iter(letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters))
 }
 
+/// Returns the job's name, with its namespace unless that is `default`.
+pub(crate) fn short_job_name(job: &crate::types::JobKey) -> String {
+    if &*job.namespace == "default" { job.id.to_string() } else { job.to_string() }
+}
+
 /// Follows the message that a backup or a snapshot does not have some name.
 pub(crate) const BACKUP_LACKS_THE_PAST: &str =
     "; a backup lacks what was purged before it was taken, but a server's log may still have it";

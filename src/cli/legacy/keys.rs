@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use raftscope::audit::broken::BrokenCount;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::{NegativeTracker, SubtractedChild};
-use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::audit::report::AuditReport;
+use raftscope::audit::scope::AuditScope;
 use raftscope::audit::summary::ExplainedSummary;
+use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::audit::words;
-use raftscope::coverage::CoverageLimits;
 use raftscope::error::Error;
 use raftscope::evidence::Log;
 use raftscope::history::why::Explanation;
@@ -24,8 +25,8 @@ use super::preview::ReconcilePreview;
 pub struct AuditDocument {
     #[serde(flatten)]
     pub report: AuditReport,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub coverage: Option<CoverageLimits>,
+    #[serde(flatten)]
+    pub scope: AuditScope,
     /// This names the remedy if the evidence cannot show that it does no harm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
@@ -33,13 +34,11 @@ pub struct AuditDocument {
     pub job_summary: Option<ExplainedSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<ReconcilePreview>,
-    #[serde(skip_serializing_if = "ReconstructedRanges::is_empty")]
-    pub reconstructed: ReconstructedRanges,
     #[serde(skip)]
     pub negatives: NegativeTracker,
-    /// A clause for each thing that the evidence cannot show.
+    /// The last entry that was replayed.
     #[serde(skip)]
-    pub omissions: Vec<String>,
+    pub reached: Index,
     /// The end of the evidence, from which `--filter index=~N` counts.
     #[serde(skip)]
     pub last: Index,
@@ -52,6 +51,10 @@ impl AuditDocument {
     /// Returns the report with all its faults and findings. Every total and every sentence comes from this one.
     pub fn whole(&self) -> &AuditReport {
         self.unlimited.as_ref().unwrap_or(&self.report)
+    }
+
+    pub fn verdict(&self) -> ScopedVerdict<'_> {
+        ScopedVerdict { report: self.whole(), scope: &self.scope }
     }
 
     /// Returns the document with the `children` of each negative count, for which a [`Finding`] has no field.
@@ -75,13 +78,12 @@ impl From<AuditReport> for AuditDocument {
         let hint = words::unverified_remedy(&report);
         AuditDocument {
             report,
-            coverage: None,
+            scope: AuditScope::default(),
             hint,
             job_summary: None,
             preview: None,
-            reconstructed: ReconstructedRanges::default(),
             negatives: NegativeTracker::default(),
-            omissions: Vec::new(),
+            reached: Index(0),
             last: Index(0),
             unlimited: None,
         }
@@ -129,12 +131,19 @@ pub struct WhyDocument<'e> {
     explanation: Explanation<'e>,
     #[serde(skip_serializing_if = "Option::is_none")]
     appended_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    broken_counts: Vec<BrokenCount>,
 }
 
 impl<'e> WhyDocument<'e> {
-    pub fn new(explanation: Explanation<'e>, log: &dyn Log, at: Index) -> Result<Self, Error> {
+    pub fn new(
+        explanation: Explanation<'e>,
+        broken_counts: Vec<BrokenCount>,
+        log: &dyn Log,
+        at: Index,
+    ) -> Result<Self, Error> {
         let mut appended_at = None;
         log.entries(at..=at, &mut |record| appended_at = record.appended_at)?;
-        Ok(WhyDocument { explanation, appended_at })
+        Ok(WhyDocument { explanation, appended_at, broken_counts })
     }
 }

@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::{HtmlOptions, ReplayDriver, ReportRequest, entries};
-use crate::audit::reconstructed::ReconstructedRanges;
 use crate::audit::report::AuditReport;
+use crate::audit::scope::AuditScope;
+use crate::audit::verdict::ScopedVerdict;
 use crate::audit::words;
 use crate::entry::redact::Redactor;
 use crate::error::Error;
@@ -64,7 +65,8 @@ impl ReportRequest<'_> {
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
         let left_out = Vec::from_iter(tracks.finish_thinning());
         options.charts.check(&tracks)?;
-        let reconstructed = ReconstructedRanges::in_replay(replay);
+        let scope = AuditScope::after_replay(replay, &report, self.filter);
+        let reconstructed = &scope.reconstructed;
         let counted =
             reconstructed.0.iter().map(|range| range.first_index.prev()).fold(replay.base.index(), Index::min);
         let first = replay.since().unwrap_or(counted.max(Index(1)));
@@ -94,7 +96,7 @@ impl ReportRequest<'_> {
             entries,
         };
         let is_filtered = !self.filter.is_empty();
-        let mut totals = words::totals_within(&report, mortem.diagnosis().coverage.as_ref());
+        let mut totals = ScopedVerdict { report: &report, scope: &scope }.totals();
         if let Some(clause) = reconstructed.clause() {
             totals += &format!(" {}.", capitalized(&clause));
         }

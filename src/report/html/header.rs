@@ -4,6 +4,8 @@ use maud::{Markup, html};
 
 use super::text::{folding, visible};
 use crate::audit::finding::Finding;
+use crate::audit::scope::AuditScope;
+use crate::audit::verdict::ScopedVerdict;
 use crate::audit::words;
 use crate::report::ReportPage;
 use crate::report::outline::ReportOutline;
@@ -30,8 +32,9 @@ pub fn of_audit(page: &ReportPage) -> Markup {
     };
     let ends = page.log.times.first().zip(page.log.times.last());
     let times = ends.map(|((_, first), (_, last))| format!(" {}.", times::span(*first, *last)));
-    let more = words::totals_after_answer(report) + &times.unwrap_or_default();
-    html! { (head(page, outlook, &words::answer(report, words::ALL_RIGHT), &more)) (filter_warning(page)) }
+    let verdict = ScopedVerdict { report, scope: &AuditScope::default() };
+    let more = verdict.details() + &times.unwrap_or_default();
+    html! { (head(page, outlook, &verdict.answer(), &more)) (filter_warning(page)) }
 }
 
 pub(super) fn of_problems(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'_>) -> Markup {

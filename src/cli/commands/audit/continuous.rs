@@ -4,6 +4,8 @@ use std::path::Path;
 
 use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::AuditReport;
+use raftscope::audit::scope::AuditScope;
+use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::follow::StartCause;
 use raftscope::record::continuous::{ContinuousAudit, FindingListener};
@@ -24,11 +26,11 @@ impl AuditCommand {
         let server = self.metrics.serve(reporter)?;
         let audit = ContinuousAudit { path, plan: self.plan(), options: self.options(), metrics: server.as_ref() };
         let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output, self.fail_on) };
-        let summary = match audit.run(&mut following, &mut printer, reporter)? {
-            Some(report) => report,
-            None => AuditReport::of_nothing(path)?,
+        let (scope, report) = match audit.run(&mut following, &mut printer, reporter)? {
+            Some(last) => last,
+            None => (AuditScope::default(), AuditReport::of_nothing(path)?),
         };
-        printer.lines.summary(&summary, reporter)?;
+        printer.lines.summary(ScopedVerdict { report: &report, scope: &scope }, reporter)?;
         Ok(following.exit())
     }
 }

@@ -10,12 +10,13 @@ use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditReport, FailOn};
+use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::audit::words;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
 use raftscope::feed::{FindingFeed, HarmlessRefusals};
 use raftscope::follow::StartCause;
-use raftscope::render::{Format, Style};
+use raftscope::render::Format;
 
 use super::{COLUMNS, text};
 use crate::cli::commands::follow::{self, StopSignal};
@@ -57,7 +58,10 @@ pub fn on_each_change(
             Ok(())
         });
         // A server may restart, or write too fast for one read.
-        let words = looked.err().map(|error| error.to_string());
+        let words = match looked {
+            Err(error @ Error::Output(_)) => return Err(error),
+            looked => looked.err().map(|error| error.to_string()),
+        };
         if let Some(words) = words.as_ref().filter(|_| words != failure) {
             reporter.warn(format!("{words}; it is tried again"));
         }
@@ -76,23 +80,24 @@ pub(super) fn run(
     audit: &dyn Fn(&Reporter) -> Result<AuditDocument, Error>,
 ) -> Result<Exit, Error> {
     follow::check_format(output, "findings")?;
-    let (mut last, mut findings) = (None::<AuditReport>, FindingLines::new(output, fail_on));
+    let (mut last, mut findings) = (None::<AuditDocument>, FindingLines::new(output, fail_on));
     // The notes about the evidence are the same each time.
     let quiet = reporter.quieter();
     let exit = on_each_change(interval, paths, reporter, |ends| {
-        let AuditDocument { report, negatives, .. } = audit(if last.is_some() { &quiet } else { reporter })?;
-        let before = last.as_ref().map(|last| last.evidence.cluster.clone());
+        let document = audit(if last.is_some() { &quiet } else { reporter })?;
+        let report = &document.report;
+        let before = last.as_ref().map(|last| last.report.evidence.cluster.clone());
         if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
             reporter.warn(format!("{}: {why}", report.evidence.path));
             findings.feed.start_over(StartCause::Replaced);
         }
-        findings.print_new(&report, &negatives)?;
-        if last.replace(report).is_none() {
+        findings.print_new(report, &document.negatives)?;
+        if last.replace(document).is_none() {
             reporter.note("waiting for new entries; Ctrl-C ends with the summary");
         }
         Ok(None)
     })?;
-    last.map_or(Ok(()), |report| findings.summary(&report, reporter))?;
+    last.map_or(Ok(()), |document| findings.summary(document.verdict(), reporter))?;
     Ok(exit)
 }
 
@@ -124,13 +129,14 @@ impl<'o> FindingLines<'o> {
         FindingLines { output, fail_on, feed: FindingFeed::default(), refusals: HarmlessRefusals::default() }
     }
 
-    pub fn summary(&self, report: &AuditReport, reporter: &Reporter) -> Result<(), Error> {
+    pub fn summary(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) -> Result<(), Error> {
         if self.output.style.format == Format::Table {
-            return self.output.ready_text(&text::summary(report, &self.output.style));
+            return self.output.ready_text(&text::summary(verdict, &self.output.style));
         }
         // Each line of stdout is a finding.
-        let plain = Style { format: Format::Table, pretty: false, raw: false, color: false, width: None, jq: None };
-        text::summary(report, &plain).lines().for_each(|line| reporter.note(line));
+        for line in verdict.lines() {
+            reporter.note(line);
+        }
         Ok(())
     }
 
@@ -159,7 +165,8 @@ impl<'o> FindingLines<'o> {
         if report.has_baseline {
             updates += &baseline::comparison(&new, *fail_on);
         }
-        let mut text = updates + &text::faults(new, negatives, &output.style);
+        let mut text = updates
+            + &text::faults(new, |fault| *fail_on == FailOn::New && fail_on.fails_by(fault), negatives, &output.style);
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
         let folded = refusals.fold(&mut others, Instant::now());
         text::others(&mut text, others, true, &output.style);

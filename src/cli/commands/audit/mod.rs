@@ -11,19 +11,20 @@ use std::path::PathBuf;
 use clap::Args;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
-use raftscope::audit::reconstructed::ReconstructedRanges;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
+use raftscope::audit::scope::AuditScope;
 use raftscope::audit::summary::SummaryTracker;
-use raftscope::coverage::CoverageLimits;
+use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::history::subject::Subject;
-use raftscope::ledger::{LedgerFile, Retention, StoredAudit};
-use raftscope::record::{self, AuditOptions, LedgerOptions};
+use raftscope::ledger::{LedgerFile, ReportedFindings, Retention, StoredAudit};
+use raftscope::record::{self, AuditOptions, FindingDelivery, LedgerOptions};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
-use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource, Subscriber};
+use raftscope::replay::{self, Purpose, Replay, ReplayPlan, ReplaySource, Subscriber};
 use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
+use raftscope::shell::quote;
 use raftscope::words::counted;
 
 use super::follow::metrics::MetricsFlags;
@@ -42,6 +43,7 @@ use crate::cli::legacy::preview::ReconcilePreview;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::{Output, formats};
 use crate::cli::output::terminal::Reporter;
+use crate::cli::output::{pager, streams};
 
 mod continuous;
 pub mod follow;
@@ -231,23 +233,54 @@ impl AuditCommand {
         if let Some(path) = &self.old.write_baseline {
             baseline::write(report, path, reporter)?;
         }
-        if let Some(limits) = document.coverage.as_ref().filter(|limits| !limits.text.is_empty()) {
-            if !matches!(self.output.style.format, Format::Table | Format::Json) {
-                reporter.warn(limits.text.as_str());
-            }
-        } else if self.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
-            reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
-        }
         let exit = self.replay.exit(report.verdict);
-        if !is_text {
-            document.omissions.iter().for_each(|omission| reporter.note(omission));
-        }
+        self.state_limits(document.verdict(), reporter);
         self.apply_limit(&mut document, reporter);
         let is_wanted = self.output.style.format != Format::Table || document.preview.is_some();
         if is_wanted || exit != Exit::Success || !reporter.is_quiet() {
             self.print(&document, reporter)?;
         }
+        self.mark_reported(&document, ledger_reporter.as_ref().unwrap_or(reporter))?;
         Ok(if self.exit_zero { Exit::Success } else { exit })
+    }
+
+    /// Says on stderr what the audit has left out, as far as the format has no place for that.
+    fn state_limits(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
+        let format = self.output.style.format;
+        if !matches!(format, Format::Table | Format::Json) {
+            for caveat in verdict.caveats() {
+                reporter.warn(caveat);
+            }
+        } else if self.replay.allow_incomplete
+            && verdict.scope.coverage.is_none()
+            && verdict.missing_evidence().is_some()
+        {
+            reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
+        }
+        if format != Format::Table {
+            for omission in verdict.omissions() {
+                reporter.note(omission);
+            }
+        }
+    }
+
+    /// Tells the ledger which faults are no longer new. Those that the filter or the limit left out stay new.
+    fn mark_reported(&self, document: &AuditDocument, reporter: &Reporter) -> Result<(), Error> {
+        let Some(db) = &self.db else { return Ok(()) };
+        pager::finish().map_err(Error::Output)?;
+        let findings = match self.output.style.format {
+            // With this limit, the user has asked only for the verdict.
+            _ if self.selection.limit == Some(0) => document.whole().all_findings(),
+            Format::Ndjson | Format::Csv => self.rows(document, &reporter.muted()),
+            _ => document.report.all_findings(),
+        };
+        if !findings.is_empty()
+            && !streams::has_lost_output()
+            && let Err(error) = (ReportedFindings { findings, last: document.reached }).save(db)
+        {
+            reporter.warn(format!("the next run will report the same faults as new: {error}"));
+        }
+        Ok(())
     }
 
     /// Shortens the lists of a document whose verdict is known.
@@ -297,7 +330,6 @@ impl AuditCommand {
 
     fn print(&self, document: &AuditDocument, reporter: &Reporter) -> Result<(), Error> {
         let (report, output, fail_on) = (&document.report, &self.output, self.fail_on);
-        let limits = document.coverage.as_ref();
         match output.style.format {
             Format::Table => {
                 if let Some(preview) = &document.preview {
@@ -313,10 +345,10 @@ impl AuditCommand {
                 output.records(COLUMNS, &keys::finding_rows(document, self.rows(document, reporter), !self.all))
             }
             Format::Csv => output.records(COLUMNS, self.rows(document, reporter)),
-            Format::Sarif => output.document(&sarif::log_with_limits(report, limits, fail_on, self.all)),
+            Format::Sarif => output.document(&sarif::log_with_verdict(report, document.verdict(), fail_on, self.all)),
             Format::Junit => {
                 let mut out = output.stdout();
-                let written = junit::write_with_limits(report, limits, fail_on, &mut out);
+                let written = junit::write_with_verdict(report, document.verdict(), fail_on, &mut out);
                 written.and_then(|()| out.flush()).map_err(Error::Output)
             }
         }
@@ -341,15 +373,14 @@ impl AuditCommand {
         let Some(counts) = ledger::asked_counts(file, &self.selection, &self.replay, reporter)? else {
             return Ok(file.audit_of_nothing()?.into());
         };
-        let StoredAudit { report, negatives, mut omissions } = counts.audit(&self.plan(), reporter)?;
+        let StoredAudit { report, negatives, mut scope } = counts.audit(&self.plan(), reporter)?;
         if self.selection.name.is_some() {
-            omissions
+            scope
+                .omissions
                 .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
         }
         let (last, _) = file.last_position()?;
-        let reconstructed = counts.reconstructed.clone();
-        omissions.extend(reconstructed.clause());
-        Ok(AuditDocument { reconstructed, negatives, omissions, last, ..report.into() })
+        Ok(AuditDocument { scope, negatives, last, ..report.into() })
     }
 
     fn audit(
@@ -361,7 +392,8 @@ impl AuditCommand {
         if let Some(ledger) = source.ledger() {
             return self.audit_ledger(ledger, reporter);
         }
-        let Some(mut replay) = source.replay_counts(&self.selection, reporter)? else {
+        let replay = source.replay_counts(&self.selection, reporter);
+        let Some(mut replay) = replay.map_err(|error| suggest_state(error, source.paths()))? else {
             return Ok(AuditReport::of_nothing(source.path())?.into());
         };
         replay.check_last_state()?;
@@ -376,28 +408,29 @@ impl AuditCommand {
         }
         let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
         negatives.add_reconstructed(&replay.reconstruction());
-        let reconstructed = ReconstructedRanges::in_replay(&replay);
-        let mut omissions = Vec::from_iter(reconstructed.clause());
+        let mut scope = AuditScope::after_replay(&replay, &report, &self.selection.filter);
         let mut causes = report.faults.iter().flat_map(|fault| &fault.causes);
-        if self.prove && causes.any(|cause| reconstructed.contains(cause.first.at.index)) {
-            omissions.push("--prove can test a cause among those entries only with an older backup in --backup".into());
+        if self.prove && causes.any(|cause| scope.reconstructed.contains(cause.first.at.index)) {
+            scope
+                .omissions
+                .push("--prove can test a cause among those entries only with an older backup in --backup".into());
         }
-        omissions.extend(self.take_older_origins(&mut report, &replay, source.paths())?);
+        scope.omissions.extend(self.take_older_origins(&mut report, &replay, source.paths())?);
         let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
-        let coverage = CoverageLimits::of_audit(replay.state(), self.selection.filter.scope());
-        if let Some(limits) = &coverage
+        if let Some(limits) = &scope.coverage
             && self.old.preview_reconcile
             && !report.complete
         {
             return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
         }
         let last = replay.last();
+        let reached = replay.reached.index;
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        Ok(AuditDocument { coverage, job_summary, preview, reconstructed, negatives, omissions, last, ..report.into() })
+        Ok(AuditDocument { scope, job_summary, preview, negatives, reached, last, ..report.into() })
     }
 
     /// Looks for missing causes in the paths that end before the replayed entries begin. Returns a note for each find.
@@ -430,7 +463,22 @@ impl AuditCommand {
     }
 }
 
-/// Runs the replay and audits it.
+/// Adds the command that works to the error of several paths, if one of them is a state that answers by itself.
+fn suggest_state(error: Error, paths: &[PathBuf]) -> Error {
+    let is_state = |path: &&PathBuf| {
+        replay::open(path).is_ok_and(|evidence| evidence.log.bounds().is_none() && !evidence.snapshots.is_empty())
+    };
+    if let Error::OutOfEvidence(text) = &error
+        && paths.len() > 1
+        && let Some(state) = paths.iter().find(is_state)
+    {
+        let command = format!("raftscope audit {}", quote(&state.to_string_lossy()));
+        return Error::OutOfEvidence(format!("{text}; to check the state alone, run `{command}`"));
+    }
+    error
+}
+
+/// Runs the replay and audits it. A fault that this saves to a ledger stays new until it is marked as reported.
 pub fn audit_replay(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,
@@ -443,5 +491,5 @@ pub fn audit_replay(
         all.extend(trackers.iter_mut().map(|one| &mut **one as &mut dyn Subscriber));
         reporter.run(replay, &mut all)
     };
-    record::audit(plan, replay, options, run, reporter)
+    record::audit_with_delivery(plan, replay, options, FindingDelivery::Confirmed, run, reporter)
 }

@@ -43,6 +43,11 @@ fn meaning(count: &ExplainedCount, summary: &ExplainedSummary) -> String {
     let Some(value) = count.value else {
         return "current; a reconcile computed it, and the log lacks the result".to_owned();
     };
+    if count.stale
+        && let Some(group) = &count.group
+    {
+        return format!("stale: the job no longer has the group {group}; a reconcile removes its counts");
+    }
     let Some(existing) = count.existing else {
         return "current: waiting for a place, as the scheduler last reported".to_owned();
     };

@@ -7,8 +7,8 @@ use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditReport, FailOn};
+use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::audit::words;
-use raftscope::coverage::CoverageLimits;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 
@@ -24,7 +24,11 @@ const SHOWN: usize = 5;
 /// The report in words. The totals stand at the end, and also at the top if that has scrolled away by then.
 pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Style) -> String {
     let report = &document.report;
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now || all), &document.negatives, style);
+    let has_known_faults = fail_on == FailOn::New || report.has_baseline;
+    let is_new = |fault: &Fault| has_known_faults && fail_on.fails_by(fault);
+    let mut explained = Vec::from_iter(report.faults.iter().filter(|fault| fault.wrong_now || all));
+    explained.sort_by_key(|fault| !is_new(fault));
+    let mut text = faults(explained, is_new, &document.negatives, style);
     text += &hint(report, style);
     if all {
         text += &repeated_negatives(report, style);
@@ -43,11 +47,7 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
     if let Some(job) = &document.job_summary {
         text += &super::summary::text(job, style);
     }
-    let coverage = document.coverage.as_ref();
-    let mut totals = summary_within(document.whole(), coverage, style) + &limits(coverage, style);
-    for omission in &document.omissions {
-        line(&mut totals, 0, &format!("Note: {omission}."), style);
-    }
+    let totals = summary(document.verdict(), style);
     match terminal::height().filter(|_| style.width.is_some()) {
         Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
         _ => text + &totals,
@@ -57,22 +57,22 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
 /// The audit's report as text, without the healed faults, which appear only in the totals. If `open_problems` is given,
 /// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
 pub fn overview(
-    report: &AuditReport,
+    verdict: ScopedVerdict<'_>,
     negatives: &NegativeTracker,
     open_problems: Option<&str>,
     style: &Style,
 ) -> String {
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), negatives, style);
+    let report = verdict.report;
+    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, negatives, style);
     text += &hint(report, style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
-    let is_checked = report.complete && report.nothing_checked.is_none();
-    let is_all_right = is_checked && report.wrong_now == 0 && report.wrong_outside_filter.is_empty();
-    match open_problems {
-        Some(problems) if is_all_right => {
-            line(&mut text, 0, &words::totals_with(report, &format!("Open now: {problems}.")), style);
-        }
-        Some(problems) => text += &format!("Open now: {problems}.\n{}", summary(report, style)),
-        None => text += &summary(report, style),
+    let lines = match open_problems {
+        Some(problems) if verdict.is_all_clear() => vec![format!("Open now: {problems}. {}", verdict.details())],
+        Some(problems) => vec![format!("Open now: {problems}."), verdict.totals()],
+        None => vec![verdict.totals()],
+    };
+    for sentences in lines.into_iter().chain(verdict.missing_evidence()) {
+        line(&mut text, 0, &sentences, style);
     }
     text
 }
@@ -100,17 +100,13 @@ fn hint(report: &AuditReport, style: &Style) -> String {
     text + "\n"
 }
 
-/// The line that says what partial evidence has left unchecked.
-pub fn limits(limits: Option<&CoverageLimits>, style: &Style) -> String {
-    let mut text = String::new();
-    if let Some(limits) = limits.filter(|limits| !limits.text.is_empty()) {
-        line(&mut text, 0, &limits.text, style);
-    }
-    text
-}
-
 /// A paragraph or a few for each fault. Several with one cause share its explanation.
-pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, negatives: &NegativeTracker, style: &Style) -> String {
+pub fn faults<'f>(
+    faults: impl IntoIterator<Item = &'f Fault>,
+    is_new: impl Fn(&Fault) -> bool,
+    negatives: &NegativeTracker,
+    style: &Style,
+) -> String {
     let mut text = String::new();
     for (fault, words) in words::of_all_with(faults, negatives) {
         let (sign, tone) = match (fault.wrong_now, fault.is_harmless()) {
@@ -119,7 +115,8 @@ pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, negatives: &Negat
             (false, _) => ("healed:", Tone::Dim),
         };
         let mut first = String::new();
-        line(&mut first, 2, &format!("{sign} {}", words.headline), style);
+        let mark = if is_new(fault) { "new: " } else { "" };
+        line(&mut first, 2, &format!("{sign} {mark}{}", words.headline), style);
         text.push_str(&table::painted(sign, tone, style.color));
         text.push_str(first.trim_start().strip_prefix(sign).unwrap_or(&first));
         line(&mut text, 2, &words.since, style);
@@ -149,17 +146,10 @@ pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Find
 }
 
 /// The last lines of the report.
-pub fn summary(report: &AuditReport, style: &Style) -> String {
-    summary_within(report, None, style)
-}
-
-fn summary_within(report: &AuditReport, limits: Option<&CoverageLimits>, style: &Style) -> String {
+pub fn summary(verdict: ScopedVerdict<'_>, style: &Style) -> String {
     let mut text = String::new();
-    line(&mut text, 0, &words::totals_within(report, limits), style);
-    if !report.complete && report.nothing_checked.is_none() && report.evidence.partial_source().is_none() {
-        let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));
-        let doubt = "Some entries are missing or unreadable, so a fault could hide there.";
-        line(&mut text, 0, &(stopped.unwrap_or_default() + doubt), style);
+    for sentences in verdict.lines() {
+        line(&mut text, 0, &sentences, style);
     }
     text
 }

@@ -11,7 +11,8 @@ use std::path::PathBuf;
 use clap::Parser;
 use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::coverage::CoverageLimits;
+use raftscope::audit::scope::AuditScope;
+use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;
 use raftscope::error::Error;
@@ -58,8 +59,8 @@ pub struct FrontPage {
 struct FrontDocument<'d, I> {
     #[serde(flatten)]
     report: &'d AuditReport,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    coverage: Option<&'d CoverageLimits>,
+    #[serde(flatten)]
+    scope: &'d AuditScope,
     problems: &'d [Problem],
     incidents: I,
 }
@@ -110,11 +111,14 @@ impl FrontPage {
         reporter.describe_end(&replay);
         let (mut found, report) =
             (diagnosis.report, diagnosis.audit.map_or_else(|| AuditReport::of_nothing(&path), Ok)?);
+        let mut scope = AuditScope::after_replay(&replay, &report, &rows.filter);
+        // The diagnosis needs more tables than the audit.
+        scope.coverage.clone_from(&found.coverage);
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
                 report: &report,
-                coverage: found.coverage.as_ref(),
+                scope: &scope,
                 problems: &found.problems,
                 incidents: found.listed_incidents(),
             })?;
@@ -135,13 +139,12 @@ impl FrontPage {
             let mut words = ProblemText::new(&found, &self.output.style);
             words.headlines(&found.incidents(true), "`raftscope doctor`");
             let overview = text::overview(
-                &report,
+                ScopedVerdict { report: &report, scope: &scope },
                 &negatives,
                 found.totals().open_words_with_incidents().as_deref(),
                 &self.output.style,
             );
-            self.output
-                .ready_text(&(words.text + &overview + &text::limits(found.coverage.as_ref(), &self.output.style)))?;
+            self.output.ready_text(&(words.text + &overview))?;
             // The overview has counted the wrong counts outside the filter.
             let unlisted = diagnosis.unlisted.saturating_sub(report.wrong_outside_filter.len());
             if unlisted > 0 {

@@ -1,5 +1,6 @@
 //! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
 
+use raftscope::audit::words::job_name;
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::fsm::outcome::Outcome;
@@ -8,9 +9,12 @@ use raftscope::history::{Act, ActStanding, Wanted};
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
+use raftscope::types::JobKey;
 use raftscope::words::times::TimeStyle;
 
-use super::{NOTHING_SELECTED, SHORT_ID, WhyCommand, warn_of_selection};
+use super::{
+    NOTHING_SELECTED, SHORT_ID, WhyCommand, is_too_high_for_index, note_id_in_place_of_entry, warn_of_selection,
+};
 use crate::cli::args::source::EvidenceSource;
 use crate::cli::args::source::ledger::{judge, unless_in_gap};
 use crate::cli::output::exit::Exit;
@@ -29,14 +33,16 @@ impl WhyCommand {
     ) -> Result<Exit, Error> {
         let all = ledger.event_span(&Range::default(), reporter)?;
         let (namesakes, moment) = (ledger.namesakes(&all)?, what.parse::<LogMoment>().ok());
-        // One short ID in forty has only digits.
-        let is_name = !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID);
+        let (last, _) = ledger.last_position()?;
+        let is_name =
+            !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID || is_too_high_for_index(what, last));
         let subject = is_name.then(|| ledger.find(what, self.selection.namespace()));
         if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, source.path(), reporter)? {
             return Ok(judge(&all, &self.replay, reporter));
         }
         match (subject, moment) {
             (Some(Ok(subject)), _) => {
+                note_id_in_place_of_entry(what, &subject, reporter);
                 let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
                 ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.warn(what));
                 let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
@@ -98,6 +104,9 @@ impl WhyCommand {
             Format::Json => self.output.document(&entry)?,
             Format::Table => {
                 self.output.text(&text(&entry, namesakes))?;
+                for count in ledger.counts_broken_by(at)? {
+                    self.output.text(&count.to_string())?;
+                }
                 acts.retain(|act| act.standing() > ActStanding::Unproven);
                 if !acts.is_empty() {
                     self.output.text("\nAn earlier history had this index too:\n")?;
@@ -127,10 +136,11 @@ fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
     let by = by.map(|by| format!(", sent by {by}")).unwrap_or_default();
     lines.push(format!("{time}entry {}, term {}: {}{by}", entry.index, entry.term, short(&entry.entry)));
     for count in &entry.counters {
-        let ([pending, running, dead], parent, child) = (count.after.as_array(), &count.parent, &count.child);
+        let [pending, running, dead] = count.after.as_array();
+        let parent = job_name(&JobKey::new(&*count.namespace, &*count.parent));
         let from = if count.from.is_empty() { String::new() } else { format!(" from {}", count.from) };
         let counts = format!("Pending {pending}, Running {running}, Dead {dead}");
-        lines.push(format!("{parent} now counts {counts}: {child} went{from} to {}", count.to));
+        lines.push(format!("{parent} now counts {counts}: {} went{from} to {}", count.child, count.to));
     }
     if entry.reconstructed {
         lines.push("these counts were reconstructed".to_owned());

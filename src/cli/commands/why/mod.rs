@@ -8,6 +8,9 @@ mod ledger;
 mod panic;
 
 use clap::Args;
+use raftscope::audit::Audit;
+use raftscope::audit::broken::BrokenCount;
+use raftscope::entry::message::Message;
 use raftscope::error::Error;
 use raftscope::fsm::id::Id;
 use raftscope::history::chain::ChainTracer;
@@ -145,6 +148,7 @@ impl WhyCommand {
                 self.explain(at, &mut replay, reporter)?;
             }
             Question::Subject(subject) => {
+                note_id_in_place_of_entry(what, &subject, reporter);
                 self.trace(subject.clone(), &mut replay, source, reporter)?;
                 if source.is_cluster() {
                     return Ok(self.replay.judge_past(replay, Some(&subject), reporter));
@@ -268,7 +272,14 @@ impl WhyCommand {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut probe = EntryProbe::in_log(at, replay, &bodies);
-        reporter.run_to(replay, at, &mut [&mut probe])?;
+        let mut audit = Audit::of_log(replay, &bodies, self.types.0.clone(), None);
+        if shows_effect_later(at, replay) {
+            reporter.muted().run_to(&mut replay.fork(), replay.range.1, &mut [&mut audit])?;
+            reporter.run_to(replay, at, &mut [&mut probe])?;
+        } else {
+            reporter.run_to(replay, at, &mut [&mut probe, &mut audit])?;
+        }
+        let broken = BrokenCount::by_entry(at, audit.finish(replay.state()).all_findings());
         reporter.describe_end(replay);
         let Some(entry) = &probe.entry else {
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
@@ -278,16 +289,37 @@ impl WhyCommand {
         let mut explanation = Explanation::new(entry, &bodies, &self.types.0, &mut redactor, &replay.altered)?;
         let style = &self.output.style;
         if style.format == Format::Json {
-            return self.output.document(&WhyDocument::new(explanation, &*evidence.log, at)?);
+            return self.output.document(&WhyDocument::new(explanation, broken, &*evidence.log, at)?);
         }
         if style.format == Format::Table {
             explanation.changes.retain(|line| !line.is_index_only());
-            self.output.text(&(explanation.lines().join("\n") + "\n\n"))?;
+            let mut lines = explanation.lines();
+            lines.extend(broken.iter().map(ToString::to_string));
+            self.output.text(&(lines.join("\n") + "\n\n"))?;
             if explanation.changes.is_empty() {
                 return Ok(());
             }
         }
         self.output.rows(changes::FIELDS).write_all(&explanation.changes)
+    }
+}
+
+/// The removal of a job breaks a count only when the job returns, and the counts after a gap come from a later snapshot.
+fn shows_effect_later(at: Index, replay: &Replay) -> bool {
+    let data = replay.evidence.log.data(at).ok().flatten().unwrap_or_default();
+    matches!(Message::read(&data), Some(Ok(Message::JobDeregister(_) | Message::JobBatchDeregister(_))))
+        || (at > replay.base.index() && replay.reconstruction().covers(at))
+}
+
+/// Returns true if a number is more likely the beginning of an ID than an index. One short ID in forty has only digits.
+fn is_too_high_for_index(what: &str, last: Index) -> bool {
+    const SHORTEST_PREFIX: usize = 4;
+    what.len() >= SHORTEST_PREFIX && what.parse().is_ok_and(|number| Index(number) > last)
+}
+
+fn note_id_in_place_of_entry(what: &str, subject: &Subject, reporter: &Reporter) {
+    if what.len() < SHORT_ID && what.parse::<u64>().is_ok() {
+        reporter.note(format!("there is no entry {what}, so this is about {subject}"));
     }
 }
 
@@ -324,9 +356,8 @@ impl Question {
             }
             _ => entry.map(Question::Entry),
         };
-        // One short ID in forty has only digits.
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
-        if can_be_id { subject().or(entry) } else { entry }
+        if can_be_id || is_too_high_for_index(what, replay.last()) { subject().or(entry) } else { entry }
     }
 }
 

@@ -10,12 +10,14 @@ use super::faults::{EarlyEnd, FaultRows};
 use super::jobs::{entry_at, entry_of};
 use super::{StoredCounts, findings, last_state, term_at};
 use crate::audit::Audited;
+use crate::audit::broken::BrokenCount;
 use crate::audit::fault::Fault;
 use crate::audit::fault::job_of;
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::audit::negative::NegativeTracker;
 use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
 use crate::audit::rewind::CountHistory;
+use crate::audit::scope::{AuditScope, CheckedJobs, FinalSummary};
 use crate::audit::selection::{AuditedEvidence, WholeAudit};
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
@@ -31,8 +33,7 @@ use crate::words::counted;
 pub struct StoredAudit {
     pub report: AuditReport,
     pub negatives: NegativeTracker,
-    /// A clause for each thing that the audit of the log would have shown better.
-    pub omissions: Vec<String>,
+    pub scope: AuditScope,
 }
 
 impl LedgerFile {
@@ -41,6 +42,12 @@ impl LedgerFile {
     pub fn audit_of_nothing(&self) -> Result<AuditReport, LedgerError> {
         let summary = self.query(|conn| self.evidence_summary(conn))?;
         Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
+    }
+
+    /// A ledger does not have the counters that an entry only made worse.
+    #[doc(hidden)]
+    pub fn counts_broken_by(&self, entry: Index) -> Result<Vec<BrokenCount>, LedgerError> {
+        Ok(BrokenCount::by_entry(entry, &self.query(findings::read)?))
     }
 
     fn evidence_summary(&self, conn: &Connection) -> Sqlite<EvidenceSummary> {
@@ -92,7 +99,19 @@ impl StoredCounts<'_> {
                     .into(),
             );
         }
-        Ok(StoredAudit { report, negatives, omissions })
+        let checked = Some(ledger.query(|_| self.checked_jobs(&report, plan.filter))?);
+        let scope = AuditScope { checked, coverage: None, reconstructed: self.reconstructed.clone(), omissions };
+        Ok(StoredAudit { report, negatives, scope })
+    }
+
+    fn checked_jobs(&self, report: &AuditReport, filter: &Filter) -> Sqlite<CheckedJobs> {
+        let jobs = self.final_jobs()?;
+        let summaries = jobs.iter().filter_map(|(key, job)| {
+            let parent = job.parent.as_deref().unwrap_or(&key.id);
+            let groups = job.view.groups.as_deref()?;
+            Some(FinalSummary { key, parent, status: Some(job.view.status.as_str()), groups, job: None })
+        });
+        Ok(CheckedJobs::select(summaries, report, filter))
     }
 
     fn early_end(&self, conn: &Connection, findings: &[Finding]) -> Sqlite<Option<EarlyEnd>> {

@@ -66,6 +66,14 @@ impl StoredCounts<'_> {
         filter.matches(&Facts { jobs, ..Facts::of(at.index, at.term, kind) }, self.ledger.last)
     }
 
+    /// Returns the jobs in the last state of the range.
+    pub(super) fn final_jobs(&self) -> Sqlite<HashMap<JobKey, StoredJob>> {
+        let sql = "SELECT groups, idx, from_snapshot, namespace, job, parent, status, pending, running, dead FROM job_row
+                    WHERE id IN (SELECT max(id) FROM job_row WHERE +idx <= ? GROUP BY namespace, job) AND status NOT NULL";
+        let changes = self.ledger.conn.rows(sql, [int(self.reached.0)], change_in)?;
+        Ok(changes.into_iter().filter_map(|change| Some((change.job, change.after?))).collect())
+    }
+
     /// Visits each change from the ledger's base to the end of the range, and returns the jobs that then exist. With
     /// `families`, it can skip the jobs that are neither in that set nor children of one that is.
     pub(super) fn each_change(

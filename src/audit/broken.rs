@@ -1,0 +1,82 @@
+//! Says which counts one entry broke, for `why`.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::fault::job_of;
+use super::finding::{Counter, Finding, FindingKind, Rule};
+use super::words::{first_count, job_name};
+use crate::types::{Index, JobKey};
+
+/// An item of `broken_counts` in the JSON of `why`.
+#[derive(Debug, Serialize)]
+pub struct BrokenCount {
+    namespace: Arc<str>,
+    job: Arc<str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<Arc<str>>,
+    counter: &'static str,
+    effect: EntryEffect,
+    /// The entry since which the count has been wrong.
+    since: Index,
+    #[serde(skip)]
+    first_count: String,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum EntryEffect {
+    Broke,
+    /// The count went wrong at a later entry, as it does when a purged parent is registered again.
+    LedTo,
+    Worsened,
+}
+
+impl BrokenCount {
+    pub fn by_entry<'f>(entry: Index, findings: impl IntoIterator<Item = &'f Finding>) -> Vec<Self> {
+        let drifts = findings.into_iter().filter(|finding| finding.kind != FindingKind::Negative);
+        let mut counts = Vec::from_iter(drifts.filter_map(|finding| BrokenCount::new(entry, finding)));
+        counts.sort_by_key(|count| (count.since, count.counter == Counter::Dead.name()));
+        counts
+    }
+
+    fn new(entry: Index, finding: &Finding) -> Option<Self> {
+        let job = job_of(finding)?;
+        let mut later_causes = finding.worsened.iter().filter(|(cause, _)| cause.rule != Rule::Base);
+        let effect = if finding.at.index == entry && !finding.at.is_state() {
+            EntryEffect::Broke
+        } else if finding.cause.as_ref().is_some_and(|cause| cause.at.index == entry && cause.rule != Rule::Base) {
+            EntryEffect::LedTo
+        } else if later_causes.any(|(_, entries)| entries.contains(&entry)) {
+            EntryEffect::Worsened
+        } else {
+            return None;
+        };
+        Some(BrokenCount {
+            namespace: job.namespace.clone(),
+            job: job.id.clone(),
+            group: finding.group.clone(),
+            counter: finding.counter?,
+            effect,
+            since: finding.at.index,
+            first_count: first_count(finding),
+        })
+    }
+}
+
+impl fmt::Display for BrokenCount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let BrokenCount { counter, since, first_count, .. } = self;
+        let job = job_name(&JobKey::new(self.namespace.clone(), self.job.clone()));
+        let owner = self.group.as_ref().map_or(job.clone(), |group| format!("group {group} of {job}"));
+        match self.effect {
+            EntryEffect::Broke => write!(f, "this entry broke a count of {owner}: {counter} is {first_count}"),
+            EntryEffect::LedTo => {
+                write!(f, "this entry led to a wrong count of {owner} at entry {since}: {counter} is {first_count}")
+            }
+            EntryEffect::Worsened => write!(f, "this entry added to the error in {counter} of {owner}"),
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Records what an audit has checked, and what it could not check.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::fault::Fault;
+use super::reconstructed::ReconstructedRanges;
+use super::report::AuditReport;
+use crate::coverage::CoverageLimits;
+use crate::filter::{Filter, JobFact};
+use crate::fsm::row::{GroupSummary, Job};
+use crate::replay::Replay;
+use crate::types::JobKey;
+
+/// The fields are keys in the JSON of `audit`. The default scope knows no more than the report.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct AuditScope {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) checked: Option<CheckedJobs>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<CoverageLimits>,
+    #[serde(skip_serializing_if = "ReconstructedRanges::is_empty")]
+    pub reconstructed: ReconstructedRanges,
+    /// A clause for each further thing that the evidence cannot show.
+    #[serde(skip)]
+    pub omissions: Vec<String>,
+}
+
+impl AuditScope {
+    /// The replay must have reached the end of its range.
+    pub fn after_replay(replay: &Replay, report: &AuditReport, filter: &Filter) -> Self {
+        let state = replay.state();
+        let jobs = state.summaries().map(|(key, summary)| {
+            let job = state.job(key).map(|job| &**job);
+            let parent = job.map_or("", |job| if job.parent_id.is_empty() { &key.id } else { &job.parent_id });
+            FinalSummary { key, parent, status: job.map(|job| job.status.as_str()), groups: &summary.groups, job }
+        });
+        AuditScope {
+            checked: Some(CheckedJobs::select(jobs, report, filter)),
+            coverage: CoverageLimits::of_audit(state, filter.scope()),
+            reconstructed: ReconstructedRanges::in_replay(replay),
+            omissions: Vec::new(),
+        }
+    }
+}
+
+/// A job's summary at the end of the range.
+pub(crate) struct FinalSummary<'s> {
+    pub key: &'s JobKey,
+    /// A job without a parent has its own ID here, because `parent=` also selects the counts of the parent itself.
+    pub parent: &'s str,
+    pub status: Option<&'s str>,
+    pub groups: &'s [(Arc<str>, GroupSummary)],
+    /// A ledger does not have the job's specification.
+    pub job: Option<&'s Job>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct CheckedJobs {
+    /// The number of selected jobs that exist at the end of the range or have a fault.
+    pub jobs: usize,
+    /// The stale counts come first.
+    pub unchecked_queued: Vec<QueuedCount>,
+    #[serde(skip)]
+    pub is_filtered: bool,
+}
+
+/// A Queued above 0. It is what the scheduler last reported, and the state has no rows to compare it with.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct QueuedCount {
+    pub namespace: Arc<str>,
+    pub job: Arc<str>,
+    pub group: Arc<str>,
+    pub queued: i64,
+    /// True if the evidence shows that the job no longer has the group.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stale: bool,
+}
+
+impl CheckedJobs {
+    pub fn select<'s>(
+        summaries: impl Iterator<Item = FinalSummary<'s>>,
+        report: &AuditReport,
+        filter: &Filter,
+    ) -> Self {
+        let faulty = BTreeSet::from_iter(report.faults.iter().map(Fault::key));
+        let mut checked =
+            CheckedJobs { jobs: faulty.len(), unchecked_queued: Vec::new(), is_filtered: !filter.is_empty() };
+        for FinalSummary { key, parent, status, groups, job } in summaries {
+            if !filter.asks_for(&JobFact {
+                parent: Some(parent.into()),
+                status: status.map(Into::into),
+                ..JobFact::of(key)
+            }) {
+                continue;
+            }
+            checked.jobs += usize::from(!faulty.contains(key));
+            for (group, counts) in groups {
+                if let Some(queued @ 1..) = counts.queued {
+                    checked.unchecked_queued.push(QueuedCount {
+                        namespace: key.namespace.clone(),
+                        job: key.id.clone(),
+                        group: group.clone(),
+                        queued,
+                        stale: job.is_some_and(|job| has_lost_group(job, group)),
+                    });
+                }
+            }
+        }
+        checked.unchecked_queued.sort_by_key(|count| (!count.stale, count.key(), count.group.clone()));
+        checked
+    }
+}
+
+impl QueuedCount {
+    pub fn key(&self) -> JobKey {
+        JobKey::new(self.namespace.clone(), self.job.clone())
+    }
+}
+
+/// A job from a cluster's list of jobs has no groups, and so does not show which were removed.
+pub(super) fn has_lost_group(job: &Job, name: &str) -> bool {
+    !job.groups.is_empty() && job.groups.iter().all(|group| *group.name != *name)
+}

@@ -1,0 +1,219 @@
+//! States the verdict of an audit together with what it has checked. Every format takes its sentences from here.
+
+use super::report::{AuditReport, NothingChecked};
+use super::scope::{AuditScope, QueuedCount};
+use super::words::{job_name, list, number, upgrade_advice};
+use crate::evidence::coverage::PartialSource;
+use crate::words::{counted, first_of};
+
+/// A sentence names at most this many groups.
+const NAMED_GROUPS: usize = 3;
+
+#[derive(Clone, Copy)]
+pub struct ScopedVerdict<'v> {
+    /// No limit may have shortened the lists of this report.
+    pub report: &'v AuditReport,
+    pub scope: &'v AuditScope,
+}
+
+impl ScopedVerdict<'_> {
+    /// Returns a line such as `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
+    pub fn totals(&self) -> String {
+        format!("{} {}", self.answer(), self.details())
+    }
+
+    /// Returns the totals, and a line for each limit of the evidence.
+    pub fn lines(&self) -> Vec<String> {
+        let notes = self.omissions().into_iter().map(|omission| format!("Note: {omission}."));
+        [self.totals()].into_iter().chain(self.missing_evidence()).chain(notes).collect()
+    }
+
+    /// Returns the sentences that say what was left out, for a format that has the totals only as numbers.
+    pub fn caveats(&self) -> Vec<String> {
+        let mut caveats = Vec::new();
+        if self.report.nothing_checked.is_some() || self.has_no_job() || self.report.depends_on_guessed_version() {
+            caveats.push(self.totals());
+        } else {
+            caveats.extend(self.queued());
+        }
+        caveats.extend(self.missing_evidence());
+        caveats
+    }
+
+    /// Returns a clause for each thing that the evidence shows only in part.
+    pub fn omissions(&self) -> Vec<String> {
+        self.scope.reconstructed.clause().into_iter().chain(self.scope.omissions.iter().cloned()).collect()
+    }
+
+    /// Returns true if nothing is wrong, and the evidence can hide nothing that an audit checks.
+    pub fn is_all_clear(&self) -> bool {
+        let report = self.report;
+        report.complete
+            && report.nothing_checked.is_none()
+            && report.wrong_now == 0
+            && report.wrong_outside_filter.is_empty()
+            && !report.depends_on_guessed_version()
+    }
+
+    fn has_no_job(&self) -> bool {
+        self.report.complete && self.scope.checked.as_ref().is_some_and(|checked| checked.jobs == 0)
+    }
+
+    fn unchecked_queued(&self) -> &[QueuedCount] {
+        self.scope.checked.as_ref().map_or(&[], |checked| &checked.unchecked_queued)
+    }
+
+    /// Returns the first sentence of the totals.
+    pub(crate) fn answer(&self) -> String {
+        let report = self.report;
+        let jobs = match report.wrong_now {
+            _ if report.nothing_checked.is_some() => return "Nothing was checked.".to_owned(),
+            0 => return self.answer_without_faults().to_owned(),
+            1 => "1 job is".to_owned(),
+            jobs => format!("{} jobs are", number(jobs)),
+        };
+        let when = match report.evidence.stopped_at {
+            Some(last) => format!("after entry {last}, where the replay ended"),
+            None => "now".to_owned(),
+        };
+        let harmless = if report.has_only_harmless_faults() { ", which is harmless" } else { "" };
+        format!("{jobs} counted wrong {when}{harmless}.")
+    }
+
+    fn answer_without_faults(&self) -> &'static str {
+        let ScopedVerdict { report, scope } = self;
+        let evidence = &report.evidence;
+        let starts_from_nothing =
+            evidence.base.kind == "empty" && evidence.first_index.is_some_and(|first| first.0 > 1);
+        if !report.wrong_outside_filter.is_empty() {
+            "No wrong count matches the filter."
+        } else if self.has_no_job() && scope.checked.as_ref().is_some_and(|checked| checked.is_filtered) {
+            "No job was checked, because no matching job exists now."
+        } else if self.has_no_job() {
+            "No job was checked, because none exists now."
+        } else if !report.complete && evidence.partial_source().is_none() && !starts_from_nothing {
+            "No count is wrong in the entries that could be read."
+        } else if !self.is_all_clear() {
+            "No wrong count was found."
+        } else if !self.unchecked_queued().is_empty() {
+            "Every checked count is right."
+        } else if scope.coverage.as_ref().is_some_and(|limits| limits.is_for_one_object) {
+            "Every matching count is right."
+        } else {
+            "Every count is right."
+        }
+    }
+
+    /// Returns the sentences of the totals that follow the answer.
+    pub fn details(&self) -> String {
+        let report = self.report;
+        let sentences = match report.nothing_checked {
+            Some(NothingChecked::NoEntries) => vec![Some("The log or the range has no entries.".to_owned())],
+            Some(NothingChecked::NoMatch) => {
+                vec![Some("The filter matches no count.".to_owned()), self.outside_filter()]
+            }
+            None => vec![
+                self.known(),
+                self.outside_filter(),
+                self.refusals(),
+                (report.healed > 0).then(|| format!("{} healed.", counted(number(report.healed), "earlier fault"))),
+                self.restores(),
+                // The open faults come first, and their remedy has this advice.
+                upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice),
+                Some(self.evidence()),
+                self.queued(),
+            ],
+        };
+        Vec::from_iter(sentences.into_iter().flatten()).join(" ")
+    }
+
+    fn known(&self) -> Option<String> {
+        let report = self.report;
+        let known = report.faults.iter().filter(|fault| fault.wrong_now && fault.known).count();
+        let subject = match known {
+            0 => return None,
+            1 if report.wrong_now == 1 => "This fault is".to_owned(),
+            1 => "1 of these faults is".to_owned(),
+            _ if known == report.wrong_now => "These faults are".to_owned(),
+            _ => format!("{} of these faults are", number(known)),
+        };
+        Some(format!("{subject} already in the {}.", if report.has_baseline { "baseline" } else { "ledger" }))
+    }
+
+    fn outside_filter(&self) -> Option<String> {
+        match self.report.wrong_outside_filter.len() {
+            0 => None,
+            1 => Some("1 job outside the filter is counted wrong.".to_owned()),
+            jobs => Some(format!("{} jobs outside the filter are counted wrong.", number(jobs))),
+        }
+    }
+
+    /// Refused entries are common, but they can be the reason why no job exists.
+    fn refusals(&self) -> Option<String> {
+        let refused = self.report.evidence.rejected;
+        (refused > 0 && self.has_no_job()).then(|| format!("The replay refused {}; see --all.", entries(refused)))
+    }
+
+    fn restores(&self) -> Option<String> {
+        let indexes = &self.report.restores;
+        (!indexes.is_empty()).then(|| format!("A backup was restored at index {}.", list(indexes, "and")))
+    }
+
+    /// Says which entries or which state the audit has read.
+    fn evidence(&self) -> String {
+        let evidence = &self.report.evidence;
+        let index = evidence.base.index;
+        let read = match evidence.partial_source() {
+            // The lists of a running cluster do not show which release its servers run.
+            Some(PartialSource::Live) => return format!("The cluster was checked at entry {index}."),
+            _ if evidence.entries > 0 || evidence.base.kind != "snapshot" => entries(evidence.entries),
+            Some(source) => format!("The {source} at entry {index}"),
+            None => format!("The snapshot at entry {index}"),
+        };
+        format!("{read}, replayed as Nomad {}.", self.version())
+    }
+
+    /// Names the version of the replay, and says what to do if the answer depends on that choice.
+    fn version(&self) -> String {
+        if let [only] = self.report.versions.as_slice()
+            && let Some(rivals) = only.rivals_in_words()
+        {
+            let origin = if only.is_guess { "is a guess" } else { "was inferred from the log" };
+            return format!("{}. That version {origin}; if you ran {rivals}, give yours with --rules", only.version);
+        }
+        self.report.version_words.clone()
+    }
+
+    fn queued(&self) -> Option<String> {
+        let mut sentences = Vec::new();
+        for counts in self.unchecked_queued().chunk_by(|a, b| a.stale == b.stale) {
+            let named = counts
+                .iter()
+                .map(|count| format!("{} in group {} of {}", count.queued, count.group, job_name(&count.key())));
+            let named = first_of(&Vec::from_iter(named), NAMED_GROUPS);
+            sentences.push(if counts.iter().any(|count| count.stale) {
+                format!("Queued is stale where a group was removed: it is still {named}.")
+            } else {
+                format!("Queued cannot be checked; it is {named}.")
+            });
+        }
+        (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+
+    /// Says which entries or tables the evidence lacks.
+    pub fn missing_evidence(&self) -> Option<String> {
+        let ScopedVerdict { report, scope } = self;
+        if report.evidence.partial_source().is_some() {
+            return scope.coverage.as_ref().map(|limits| limits.text.clone()).filter(|text| !text.is_empty());
+        }
+        if report.complete || report.nothing_checked.is_some() {
+            return None;
+        }
+        let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));
+        Some(stopped.unwrap_or_default() + "Some entries are missing or unreadable, so a fault could hide there.")
+    }
+}
+
+fn entries(count: u64) -> String {
+    if count == 1 { "1 entry".to_owned() } else { format!("{} entries", number(count as usize)) }
+}
