@@ -2,10 +2,13 @@
 
 mod command;
 mod compacted;
+mod count_story;
 mod findings;
 #[cfg(unix)]
 mod following;
 mod investigation;
+#[cfg(target_os = "linux")]
+mod lost_output;
 mod mutations;
 mod negative;
 mod production;
@@ -15,3 +18,4 @@ mod removal;
 mod selection;
 mod summary;
 mod survivors;
+mod verdict;

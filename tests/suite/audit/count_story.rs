@@ -1,0 +1,94 @@
+//! `logs` and `why` tell how a count went wrong, and a command that cannot answer names one that can.
+
+use crate::support::commands::{fixture, refused, run_to};
+
+fn two_namespaces() -> String {
+    fixture("reports/counts-hard-to-follow/raft.tar.xz")
+}
+
+/// Returns the term, the index, the command, the job and the counts of each row of context.
+fn context_rows(log: &str) -> Vec<String> {
+    let table = run_to(0, &["logs", "--filter", "parent=etl", log]).stdout;
+    let header = table.lines().next().unwrap();
+    let columns = header.find("Term").unwrap()..header.find("Dead").unwrap() + "Dead".len();
+    let rows = table.lines().filter(|line| line.contains("(context)"));
+    rows.map(|line| Vec::from_iter(line[columns.clone()].split_whitespace()).join(" ")).collect()
+}
+
+/// Runs the last command that an error suggests.
+fn follow_advice(error: &str, code: i32) -> String {
+    let command = error.rsplit('`').nth(1).unwrap().strip_prefix("raftscope ").unwrap();
+    run_to(code, &Vec::from_iter(command.split(' '))).stdout
+}
+
+#[test]
+fn only_the_table_has_the_resets_of_a_parent() {
+    let log = fixture("reports/parent-counts-skip-restore/raft.tar.xz");
+    assert_eq!(
+        context_rows(&log),
+        [
+            "2 21 JobDeregister etl (context)",
+            "2 22 JobRegister etl (context) 0 0 0",
+            "2 33 snapshot restore etl (context) 0 -1 1"
+        ]
+    );
+    let rows = run_to(0, &["logs", "--format", "ndjson", "--filter", "parent=etl", &log]).ndjson();
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row["Index"])), [16, 17, 18, 19, 20, 24, 25, 28, 29, 30, 31, 32]);
+}
+
+#[test]
+fn resets_before_the_oldest_snapshot_are_context_too() {
+    let rows = context_rows(&fixture("compacted/purge/raft.tar.xz"));
+    assert_eq!(rows, ["2 61 JobDeregister etl (context)", "2 62 JobRegister etl (context) 0 0 0"]);
+}
+
+#[test]
+fn why_names_the_broken_count_with_its_namespace() {
+    let why = |entry| run_to(0, &["why", entry, &two_namespaces()]).stdout;
+    assert!(why("124").contains("led to a wrong count of prod/etl at entry 125: Running is 0, should be 3"));
+    assert!(why("125").contains("broke a count of prod/etl: Running is 0, should be 3"));
+    let symptom = why("150");
+    assert!(symptom.contains("prod/etl now counts") && !symptom.contains("broke"), "{symptom}");
+}
+
+#[test]
+fn a_number_after_the_last_index_can_begin_an_id() {
+    assert!(run_to(0, &["why", "4089", &two_namespaces()]).stderr.contains("allocation 4089e847"));
+}
+
+#[test]
+fn an_ambiguous_name_gets_names_that_work() {
+    refused(&["audit", "prod/etl", &two_namespaces()], &["error: several jobs", "prod/etl@default", "etl@prod"]);
+    assert!(run_to(1, &["audit", "prod/etl@default", &two_namespaces()]).stdout.contains("Running is -1"));
+}
+
+#[test]
+fn a_question_without_a_state_gets_the_timeline_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = folder.path().join("ledger.db").to_str().unwrap().to_owned();
+    let log = fixture("compacted/purge/raft.tar.xz");
+    run_to(1, &["audit", "--db", &ledger, &log]);
+    for question in [["state", "--last-index", "70", &ledger], ["logs", "--filter", "parent=etl", &ledger]] {
+        assert!(follow_advice(&run_to(2, &question).stderr, 0).contains(" -1 "));
+    }
+    assert!(follow_advice(&run_to(3, &["state", "--last-index", "63", &log]).stderr, 3).contains(" -1 "));
+}
+
+#[test]
+fn a_printed_log_beside_a_state_gets_the_command_for_the_state() {
+    let folder = tempfile::tempdir().unwrap();
+    let [log, state] = ["logs", "state"].map(|command| {
+        let path = folder.path().join(command).to_str().unwrap().to_owned();
+        std::fs::write(&path, run_to(0, &[command, "--json", &fixture("compacted/purge/raft.tar.xz")]).stdout).unwrap();
+        path
+    });
+    assert!(follow_advice(&run_to(3, &["audit", &log, &state]).stderr, 1).contains("Running is -1"));
+}
+
+#[test]
+fn one_log_proves_that_a_purge_on_another_never_committed() {
+    let [s1, s2] = ["s1", "s2"].map(|name| fixture(&format!("reports/purge-that-never-committed/{name}.tar.xz")));
+    let comparison = run_to(1, &["compare", "--json", &s1, &s2]).json();
+    assert_eq!(comparison["committed"]["proven_to"], 21);
+    assert_eq!(comparison["differences"][1]["groups"][1]["standing"], "refuted");
+}

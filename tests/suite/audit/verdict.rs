@@ -1,0 +1,138 @@
+//! The verdict says what was checked, and is about the cluster that the user meant.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::production::{report, text};
+use crate::support::commands::{fixture, refused, run_to};
+
+fn recorded(name: &str) -> String {
+    fixture(&format!("reports/{name}/raft.tar.xz"))
+}
+
+fn write(folder: &Path, name: &str, content: &str) -> String {
+    fs::write(folder.join(name), content).unwrap();
+    folder.join(name).to_str().unwrap().to_owned()
+}
+
+/// Writes a parent and a child with as few keys as a person would type.
+fn typed_log(folder: &Path, namespace: &str, status: &str, eval: &Value) -> String {
+    let parent = json!({"ID": "hey", "Namespace": namespace, "Type": "batch", "Periodic": {"Enabled": true, "Spec": "* * * * *"}});
+    let child =
+        json!({"ID": "hey/periodic-1", "Namespace": namespace, "Type": "batch", "ParentID": "hey", "Status": status});
+    let entry = |index, body| json!({"Index": index, "Term": 2, "CommandType": "JobRegisterRequestType", "Body": body});
+    write(
+        folder,
+        "log.json",
+        &json!([entry(1, json!({"Job": parent})), entry(2, json!({"Job": child, "Eval": eval}))]).to_string(),
+    )
+}
+
+#[test]
+fn every_format_calls_the_queued_of_a_removed_group_stale() {
+    let log = recorded("queued-of-a-removed-group");
+    for format in ["table", "json", "ndjson", "csv", "sarif", "junit"] {
+        let output = run_to(0, &["audit", "--format", format, &log]);
+        let said = if ["ndjson", "csv"].contains(&format) { output.stderr } else { output.stdout };
+        assert!(said.contains("stale") && said.contains("search") && !said.contains("Every count"), "{format}: {said}");
+    }
+    assert!(text(0, &["audit", "shop", &log]).contains("stale: the job no longer has the group search"));
+}
+
+#[test]
+fn a_ledger_names_a_queued_without_calling_it_stale() {
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = write(folder.path(), "ledger.db", "");
+    run_to(0, &["audit", "--db", &ledger, &recorded("queued-of-a-removed-group")]);
+    let queued = json!([{"namespace": "default", "job": "shop", "group": "search", "queued": 3}]);
+    assert_eq!(report(0, &[&ledger])["checked"]["unchecked_queued"], queued);
+}
+
+#[test]
+fn a_log_of_refused_entries_gets_no_all_clear() {
+    let folder = tempfile::tempdir().unwrap();
+    let said = text(0, &["audit", "--rules", "1.0.4", &typed_log(folder.path(), "prod", "", &Value::Null)]);
+    assert!(said.starts_with("No job was checked") && said.contains("refused 2 entries"), "{said}");
+}
+
+#[test]
+fn missing_keys_in_json_do_not_pass_for_an_old_version() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = run_to(1, &["audit", &typed_log(folder.path(), "default", "running", &Value::Null)]);
+    assert!(output.stdout.contains("Running is -1") && output.stderr.contains("--rules"), "{}", output.stderr);
+    let eval = json!({"ID": "11111111-1111-1111-1111-111111111111", "Namespace": "default", "JobID": "hey/periodic-1", "Status": "pending"});
+    let log = typed_log(folder.path(), "default", "", &eval);
+    assert!(text(3, &["audit", &log]).contains("--rules"));
+    run_to(1, &["audit", "--rules", "1.0.3", &log]);
+    run_to(0, &["audit", "--rules", "1.11.3", &log]);
+}
+
+#[test]
+fn a_baseline_accepts_its_counter_on_both_sides_of_zero_and_no_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = recorded("baseline-goes-negative");
+    run_to(0, &["audit", "--baseline", &fixture("reports/baseline-goes-negative/baseline.json"), &log]);
+    for (counter, code) in [("Running", 0), ("Pending", 1)] {
+        let line = json!({"kind": "negative", "namespace": "default", "parent": "etl", "counter": counter});
+        let baseline = write(folder.path(), "b.json", &json!({"schema_version": 1, "findings": [line]}).to_string());
+        let output = run_to(code, &["audit", "--baseline", &baseline, &log]);
+        assert_eq!(output.stderr.contains("no longer matches"), code == 1, "{}", output.stderr);
+    }
+}
+
+#[test]
+fn the_log_in_use_wins_over_a_longer_one_of_another_cluster() {
+    let archive = fixture("reports/older-cluster-called-newest/data.tar.xz");
+    let output = run_to(0, &["audit", "--quiet", "--exit-zero", &archive]);
+    assert!(output.stdout.contains("etl: Running is -1"), "{}", output.stdout);
+    assert!(output.stderr.contains("another cluster") && output.stderr.contains("raft.old"), "{}", output.stderr);
+}
+
+#[test]
+fn the_latest_backup_wins_over_a_higher_index_of_another_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy(fixture("compacted/purge/older.snap"), folder.path().join("old.snap")).unwrap();
+    fs::copy(fixture("reports/count-dated-by-the-read/backup.snap"), folder.path().join("new.snap")).unwrap();
+    let output = run_to(1, &["audit", "--quiet", folder.path().to_str().unwrap()]);
+    assert!(
+        output.stderr.contains("another cluster") && output.stdout.contains("snapshot at entry 38"),
+        "{}",
+        output.stderr
+    );
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_limit_that_hides_the_log_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("many.tar");
+    let mut archive = tar::Builder::new(fs::File::create(&path).unwrap());
+    for number in 0..=20_000 {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(0);
+        archive.append_data(&mut header, number.to_string(), &[][..]).unwrap();
+    }
+    archive.finish().unwrap();
+    refused(&["audit", path.to_str().unwrap()], &["20000 files"]);
+}
+
+#[test]
+fn the_time_of_a_backup_is_only_a_bound() {
+    let said = text(1, &["audit", &fixture("reports/count-dated-by-the-read/backup.snap")]);
+    assert!(said.contains("entry 38 or earlier (no later than 2027-01-01 12:16:38 UTC)"), "{said}");
+}
+
+#[test]
+fn faults_in_a_state_share_their_explanation_and_repair() {
+    let folder = tempfile::tempdir().unwrap();
+    let state = write(folder.path(), "state.json", &run_to(0, &["state", &recorded("counts-hard-to-follow")]).stdout);
+    let said = text(1, &["audit", &state]);
+    assert_eq!(
+        [said.matches('✗').count(), said.matches("already wrong").count(), said.matches("To repair").count()],
+        [8, 1, 1],
+        "{said}"
+    );
+    assert!(said.contains("prod/etl: Running is -3, should be 0; Dead"), "{said}");
+}
