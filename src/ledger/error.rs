@@ -76,6 +76,10 @@ fn cannot_grow(reason: &str) -> LedgerProblem {
     io::Error::new(io::ErrorKind::StorageFull, text).into()
 }
 
+pub(super) fn blocked_by_reader() -> LedgerProblem {
+    io::Error::other("a reader has kept a transaction open, so nothing was saved; end it, and run again").into()
+}
+
 pub(super) fn damaged(detail: &str) -> LedgerProblem {
     let text = format!(
         "the ledger is damaged ({detail}); use a backup, or copy what is left with `sqlite3 FILE .recover | sqlite3 NEW`"

@@ -8,12 +8,17 @@ use std::time::Duration;
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use tempfile::NamedTempFile;
 
+use super::companions::LedgerFiles;
 use super::error::damaged;
 use super::output::OutputFile;
 use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, older, schema};
+use crate::evidence::reserved::is_reserved;
 
 /// How long readers wait for the commit of a single run, and that commit for readers.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A writer waits this long for another writer, and a starting recorder for readers. New readers wait during that time.
+pub(super) const SHORT_WAIT: Duration = Duration::from_secs(2);
 
 /// A ledger up to this size is checked whenever it is opened. Checking a larger one would take far longer than an
 /// answer, and would keep a restarted recorder waiting while the server compacts its log.
@@ -47,15 +52,23 @@ impl NewLedger {
     }
 }
 
-/// Opens a ledger and begins the transaction of a run. While it lasts, SQLite keeps a journal beside the file. After
-/// a killed run, the next program that opens the ledger restores it from there.
-pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
+/// Returns false if there is no such file or it is empty, and fails if it cannot be a ledger.
+pub(super) fn exists(path: &Path) -> Result<bool, LedgerProblem> {
+    if !path.exists() || path.metadata().is_ok_and(|found| found.is_file() && found.len() == 0) {
+        return Ok(false);
+    }
     if path.is_dir() {
         return Err(LedgerProblem::NotALedger("a directory"));
     }
     if !is_sqlite(path)? {
         return Err(LedgerProblem::NotALedger("not a SQLite file"));
     }
+    Ok(true)
+}
+
+/// Opens a ledger and begins the transaction of a run. While it lasts, SQLite keeps a journal beside the file. After
+/// a killed run, the next program that opens the ledger restores it from there.
+pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = begin_writing(path)?;
     if is_small(&conn)? {
         check_integrity(&conn)?;
@@ -66,11 +79,22 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
 
 pub(super) fn begin_writing(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
-    conn.busy_timeout(Duration::from_secs(2))?;
+    conn.busy_timeout(SHORT_WAIT)?;
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     conn.busy_timeout(PATIENCE)?;
     check(&conn)?;
     Ok(conn)
+}
+
+/// Returns true if a reader's open transaction would keep a commit waiting. Opening the ledger reports any error.
+pub(crate) fn has_blocking_reader(path: &Path) -> bool {
+    if !exists(path).unwrap_or(false) {
+        return false;
+    }
+    let _files = LedgerFiles::reserve(path);
+    let Ok(conn) = begin_writing(path) else { return false };
+    let locked = conn.busy_timeout(Duration::ZERO).and_then(|()| conn.execute_batch("ROLLBACK; BEGIN EXCLUSIVE"));
+    locked.is_err_and(|error| error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy))
 }
 
 /// Opens a ledger to read it. `None` if the file is not of SQLite.
@@ -131,6 +155,10 @@ fn check_integrity(conn: &Connection) -> Result<(), LedgerProblem> {
 /// SQLite itself takes a short file of any kind for an empty database and would write over it.
 fn is_sqlite(path: &Path) -> io::Result<bool> {
     const MAGIC: &[u8] = b"SQLite format 3\0";
+    if is_reserved(path) {
+        // This process has the file open, and must leave it to SQLite.
+        return Ok(true);
+    }
     let mut head = Vec::new();
     File::open(path)?.take(MAGIC.len() as u64).read_to_end(&mut head)?;
     Ok(head == MAGIC)

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use super::LedgerProblem;
+use super::companions::{LOCK_SUFFIX, beside};
 
 /// SQLite's lock on the empty file `LEDGER-lock`. The system releases it if the process is killed.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub(super) struct RecorderLock {
 
 impl RecorderLock {
     pub(super) fn take(ledger: &Path) -> Result<Self, LedgerProblem> {
-        let path = lock_path(ledger);
+        let path = beside(ledger, LOCK_SUFFIX);
         path.parent().map(fs::create_dir_all).transpose()?;
         let holder = Connection::open(&path)?;
         holder.busy_timeout(Duration::from_secs(1))?;
@@ -27,7 +28,7 @@ impl RecorderLock {
 
     /// Takes over the lock that a killed recorder left. Fails while a recorder runs.
     pub(super) fn take_existing(ledger: &Path) -> Result<Option<Self>, LedgerProblem> {
-        is_lock(&lock_path(ledger)).then(|| Self::take(ledger)).transpose()
+        is_lock(&beside(ledger, LOCK_SUFFIX)).then(|| Self::take(ledger)).transpose()
     }
 }
 
@@ -38,12 +39,6 @@ impl Drop for RecorderLock {
             let _ = fs::remove_file(&self.path);
         }
     }
-}
-
-fn lock_path(ledger: &Path) -> PathBuf {
-    let mut name = ledger.canonicalize().unwrap_or_else(|_| ledger.to_owned()).into_os_string();
-    name.push("-lock");
-    name.into()
 }
 
 fn is_lock(path: &Path) -> bool {

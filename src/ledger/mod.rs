@@ -6,6 +6,7 @@
 
 mod act_row;
 mod alarms;
+mod companions;
 mod coverage;
 mod error;
 mod export;
@@ -28,6 +29,7 @@ mod schema;
 mod sql;
 mod stored_json;
 mod summary;
+mod triggers;
 mod unrecorded;
 mod writer;
 
@@ -36,7 +38,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rusqlite::Connection;
+use rusqlite::config::DbConfig;
 
+use companions::LedgerFiles;
 use file::NewLedger;
 use lock::RecorderLock;
 
@@ -45,6 +49,7 @@ pub use alarms::ReportedFindings;
 pub use coverage::{LedgerGap, LedgerInfo};
 pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;
+pub(crate) use file::has_blocking_reader;
 pub use output::OutputFile;
 #[doc(hidden)]
 pub use reader::StoredEntry;
@@ -94,6 +99,8 @@ pub struct Ledger {
     /// The open transaction has finished work before its savepoint, which the file lacks so far.
     has_unflushed: bool,
     lock: Option<RecorderLock>,
+    /// This is `None` for a temporary ledger.
+    files: Option<LedgerFiles>,
 }
 
 impl Ledger {
@@ -108,8 +115,9 @@ impl Ledger {
     }
 
     fn open_as(path: &Path, is_recording: bool) -> Result<Self, LedgerProblem> {
+        let is_new = !file::exists(path)?;
+        let files = Some(LedgerFiles::reserve(path));
         let lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
-        let is_new = !path.exists() || path.metadata().is_ok_and(|found| found.is_file() && found.len() == 0);
         let page_bytes = if is_recording { RECORDER_PAGE_BYTES } else { PAGE_BYTES };
         let (conn, new) = match is_new {
             true => NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?,
@@ -117,9 +125,12 @@ impl Ledger {
         };
         // A recorder can have started while this run waited for the file.
         let lock = if lock.is_none() { RecorderLock::take_existing(path)? } else { lock };
-        let is_migrating = older::migrate(&conn)?;
+        if is_recording {
+            conn.busy_timeout(file::SHORT_WAIT)?;
+        }
+        let is_migrating = older::migrate(&conn).map_err(|problem| triggers::explain(&conn, problem))?;
         conn.execute_batch("SAVEPOINT uncommitted")?;
-        Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, has_unflushed: false, lock })
+        Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, has_unflushed: false, lock, files })
     }
 
     /// An empty ledger in a temporary file, which SQLite deletes when it is closed.
@@ -140,6 +151,7 @@ impl Ledger {
             is_recording: false,
             has_unflushed: false,
             lock: None,
+            files: None,
         }
     }
 
@@ -154,7 +166,10 @@ impl Ledger {
             self.has_unflushed = true;
             return Ok(());
         }
-        self.conn.execute_batch("COMMIT")?;
+        self.conn.execute_batch("COMMIT").map_err(|error| match error.into() {
+            LedgerProblem::Busy if !self.is_recording => error::blocked_by_reader(),
+            other => other,
+        })?;
         (self.is_migrating, self.has_unflushed) = (false, false);
         let was_new = self.new.take().map(NewLedger::finish).transpose()?.is_some();
         if !self.is_recording {
@@ -171,7 +186,17 @@ impl Ledger {
         self.conn.pragma_update(None, "journal_size_limit", 32 << 20)?;
         // For the savepoint, SQLite would otherwise copy each page that changes to a temporary file.
         self.conn.pragma_update(None, "temp_store", "memory")?;
-        Ok(self.conn.execute_batch("BEGIN IMMEDIATE; SAVEPOINT uncommitted")?)
+        self.conn.busy_timeout(file::PATIENCE)?;
+        self.conn.execute_batch("BEGIN IMMEDIATE; SAVEPOINT uncommitted")?;
+        if let Some(files) = &mut self.files {
+            files.watch();
+        }
+        self.check_files()
+    }
+
+    /// Fails if one of a recorder's files was removed or replaced.
+    fn check_files(&self) -> Result<(), LedgerProblem> {
+        self.files.as_ref().map_or(Ok(()), LedgerFiles::check)
     }
 
     /// Drops what was written since the last commit.
@@ -206,7 +231,7 @@ impl Ledger {
     }
 
     fn failed(&self, problem: LedgerProblem) -> LedgerError {
-        LedgerError { file: self.path.display().to_string(), problem }
+        LedgerError { file: self.path.display().to_string(), problem: triggers::explain(&self.conn, problem) }
     }
 }
 
@@ -219,7 +244,13 @@ impl Drop for Ledger {
             }
             let _ = self.conn.execute_batch("ROLLBACK");
             let _ = self.conn.busy_timeout(Duration::from_secs(1));
-            let _ = self.conn.pragma_update(None, "journal_mode", "delete");
+            if self.check_files().is_ok() {
+                let _ = self.conn.pragma_update(None, "journal_mode", "delete");
+            } else {
+                // The open descriptors still reach the recorder's own files, but their names may now be another ledger's.
+                let _ = self.conn.pragma_update(None, "wal_checkpoint", "truncate");
+                let _ = self.conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true);
+            }
         }
     }
 }

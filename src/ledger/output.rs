@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::Builder;
 
+use crate::evidence::reserved::{DRAFT_PREFIX, open_unreserved};
+
 /// A file that gets its name when it is complete. Until then it has none, so a run that is killed leaves nothing behind.
 /// Only a kill during [`OutputFile::finish`] can leave a hidden copy, whose name ends with `.partial`.
 #[derive(Debug)]
@@ -30,7 +32,7 @@ impl OutputFile {
         };
         if !is_new {
             let found = path.metadata()?;
-            if !found.is_file() || (found.len() > 0 && !is_ours(File::open(&path)?)) {
+            if !found.is_file() || (found.len() > 0 && !is_ours(open_unreserved(&path)?)) {
                 return Err(io::Error::other("raftscope did not write what is there; name another file"));
             }
         }
@@ -43,7 +45,7 @@ impl OutputFile {
         let folder = self.path.parent().unwrap_or(&self.path);
         fs::create_dir_all(folder)?;
         let mut builder = Builder::new();
-        builder.prefix(".raftscope-").suffix(".partial");
+        builder.prefix(DRAFT_PREFIX).suffix(".partial");
         #[cfg(unix)]
         if !self.is_private {
             // As for any new file.

@@ -17,7 +17,7 @@ use crate::doctor::IncidentWatch;
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::follow::{FollowedBodies, StartCause};
-use crate::ledger::{Ledger, ReportedFindings};
+use crate::ledger::{self, Ledger, LedgerError, LedgerProblem, ReportedFindings};
 use crate::metrics::{MetricsServer, Observation};
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
@@ -52,6 +52,9 @@ pub trait GrowingLog {
     /// Returns how long [`GrowingLog::advance_or_wait`] waits at most.
     fn longest_turn(&self) -> Duration;
 
+    /// Waits for a moment, and returns false if it is time to stop. New entries are kept for the next read.
+    fn pause(&mut self) -> bool;
+
     fn failed_reads(&self) -> u64;
 }
 
@@ -85,9 +88,15 @@ impl ContinuousAudit<'_> {
     ) -> Result<Option<(AuditScope, AuditReport)>, Error> {
         let bodies = log.bodies();
         let mut watch = IncidentWatch::new(self.path.to_owned());
-        let mut ledger = self.options.db.map(Ledger::open_to_record).transpose()?;
+        let mut ledger = None;
         let mut summary = None;
-        while let Some(mut replay) = log.start()? {
+        'replays: while let Some(mut replay) = log.start()? {
+            if let (Some(path), None) = (self.options.db, &ledger) {
+                if !wait_for_readers(path, log, &mut notes) {
+                    break;
+                }
+                ledger = Some(Ledger::open_to_record(path)?);
+            }
             if summary.is_none() {
                 self.plan.filter.check(&replay.evidence)?;
             }
@@ -120,7 +129,11 @@ impl ContinuousAudit<'_> {
                         {
                             recorder.mark_known(audited);
                         }
-                        recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, &mut notes)?;
+                        match recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, &mut notes) {
+                            // A reader has begun a transaction during the first replay.
+                            Err(error) if is_busy(&error) => continue 'replays,
+                            committed => committed?,
+                        }
                     }
                     if let Some(server) = self.metrics {
                         let is_due = turn != Turn::Unknown && server.wants_observation();
@@ -170,6 +183,30 @@ impl ContinuousAudit<'_> {
         }
         Ok(report)
     }
+}
+
+/// A recorder needs the file to itself once, to give it a write-ahead log. Returns false if it is time to stop.
+fn wait_for_readers(path: &Path, log: &mut impl GrowingLog, mut notes: impl Notes) -> bool {
+    let mut attempts = 0;
+    while ledger::has_blocking_reader(path) {
+        attempts += 1;
+        // A short query is not worth a warning.
+        if attempts == 2 {
+            notes.warn(format!(
+                "{}: a reader has a transaction open; the recorder is waiting until it ends",
+                path.display()
+            ));
+        }
+        if !log.pause() {
+            return false;
+        }
+    }
+    true
+}
+
+fn is_busy(error: &Error) -> bool {
+    let Error::Room(cause) = error else { return false };
+    matches!(cause.downcast_ref(), Some(LedgerError { problem: LedgerProblem::Busy, .. }))
 }
 
 /// Like the ledger, the metrics cover the whole cluster.

@@ -159,7 +159,7 @@ impl<'b> Recorder<'b> {
         if self.flushes.as_mut().is_some_and(|flushes| flushes.take_due(replay.range.1, Instant::now())) {
             self.writer.flush()?;
         }
-        Ok(())
+        Ok(self.writer.check_files()?)
     }
 
     /// Notes each change in the description of a wrong count.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::EvidenceError;
+use super::reserved::open_unreserved;
 
 /// A file, or a run of bytes inside one or in memory, read by offset.
 #[derive(Clone, Debug)]
@@ -37,7 +38,7 @@ impl File {
             let detail = "is neither a file nor a directory; copy the evidence to a file first".into();
             return Err(EvidenceError::NotEvidence { path: name, detail });
         }
-        Self::from_open(&name, fs::File::open(path).map_err(io)?).map_err(io)
+        Self::from_open(&name, open_unreserved(path).map_err(io)?).map_err(io)
     }
 
     /// A file that is already open, for instance a temporary one, under the name that messages use.

@@ -58,6 +58,8 @@ mod product;
 pub mod raft_log;
 mod raftdb;
 mod relocate;
+#[doc(hidden)]
+pub mod reserved;
 mod restores;
 pub mod salvage;
 mod search;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::EvidenceError;
 use super::file::File;
+use super::reserved::{DRAFT_PREFIX, is_reserved};
 
 /// A listing is one longer than a search allows, so that the search notices when it leaves something out.
 const MOST_ENTRIES: usize = super::search::MAX_ENTRIES + 1;
@@ -142,7 +143,8 @@ fn list_disk(path: &std::path::Path) -> Vec<(String, DirEntry)> {
         if fs::symlink_metadata(&path).ok()?.is_dir() {
             return Some((name, DirEntry::Dir(Dir::Disk(path))));
         }
-        path.is_file().then_some((name, DirEntry::File(PlacedFile::Disk(path))))
+        let can_be_evidence = path.is_file() && !name.starts_with(DRAFT_PREFIX) && !is_reserved(&path);
+        can_be_evidence.then_some((name, DirEntry::File(PlacedFile::Disk(path))))
     };
     entries.take(MOST_ENTRIES).flatten().filter_map(entry).collect()
 }

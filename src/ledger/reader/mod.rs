@@ -25,6 +25,7 @@ use std::path::Path;
 use jiff::Timestamp;
 use rusqlite::Connection;
 
+use super::companions::LedgerFiles;
 use super::coverage::{self, LedgerGap, LedgerInfo};
 use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
@@ -46,6 +47,7 @@ pub struct LedgerFile {
     first: Index,
     last: Index,
     gaps: Vec<LedgerGap>,
+    _files: LedgerFiles,
 }
 
 /// A range of a ledger.
@@ -84,7 +86,7 @@ impl LedgerFile {
             let first = conn.value("SELECT min(first_idx) FROM source", [])?.map_or(last, index).min(last);
             let gaps = coverage::gaps(&conn)?;
             conn.execute_batch("COMMIT")?;
-            Ok(Some(LedgerFile { conn, name: name.clone(), first, last, gaps }))
+            Ok(Some(LedgerFile { conn, name: name.clone(), first, last, gaps, _files: LedgerFiles::reserve(path) }))
         };
         open().map_err(|problem| LedgerError { file: name, problem })
     }

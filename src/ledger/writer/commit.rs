@@ -90,6 +90,11 @@ impl LedgerWriter<'_> {
         self.ledger.flush().map_err(|problem| self.ledger.failed(problem))
     }
 
+    /// Fails if one of the ledger's files was removed or replaced.
+    pub(crate) fn check_files(&self) -> Result<(), LedgerError> {
+        self.ledger.check_files().map_err(|problem| self.ledger.failed(problem))
+    }
+
     pub(super) fn has_changes(&self) -> bool {
         self.ledger.is_migrating || self.ledger.conn.total_changes() != self.changes
     }

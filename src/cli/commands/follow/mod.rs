@@ -262,6 +262,10 @@ impl GrowingLog for Following {
         self.interval.saturating_mul(reads as u32).max(QUIET_INTERVAL)
     }
 
+    fn pause(&mut self) -> bool {
+        !self.signal.wait(self.interval)
+    }
+
     fn failed_reads(&self) -> u64 {
         self.follower.failed_reads()
     }
