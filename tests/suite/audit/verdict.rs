@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::production::{report, text};
 use crate::support::commands::{fixture, refused, run_to};
@@ -17,17 +17,15 @@ fn write(folder: &Path, name: &str, content: &str) -> String {
     folder.join(name).to_str().unwrap().to_owned()
 }
 
-/// Writes a parent and a child with as few keys as a person would type.
-fn typed_log(folder: &Path, namespace: &str, status: &str, eval: &Value) -> String {
+/// Writes a parent and a child with as few keys as a person would type. With `enforces_index`, the child's
+/// registration expects a job that does not exist, which the state machine refuses only since Nomad 2.0.1.
+fn typed_log(folder: &Path, namespace: &str, status: &str, enforces_index: bool) -> String {
     let parent = json!({"ID": "hey", "Namespace": namespace, "Type": "batch", "Periodic": {"Enabled": true, "Spec": "* * * * *"}});
     let child =
         json!({"ID": "hey/periodic-1", "Namespace": namespace, "Type": "batch", "ParentID": "hey", "Status": status});
     let entry = |index, body| json!({"Index": index, "Term": 2, "CommandType": "JobRegisterRequestType", "Body": body});
-    write(
-        folder,
-        "log.json",
-        &json!([entry(1, json!({"Job": parent})), entry(2, json!({"Job": child, "Eval": eval}))]).to_string(),
-    )
+    let launch = json!({"Job": child, "Eval": null, "EnforceIndex": enforces_index, "JobModifyIndex": 1});
+    write(folder, "log.json", &json!([entry(1, json!({"Job": parent})), entry(2, launch)]).to_string())
 }
 
 #[test]
@@ -53,20 +51,21 @@ fn a_ledger_names_a_queued_without_calling_it_stale() {
 #[test]
 fn a_log_of_refused_entries_gets_no_all_clear() {
     let folder = tempfile::tempdir().unwrap();
-    let said = text(0, &["audit", "--rules", "1.0.4", &typed_log(folder.path(), "prod", "", &Value::Null)]);
+    let said = text(0, &["audit", "--rules", "1.0.4", &typed_log(folder.path(), "prod", "", false)]);
     assert!(said.starts_with("No job was checked") && said.contains("refused 2 entries"), "{said}");
 }
 
 #[test]
 fn missing_keys_in_json_do_not_pass_for_an_old_version() {
     let folder = tempfile::tempdir().unwrap();
-    let output = run_to(1, &["audit", &typed_log(folder.path(), "default", "running", &Value::Null)]);
+    let output = run_to(1, &["audit", &typed_log(folder.path(), "default", "running", false)]);
     assert!(output.stdout.contains("Running is -1") && output.stderr.contains("--rules"), "{}", output.stderr);
-    let eval = json!({"ID": "11111111-1111-1111-1111-111111111111", "Namespace": "default", "JobID": "hey/periodic-1", "Status": "pending"});
-    let log = typed_log(folder.path(), "default", "", &eval);
-    assert!(text(3, &["audit", &log]).contains("--rules"));
-    run_to(1, &["audit", "--rules", "1.0.3", &log]);
-    run_to(0, &["audit", "--rules", "1.11.3", &log]);
+    let log = typed_log(folder.path(), "default", "", true);
+    let said = text(3, &["audit", &log]);
+    assert!(said.starts_with("No wrong count was found") && said.contains("--rules"), "{said}");
+    for version in ["1.11.3", "2.0.5"] {
+        run_to(0, &["audit", "--rules", version, &log]);
+    }
 }
 
 #[test]

@@ -36,9 +36,10 @@ fn csv_numbers_and_nested_json_keep_their_values() {
 fn suggested_commands_are_quoted() {
     assert_eq!(quote("server/raft-1.db"), "server/raft-1.db");
     assert_eq!(quote("a\x1b'b"), r"$'a\033\047b'");
-    refused(&["logs", "job=a;b $(c)", "."], &["--filter job='a;b $(c)' ."]);
-    refused(&["logs", "job=web*", "."], &["--filter job='web*' ."]);
-    refused(&["logs", "10 minutes ago", "."], &["--since '10 minutes ago' ."]);
+    let log = "fixtures/oracles/healthy";
+    refused(&["logs", "job=a;b $(c)", log], &[&format!("--filter job='a;b $(c)' {log}")]);
+    refused(&["logs", "job=web*", log], &[&format!("--filter job='web*' {log}")]);
+    refused(&["logs", "10 minutes ago", log], &[&format!("--since '10 minutes ago' {log}")]);
 }
 
 #[test]

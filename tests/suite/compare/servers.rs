@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::support::cases;
 use crate::support::commands::{check_schema, fixture, refused, run, run_to};
 use crate::support::synth::bolt::Layout;
-use crate::support::synth::history::{Entry, History, Plot};
+use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::msgpack::Encode;
 use crate::support::synth::write_entries;
 use base64::Engine;
@@ -99,6 +99,11 @@ fn a_tail_of_another_term_is_one_divergence_and_refuted_by_a_majority() {
     let dir = tempdir().unwrap();
     let mut all = history(1_200);
     let term = all[1_199].term;
+    // A command can prove that earlier entries were committed. Noops leave that proof to the majority.
+    for entry in &mut all[1_000..] {
+        entry.kind = LogType::Noop;
+        entry.data.clear();
+    }
     // The others went on under a new leader; the old one kept what nobody else has.
     let old = write(dir.path(), "old.db", &all[..1_100], term);
     all[1_000..].iter_mut().for_each(|entry| entry.term = term + 1);

@@ -111,7 +111,7 @@ fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
         let printed = untimed(printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect());
         assert!(piped.status.success() && printed == timeline, "{json}");
         let notes = String::from_utf8(piped.stderr).unwrap();
-        assert!(notes.contains("bytes that are no text were replaced") && notes.contains("AppendedAt"), "{notes}");
+        assert!(notes.contains("does not preserve binary values") && notes.contains("AppendedAt"), "{notes}");
         let findings = |path: &str| crate::support::findings::all(&run(&["audit", "--json", path]).json());
         assert_eq!(findings(plain), findings(&db), "{json}");
     }

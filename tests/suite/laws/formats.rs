@@ -97,11 +97,11 @@ fn typed(cell: &str) -> Value {
     cell.parse().unwrap_or_else(|_| visible(cell.trim_start_matches('\'')).into())
 }
 
-/// Reads the column Index, which is aligned to the right.
+/// Reads the column Index, which is aligned to the right. It skips the rows of context, which only a table has.
 fn indexes_in(table: &Output) -> Vec<Value> {
     let mut end = 0;
     let mut found = Vec::new();
-    for line in table.stdout.lines() {
+    for line in table.stdout.lines().filter(|line| !line.contains("  (context)")) {
         if end == 0 {
             end = line.find("Index  ").map_or(0, |start| start + "Index".len());
             continue;

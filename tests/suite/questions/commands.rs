@@ -209,7 +209,7 @@ fn rule_books_part_where_the_recordings_do() {
     let last = |rows: &[Value]| rows.iter().rfind(|r| r["job"] == "horizontal_hey").unwrap()["children"].clone();
     assert_eq!((&pending["a"], &pending["b"]), (&last(&old)["Pending"], &last(&new)["Pending"]));
     let table = run_to(1, &[&args[..], &[&path]].concat()).stdout;
-    assert!(table.contains("they part at entry"), "{table}");
+    assert!(table.contains("they first differ at entry"), "{table}");
     let same = run_to(0, &["diff", "--rules", "1.0.4", "--rules", "1.0.6", "--json", &path]).json();
     check_schema("diff-rules", &same);
     assert_eq!((&same["first"], &same["differences"]), (&Value::Null, &json!([])));
