@@ -249,8 +249,11 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
         if !is_complete || !runs_alone(&arguments) {
             continue;
         }
+        // These pages write a ledger of another cluster than the scene's.
+        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name));
         let in_scene = |word: &String| match word.strip_prefix("fixtures/") {
             Some(name) => fixture(name),
+            None if has_own_ledger && word == "ledger.db" => "own-ledger.db".to_owned(),
             None => word.replace("/opt/nomad/data", "data").replace("$NOMAD_DATA", "data").replace("03:12", "00:42"),
         };
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
@@ -269,7 +272,7 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
 #[ignore = "runs in CI"]
 fn the_query_for_counts_finds_the_entry() {
     let dir = tempfile::tempdir().unwrap();
-    let ledger = dir.path().join("counts.db");
+    let ledger = dir.path().join("ledger.db");
     run_to(1, &["audit", "--db", ledger.to_str().unwrap(), &fixture("horizontal_hey")]);
     let page = read("docs/counts.md");
     let conn = rusqlite::Connection::open(ledger).unwrap();
