@@ -292,7 +292,6 @@ impl<'t> Search<'t> {
         }
     }
 
-    #[cfg(feature = "live")]
     pub fn has_match(&self) -> bool {
         !self.found.is_empty()
     }

@@ -1,4 +1,4 @@
-//! Which entries a ledger has, and which it lacks.
+//! Says which entries a ledger has replayed, which it only has, and which it lacks.
 
 use std::fmt;
 
@@ -57,6 +57,46 @@ pub(super) fn gaps(conn: &Connection) -> Result<Vec<LedgerGap>> {
     })
 }
 
+/// What a ledger has of a range of indexes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RangeCoverage {
+    Replayed,
+    /// The ledger has the entries and their acts, but no copy had the state to replay them.
+    EntriesOnly,
+    Missing,
+}
+
+/// A row of the view `count_gap`: a range that was not replayed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct CountGap {
+    pub first_index: Index,
+    pub last_index: Index,
+    pub coverage: RangeCoverage,
+    /// The last index before the range at which all counts are known. It is `None` if a replay went on past the range.
+    #[serde(skip)]
+    pub(super) counted: Option<Index>,
+}
+
+impl CountGap {
+    /// Returns the ranges in order. All other entries between the ledger's first and last were replayed.
+    pub(super) fn read_all(conn: &Connection) -> Result<Vec<Self>> {
+        let sql = "SELECT first_idx, last_idx, coverage = 'missing', counted_idx FROM count_gap ORDER BY 1";
+        conn.rows(sql, [], |row| {
+            Ok(CountGap {
+                first_index: index(row.get(0)?),
+                last_index: index(row.get(1)?),
+                coverage: if row.get(2)? { RangeCoverage::Missing } else { RangeCoverage::EntriesOnly },
+                counted: row.get::<_, Option<i64>>(3)?.map(index),
+            })
+        })
+    }
+
+    pub fn entries(&self) -> LedgerGap {
+        LedgerGap { first_index: self.first_index, last_index: self.last_index, ..LedgerGap::default() }
+    }
+}
+
 /// What `info` prints of a ledger.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -83,6 +123,8 @@ pub struct LedgerInfo {
     pub events: i64,
     pub specs: i64,
     pub problems: i64,
+    #[doc(hidden)]
+    pub count_gaps: Vec<CountGap>,
 }
 
 impl LedgerInfo {
@@ -113,6 +155,7 @@ impl LedgerInfo {
             events: count("event")?,
             specs: count("spec")?,
             problems: count("problem")?,
+            count_gaps: CountGap::read_all(conn)?,
         })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use rusqlite::{Connection, OptionalExtension, Result, params};
 use serde::Serialize;
 
-use super::sql::{CachedQueries, index, int};
+use super::sql::{CachedQueries, int, stored};
 use crate::audit::Audited;
 use crate::audit::fault::Fault;
 use crate::audit::origin::FaultOrigin;
@@ -82,11 +82,11 @@ const FINDINGS: Lasting = Lasting {
 /// The entries for which a run's findings replace the ledger's.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct AuditedSpan {
-    pub from: i64,
+    pub from: Index,
     /// The ledger's findings about the entry `from` itself stay.
     pub keeps_first: bool,
     /// From this index on, the ledger's findings stay.
-    pub resumes: Option<i64>,
+    pub resumes: Option<Index>,
 }
 
 /// The rows that one replacement concerns: those about the children of some parents, or all others.
@@ -142,7 +142,8 @@ pub(super) fn backdate(conn: &Connection, fault: &Fault) -> Result<()> {
 }
 
 fn replace_rows(conn: &Connection, audited: &Audited, span: AuditedSpan, scope: &ReplacedRows<'_>) -> Result<()> {
-    let (from, last) = (index(span.from), index(span.resumes.unwrap_or(i64::MAX)));
+    let from = span.from;
+    let last = span.resumes.unwrap_or(Index(u64::MAX));
     let faults = audited.faults.iter().filter(|fault| {
         let reaches = fault.until.as_ref().is_none_or(|until| until.index() > from);
         reaches && fault.since.at.index <= last && scope.includes(Some(fault.key()))
@@ -165,7 +166,7 @@ fn replace_rows(conn: &Connection, audited: &Audited, span: AuditedSpan, scope: 
         "UPDATE finding AS n SET ({cause}) = ({drift})
           WHERE idx >= ? AND kind = 'negative' AND cause_rule = 'base' AND EXISTS ({drift})"
     );
-    conn.run(&inherit, [span.from]).map(drop)
+    conn.run(&inherit, [stored(span.from)]).map(drop)
 }
 
 /// Fills in the faults that a migration derived from findings, if this run found them too.
@@ -208,7 +209,8 @@ impl Lasting {
     ) -> Result<()> {
         let Lasting { table, columns, row, .. } = self;
         let AuditedSpan { from, keeps_first, resumes } = span;
-        let last = resumes.unwrap_or(i64::MAX);
+        let from = stored(from);
+        let last = resumes.map_or(i64::MAX, stored);
         let in_scope = self.in_scope();
         if resumes.is_some() {
             conn.execute(

@@ -83,25 +83,25 @@ impl CountHandover {
         common: AuditedSpan,
         end: Index,
     ) -> Sqlite<BTreeMap<JobKey, AuditedSpan>> {
-        let stored = StoredFault::ending_after(conn, self.known.min(index(common.from)), common)?;
+        let stored = StoredFault::ending_after(conn, self.known.min(common.from), common)?;
         let mut spans = BTreeMap::new();
-        if index(common.from) == self.base {
+        if common.from == self.base {
             let found = faults.iter().flat_map(|fault| &fault.findings).filter(|finding| finding.reaches(self.known));
             let found = found.filter_map(|finding| Some((finding.parent_key()?, finding.at.index)));
             for (parent, first) in found.chain(stored.iter().map(|fault| (fault.job.clone(), self.base))) {
                 if let Some(own) = self.parents.get(&parent) {
                     let span = spans.entry(parent).or_insert(common);
-                    span.from = span.from.min(int(own.at.min(first).max(self.known).0));
+                    span.from = span.from.min(own.at.min(first).max(self.known));
                 }
             }
         }
         // A newer copy can have reconstructed faults between the end of this run and the ledger's next state.
-        for later in stored.iter().filter(|fault| fault.since > index(common.from) && fault.until > end) {
+        for later in stored.iter().filter(|fault| fault.since > common.from && fault.until > end) {
             let is_open_here = faults.iter().any(|fault| fault.wrong_now && fault.key() == later.job);
             if common.resumes.is_some() && (later.since > end || is_open_here) {
                 let resumes = if later.may_be_older { later.since } else { later.since.prev() };
                 let span = spans.entry(later.job.clone()).or_insert(common);
-                span.resumes = span.resumes.map(|known| known.min(int(resumes.max(end).0)));
+                span.resumes = span.resumes.map(|known| known.min(resumes.max(end)));
             }
         }
         Ok(spans)
@@ -148,7 +148,7 @@ impl StoredFault {
     fn ending_after(conn: &Connection, first: Index, common: AuditedSpan) -> Sqlite<Vec<StoredFault>> {
         let sql = "SELECT namespace, job, idx, entry IS 'snapshot', until_idx FROM fault
                     WHERE (lasts = 1 OR (lasts = 0 AND until_idx > ?)) AND +idx < ? AND groups = '{}'";
-        conn.rows(sql, [int(first.0), common.resumes.unwrap_or(i64::MAX)], |row| {
+        conn.rows(sql, [int(first.0), common.resumes.map_or(i64::MAX, |resumes| int(resumes.0))], |row| {
             Ok(StoredFault {
                 job: JobKey::new(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?),
                 since: index(row.get(2)?),

@@ -46,6 +46,8 @@ use lock::RecorderLock;
 
 #[doc(hidden)]
 pub use alarms::ReportedFindings;
+#[doc(hidden)]
+pub use coverage::{CountGap, RangeCoverage};
 pub use coverage::{LedgerGap, LedgerInfo};
 pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;
@@ -64,7 +66,7 @@ pub use summary::LedgerSummary;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 14;
+pub const SCHEMA_VERSION: i64 = 15;
 
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;

@@ -129,7 +129,7 @@ const REMOVE: &[&str] = &[
 ];
 
 fn remove_through(conn: &Connection, last: i64) -> Result<()> {
-    let rebase: &[&str] = if conn.knows_state(last)? { &REBASE } else { &[] };
+    let rebase: &[&str] = if conn.knows_state(index(last))? { &REBASE } else { &[] };
     for sql in rebase.iter().chain(REMOVE) {
         conn.execute(sql, [last])?;
     }

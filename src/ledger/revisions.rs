@@ -8,7 +8,7 @@ use rusqlite::{Connection, Result, Row, params};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::sql::{CachedQueries, int};
+use super::sql::{CachedQueries, indexes, int};
 use super::stored_json;
 use crate::doctor::{Problem, ProblemRevision, RunningCounts};
 use crate::types::Index;
@@ -78,12 +78,12 @@ pub(super) fn add(
 }
 
 /// Removes those of the entries from `first` to `last`.
-pub(super) fn remove(conn: &Connection, first: i64, last: i64) -> Result<()> {
+pub(super) fn remove(conn: &Connection, first: Index, last: Index) -> Result<()> {
     let sql = "DELETE FROM problem_revision WHERE last_idx >= ? AND +idx <= ? RETURNING block";
-    for revisions in conn.rows(sql, [first, last], block)? {
-        let end_of = |limit| revisions.partition_point(|revision| int(revision.at.0) <= limit);
-        insert(conn, revisions.split_at(end_of(first - 1)).0)?;
-        insert(conn, revisions.split_at(end_of(last.max(first - 1))).1)?;
+    for revisions in conn.rows(sql, indexes([first, last]), block)? {
+        let (earlier, rest) = revisions.split_at(revisions.partition_point(|revision| revision.at < first));
+        insert(conn, earlier)?;
+        insert(conn, rest.split_at(rest.partition_point(|revision| revision.at <= last)).1)?;
     }
     Ok(())
 }

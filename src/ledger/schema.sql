@@ -16,6 +16,7 @@ CREATE TABLE meta (
                                -- no_events_through, no_specs_through, no_accessors_through, no_problems_through,
                                -- no_nodes_through, no_revisions_through, no_health_through: the last entry for which
                                -- an older schema did not record them;
+                               -- unreported: JSON, the faults that are still new to --fail-on new;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number
@@ -40,10 +41,11 @@ CREATE TABLE count_row (
     idx INTEGER NOT NULL,      -- the entry, or the snapshot
     namespace TEXT NOT NULL,
     parent TEXT NOT NULL,
-    child TEXT,                -- the child that moved; NULL if the parent was registered, purged, reconciled or restored
+    child TEXT,                -- the child that moved; NULL if the parent was registered, purged, reconciled or restored,
+                               -- and where reconstructed counts begin or end
     old_status TEXT,           -- the status that lost one; NULL if none did
     new_status TEXT,           -- the status that gained one
-    pending INTEGER,           -- the three counters after it; NULL if the parent has none any more
+    pending INTEGER,           -- the three counters after it; NULL if the parent has none any more, or they are unknown
     running INTEGER,
     dead INTEGER
 );
@@ -340,21 +342,28 @@ CREATE INDEX undone_entry_by_idx ON undone_entry (idx);
 CREATE INDEX undone_event_by_idx ON undone_event (idx);
 
 CREATE VIEW count_change AS
--- Each move of a parent's children counters.
-SELECT id, idx, lead(idx) OVER (PARTITION BY namespace, parent ORDER BY id) AS until_idx,
+-- Each move of a parent's children counters. It holds until the next one, or until entries that were not replayed.
+WITH unreplayed (first_idx) AS MATERIALIZED (SELECT counted_idx + 1 FROM count_gap)
+SELECT id, idx,
+       coalesce((SELECT min(first_idx) FROM unreplayed WHERE first_idx BETWEEN idx + 1 AND coalesce(next_idx, first_idx)),
+                next_idx) AS until_idx,
        namespace, parent, child, old_status, new_status, pending, running, dead
-  FROM count_row;
+  FROM (SELECT *, lead(idx) OVER (PARTITION BY namespace, parent ORDER BY id) AS next_idx FROM count_row);
 
 CREATE VIEW job_change AS
--- Each change of a job. A deletion ends where it begins. in_timeline is 1 if status, children or groups changed.
-SELECT id, idx, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history END AS until_idx,
-       namespace, job, parent, type, version, stop, lag(status) OVER history AS old_status, status,
-       pending, running, dead, groups,
-       lag(status) OVER history IS NOT status OR lag(groups) OVER history IS NOT groups
-           OR lag(pending) OVER history IS NOT pending OR lag(running) OVER history IS NOT running
-           OR lag(dead) OVER history IS NOT dead AS in_timeline,
-       from_snapshot, lag(groups) OVER history IS NOT groups AS regrouped
-  FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id);
+-- Each change of a job. It holds until the next one, or until entries that were not replayed. A deletion ends where it
+-- begins. in_timeline is 1 if status, children or groups changed.
+WITH unreplayed (first_idx) AS MATERIALIZED (SELECT counted_idx + 1 FROM count_gap)
+SELECT id, idx,
+       coalesce((SELECT min(first_idx) FROM unreplayed WHERE first_idx BETWEEN idx + 1 AND coalesce(next_idx, first_idx)),
+                next_idx) AS until_idx,
+       namespace, job, parent, type, version, stop, old_status, status, pending, running, dead, groups,
+       old_status IS NOT status OR regrouped OR recounted AS in_timeline, from_snapshot, regrouped
+  FROM (SELECT *, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history END AS next_idx,
+               lag(status) OVER history AS old_status, lag(groups) OVER history IS NOT groups AS regrouped,
+               lag(pending) OVER history IS NOT pending OR lag(running) OVER history IS NOT running
+                   OR lag(dead) OVER history IS NOT dead AS recounted
+          FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id));
 
 CREATE VIEW group_change AS
 -- The numbers of a job's task groups after each entry that changed any of them.
@@ -396,7 +405,7 @@ SELECT j.namespace, j.job, g.key AS task_group, g.value ->> 0 AS queued, g.value
 
 CREATE VIEW v_children AS
 -- The children counters of each parent, each row for as long as it holds. The counts after entry N are the rows with
--- from_idx <= N AND (until_idx IS NULL OR until_idx > N).
+-- from_idx <= N AND (until_idx IS NULL OR until_idx > N). Counts that are unknown have no row; see count_gap.
 SELECT namespace, parent, pending, running, dead, idx AS from_idx, until_idx
   FROM count_change
  WHERE pending IS NOT NULL AND (until_idx IS NULL OR until_idx > idx);
@@ -475,3 +484,30 @@ SELECT first_idx, last_idx, last_idx - first_idx + 1 AS entries,
   LEFT JOIN entry earlier ON earlier.idx = first_idx - 1
   LEFT JOIN entry later ON later.idx = last_idx + 1
  WHERE first_idx <= last_idx;
+
+CREATE VIEW count_gap AS
+-- The entries that no run has replayed. They have no counts, apart from reconstructed counts of children, and from those
+-- of a snapshot at last_idx. coverage is 'entries_only', or 'missing' for the entries that are also in the view gap.
+-- counted_idx is the last index before the range at which all counts are known, or 0. It is NULL if a replay went on
+-- past the range, as it does past an entry that cannot be decoded.
+WITH resumption (idx) AS (
+    SELECT idx FROM snapshot UNION SELECT max(idx) FROM entry
+), stateless AS MATERIALIZED (
+    SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= r.idx AND outcome != 'unknown'), 0),
+               coalesce((SELECT max(idx) FROM snapshot WHERE idx < r.idx), 0)) AS counted_idx,
+           coalesce((SELECT min(first_idx) - 1 FROM source WHERE kind = 'restore' AND last_idx = r.idx), r.idx) AS last_idx
+      FROM resumption r
+), missing AS MATERIALIZED (
+    SELECT first_idx, last_idx FROM gap
+), edge (idx) AS (
+    SELECT max(counted_idx + 1, (SELECT min(first_idx) FROM source)) FROM stateless
+    UNION SELECT last_idx + 1 FROM stateless
+    UNION SELECT first_idx FROM missing
+    UNION SELECT last_idx + 1 FROM missing
+)
+SELECT e.first_idx, e.last_idx, e.last_idx - e.first_idx + 1 AS entries,
+       iif(m.first_idx IS NULL, 'entries_only', 'missing') AS coverage, s.counted_idx
+  FROM (SELECT idx AS first_idx, lead(idx) OVER (ORDER BY idx) - 1 AS last_idx FROM edge) e
+  LEFT JOIN stateless s ON e.first_idx BETWEEN s.counted_idx + 1 AND s.last_idx
+  LEFT JOIN missing m ON e.first_idx BETWEEN m.first_idx AND m.last_idx
+ WHERE s.counted_idx NOT NULL OR m.first_idx NOT NULL;

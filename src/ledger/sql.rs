@@ -18,6 +18,11 @@ pub(super) trait CachedQueries {
 
     fn rows<T>(&self, sql: &str, values: impl Params, read: impl FnMut(&Row<'_>) -> Result<T>) -> Result<Vec<T>>;
 
+    /// Returns the first column of the first row as an index.
+    fn find_index(&self, sql: &str, values: impl Params) -> Result<Option<Index>> {
+        Ok(self.value(sql, values)?.map(index))
+    }
+
     fn meta(&self, key: &str) -> Result<Option<String>> {
         self.value("SELECT value FROM meta WHERE key = ?", [key])
     }
@@ -35,9 +40,9 @@ pub(super) trait CachedQueries {
     }
 
     /// Whether the ledger has the statuses and counts of all jobs right after this index.
-    fn knows_state(&self, idx: i64) -> Result<bool> {
+    fn knows_state(&self, at: Index) -> Result<bool> {
         let sql = "SELECT 1 FROM entry WHERE idx = ?1 AND outcome != 'unknown' UNION ALL SELECT 1 FROM snapshot WHERE idx = ?1";
-        self.has(sql, [idx])
+        self.has(sql, indexes([at]))
     }
 }
 
@@ -84,6 +89,15 @@ pub(super) fn non_empty(text: &str) -> Option<&str> {
 /// SQLite's integers are signed; no index comes near the limit.
 pub(super) fn int(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
+}
+
+pub(super) fn stored(index: Index) -> i64 {
+    int(index.0)
+}
+
+/// Returns the parameters of a statement that takes only indexes.
+pub(super) fn indexes<const N: usize>(indexes: [Index; N]) -> impl Params {
+    rusqlite::params_from_iter(indexes.map(stored))
 }
 
 pub(super) fn index(idx: i64) -> Index {

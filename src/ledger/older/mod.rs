@@ -40,8 +40,11 @@ const WITH_STATES: i64 = 13;
 /// The first schema with the view `v_negative`, repairs for wrong counts, and updates without what Nomad derives.
 const WITH_NEGATIVES: i64 = 14;
 
+/// The first schema with the view `count_gap`, whose other views end their counts where that view begins.
+const WITH_COUNT_GAPS: i64 = 15;
+
 /// The schemas that can be read and migrated.
-pub(super) const READABLE: [i64; 9] = [
+pub(super) const READABLE: [i64; 10] = [
     4,
     WITH_EVENTS,
     WITH_ACCESSORS,
@@ -51,6 +54,7 @@ pub(super) const READABLE: [i64; 9] = [
     WITH_RUNNING_COUNTS,
     WITH_STATES,
     WITH_NEGATIVES,
+    WITH_COUNT_GAPS,
 ];
 
 /// The tables that only schema 4 has: caches of the replay, and what views now derive.

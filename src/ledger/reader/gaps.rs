@@ -9,6 +9,7 @@ use super::problems::{mark, problem_at};
 use crate::doctor::{EndEvidence, Mark, Problem, ProblemObject, StateGap};
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
+use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
 use crate::types::Index;
 
 pub(super) struct StateGaps(Vec<StateGap>);
@@ -18,7 +19,7 @@ impl StateGaps {
         let snapshots = conn.rows("SELECT idx FROM snapshot WHERE role = 'gap' ORDER BY idx", [], |row| row.get(0))?;
         let mut gaps = Vec::new();
         for idx in snapshots {
-            let (last_known, mut snapshot) = (mark(conn, state_before(conn, idx)?)?, mark(conn, index(idx))?);
+            let (last_known, mut snapshot) = (mark(conn, state_before(conn, index(idx))?)?, mark(conn, index(idx))?);
             if snapshot.time <= last_known.time {
                 let sql = "SELECT coalesce((SELECT appended_at FROM entry WHERE idx >= ?1 ORDER BY idx LIMIT 1),
                                            (SELECT time FROM entry_time WHERE idx >= ?1 ORDER BY idx LIMIT 1))";
@@ -27,6 +28,17 @@ impl StateGaps {
             gaps.extend((last_known.index < snapshot.index).then_some(StateGap { last_known, snapshot }));
         }
         Ok(StateGaps(gaps))
+    }
+
+    /// Gives the snapshot after a gap its own time. Older releases stored the time of the last entry before the gap.
+    pub fn date_state(&self, state: &mut EntryRef) {
+        if state.is_state()
+            && let Some(gap) = self.0.iter().find(|gap| gap.snapshot.index == state.index)
+            && let Some(time) = gap.snapshot.time
+            && state.time.is_none_or(|own| own.time < time)
+        {
+            state.time = Some(EntryTime { time, time_from: Some(TimeSource::Snapshot) });
+        }
     }
 
     /// Returns the gap in which the problem ended, or may have.
@@ -108,11 +120,11 @@ fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Reco
     Ok(rows.pop())
 }
 
-/// Returns the last entry up to `idx` that was replayed, or else the last snapshot before `idx`, whichever is later.
-pub(in crate::ledger) fn state_before(conn: &Connection, idx: i64) -> Sqlite<Index> {
+/// Returns the last entry up to `at` that was replayed, or else the last snapshot before `at`, whichever is later.
+pub(in crate::ledger) fn state_before(conn: &Connection, at: Index) -> Sqlite<Index> {
     let sql = "SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= ?1 AND outcome != 'unknown'), 0),
                           coalesce((SELECT max(idx) FROM snapshot WHERE idx < ?1), 0))";
-    Ok(index(conn.value(sql, [idx])?.unwrap_or(idx)))
+    Ok(conn.find_index(sql, [int(at.0)])?.unwrap_or(at))
 }
 
 /// Returns the moment since which the problem's job had lacked nothing by the entry `at`.

@@ -132,7 +132,7 @@ impl LedgerFile {
         } else if range.since.is_some() && from < self.first {
             notes.note(format!("the ledger begins at entry {}", self.first));
         }
-        let unreplayed = self.query(|conn| unreplayed::between(conn, from, to))?;
+        let unreplayed = self.unreplayed_up_to(to)?;
         Ok(LedgerSpan { entries, gaps, unreplayed, range: asked, cutoffs })
     }
 

@@ -38,7 +38,11 @@ impl LedgerFile {
     /// As [`subject::find`](crate::history::subject::find).
     #[doc(hidden)]
     pub fn find(&self, text: &str, namespace: Option<&str>) -> Result<Subject, Error> {
-        self.search(text, namespace)?.best(|_| true)
+        let mut search = self.search(text, namespace)?;
+        if !search.has_match() {
+            self.add_counted_jobs(&mut search)?;
+        }
+        search.best(|_| true)
     }
 
     /// As [`subject::find_token`](crate::history::subject::find_token).
@@ -56,12 +60,20 @@ impl LedgerFile {
     #[doc(hidden)]
     pub fn look_up_job(&self, text: &str, namespace: Option<&str>) -> Result<JobLookup, Error> {
         let mut search = self.search(text, namespace)?;
-        // Only the counts have the jobs of schema 4, and the children whose events have expired.
         if !search.has_whole_match() || search.job_key().is_err() {
-            let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row";
-            self.query(|conn| conn.rows(sql, [], target))?.iter().for_each(|job| search.target(job));
+            self.add_counted_jobs(&mut search)?;
         }
         JobLookup::after(search)
+    }
+
+    /// Only the counts have the jobs of schema 4, and the children without events. This reads all their rows.
+    fn add_counted_jobs(&self, search: &mut Search<'_>) -> Result<(), LedgerError> {
+        let sql = "SELECT 'job', namespace, job, '', '' FROM job_row
+                   UNION SELECT 'job', namespace, parent, '', '' FROM count_row";
+        for job in self.query(|conn| conn.rows(sql, [], target))? {
+            search.target(&job);
+        }
+        Ok(())
     }
 
     /// Refuses a filter whose job, namespace, index or term is nowhere in the ledger. A typo must not look like a clean
@@ -110,7 +122,10 @@ impl LedgerFile {
         self.read(|conn| {
             let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''),
                               iif(object_kind = 'job', '', object), name FROM name
-                       UNION SELECT 'job', namespace, job, '', '' FROM spec";
+                       UNION SELECT 'job', namespace, job, '', '' FROM spec
+                       UNION SELECT 'job', namespace, job, '', '' FROM fault
+                       UNION SELECT 'job', namespace, job, '', '' FROM job_row
+                              WHERE idx IN (SELECT idx FROM snapshot) AND parent IS NULL AND status NOT NULL";
             conn.rows(sql, [], target)?.iter().for_each(|target| search.target(target));
             if !search.has_whole_match() {
                 unnamed(conn, text)?.iter().for_each(|target| search.target(target));

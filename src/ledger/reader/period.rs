@@ -56,13 +56,13 @@ fn stretches(conn: &Connection, unrecorded: Option<Index>, end: Index) -> Sqlite
     let mut unbroken = Vec::new();
     let mut start = index(base);
     for snapshot in conn.rows(sql, [base, int(end.0)], |row| row.get(0))? {
-        let last_known = state_before(conn, snapshot)?;
+        let last_known = state_before(conn, index(snapshot))?;
         if last_known < index(snapshot) {
             unbroken.push(start..=last_known);
             start = index(snapshot);
         }
     }
-    unbroken.push(start..=state_before(conn, int(end.0))?.max(start));
+    unbroken.push(start..=state_before(conn, end)?.max(start));
 
     let mut stretches = Vec::new();
     for (first, last) in unbroken.into_iter().map(std::ops::RangeInclusive::into_inner) {

@@ -8,7 +8,7 @@ use super::gaps::StateGaps;
 use crate::doctor::{Mark, Problem};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerSummary, revisions, summary};
+use crate::ledger::{CountGap, LedgerError, LedgerSummary, RangeCoverage, revisions, summary};
 use crate::types::Index;
 
 impl LedgerFile {
@@ -68,11 +68,15 @@ impl LedgerFile {
             if Unrecorded::Problems.through(conn)? >= Some(first) {
                 return Ok(Unrecorded::Problems.warning(conn)?);
             }
-            let sql = "SELECT min(idx) FROM entry WHERE idx BETWEEN ? AND ? AND outcome = 'unknown'
-                          AND idx NOT IN (SELECT idx FROM snapshot)";
-            let unknown = conn.value::<i64>(sql, [int(first.0), int(last.0)])?;
-            Ok(unknown
-                .map(|idx| format!("no copy had the state at entry {idx}, so problems of that time can be missing")))
+            for gap in CountGap::read_all(conn)?.iter().filter(|gap| gap.coverage == RangeCoverage::EntriesOnly) {
+                let entry = gap.first_index.max(first);
+                if gap.entries().touches(first, last) && !conn.knows_state(entry)? {
+                    return Ok(Some(format!(
+                        "no copy had the state at entry {entry}, so problems of that time can be missing"
+                    )));
+                }
+            }
+            Ok(None)
         })
     }
 }

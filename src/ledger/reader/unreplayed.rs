@@ -12,7 +12,7 @@ use crate::types::Index;
 /// all entries, and their severity shows the flag that lets a server ignore an unknown type.
 const UNREPLAYED: &str = "
     SELECT DISTINCT idx, kind = 'undecodable_entry', coalesce(entry, '') FROM finding
-     WHERE idx BETWEEN ? AND ? AND idx > (SELECT min(idx) FROM snapshot)
+     WHERE idx <= ? AND idx > (SELECT min(idx) FROM snapshot)
        AND (kind = 'undecodable_entry' OR (kind = 'unknown_type' AND severity != 'note'))
      ORDER BY idx";
 
@@ -20,13 +20,13 @@ impl LedgerFile {
     /// Returns the entries up to `last` that could not be replayed. The state after `last` depends on all of them.
     #[doc(hidden)]
     pub fn unreplayed_up_to(&self, last: Index) -> Result<Reached, LedgerError> {
-        self.query(|conn| between(conn, Index(0), last))
+        self.query(|conn| read(conn, last))
     }
 }
 
 /// Returns the entries as a replay lists them, so that a ledger and its log give the same warnings.
-pub(super) fn between(conn: &Connection, first: Index, last: Index) -> Sqlite<Reached> {
-    let rows: Vec<(i64, bool, String)> = conn.rows(UNREPLAYED, [int(first.0), int(last.0)], |row| row.try_into())?;
+fn read(conn: &Connection, last: Index) -> Sqlite<Reached> {
+    let rows: Vec<(i64, bool, String)> = conn.rows(UNREPLAYED, [int(last.0)], |row| row.try_into())?;
     let types = MessageTypes::new();
     let mut reached = Reached::default();
     for (idx, is_undecodable, type_name) in rows {

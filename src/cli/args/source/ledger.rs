@@ -50,11 +50,7 @@ pub fn asked_span(
     flags: &ReplayFlags,
     reporter: &Reporter,
 ) -> Result<LedgerSpan, Error> {
-    let mut span = ledger.span(&committed(ledger, selection.range, flags, reporter)?, reporter)?;
-    if let Some((_, last)) = span.entries {
-        // The problems in a range also depend on the entries before it.
-        span.unreplayed = ledger.unreplayed_up_to(last)?;
-    }
+    let span = ledger.span(&committed(ledger, selection.range, flags, reporter)?, reporter)?;
     judge(&span, flags, reporter);
     Ok(span)
 }

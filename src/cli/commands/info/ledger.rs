@@ -1,7 +1,7 @@
 //! `info` on a ledger.
 
 use raftscope::error::Error;
-use raftscope::ledger::{LedgerFile, LedgerInfo};
+use raftscope::ledger::{LedgerFile, LedgerInfo, RangeCoverage};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
 
@@ -11,7 +11,7 @@ use crate::cli::output::terminal::Reporter;
 
 /// The columns of `info` in CSV.
 const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_index last_index first_time last_time entries \
-                       entries_without_state complete gaps expired_through events specs problems";
+                       entries_without_state complete gaps expired_through events specs problems count_gaps";
 
 pub fn print(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
     let info = ledger.info()?;
@@ -47,11 +47,17 @@ fn summary(info: &LedgerInfo) -> String {
         line("Expired", &format!("entries up to {last}"));
     }
     if info.gaps.is_empty() {
-        let partly = "no entry is missing, but the entries without a state lack some counts";
-        line("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
+        line("Gaps", "none");
     }
     for (at, gap) in info.gaps.iter().enumerate() {
         line(if at == 0 { "Gaps" } else { "" }, &gap.to_string());
+    }
+    for (at, gap) in info.count_gaps.iter().enumerate() {
+        let reason = match gap.coverage {
+            RangeCoverage::Missing => "missing",
+            _ => "not replayed; some counts of children may be reconstructed",
+        };
+        line(if at == 0 { "No counts" } else { "" }, &format!("{} ({reason})", gap.entries()));
     }
     for (label, rows) in [("Events", info.events), ("Specs", info.specs), ("Problems", info.problems)] {
         line(label, &rows.to_string());

@@ -21,6 +21,7 @@ use crate::audit::scope::{AuditScope, CheckedJobs, FinalSummary};
 use crate::audit::selection::{AuditedEvidence, WholeAudit};
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
+use crate::ledger::reader::gaps::StateGaps;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, LedgerFile, LedgerGap};
@@ -125,6 +126,10 @@ impl StoredCounts<'_> {
 
     fn audited(&self, conn: &Connection, mut found: Vec<Finding>, end: Option<&EarlyEnd>) -> Sqlite<Audited> {
         found.retain(|finding| self.is_open_ended || finding.at.index <= self.to);
+        let gaps = StateGaps::read(conn)?;
+        for finding in &mut found {
+            gaps.date_state(&mut finding.at);
+        }
         let mut parents = self.parents(conn)?;
         parents.extend(found.iter().filter_map(Finding::parent_key));
         let jobs = BTreeSet::from_iter(found.iter().filter_map(job_of));

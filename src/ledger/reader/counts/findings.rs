@@ -126,7 +126,7 @@ fn cause_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Option<Cause>> {
 
 fn end_at(conn: &Connection, since: Index, until: i64, entry: Option<Arc<str>>) -> Sqlite<FaultEnd> {
     if entry.as_deref() == Some("snapshot") {
-        let known = state_before(conn, until)?.max(since);
+        let known = state_before(conn, index(until))?.max(since);
         if known < index(until) {
             return Ok(FaultEnd::Between { between: (known, index(until)) });
         }

@@ -16,7 +16,7 @@ use crate::audit::reconstructed::{ReconstructedRange, ReconstructedRanges};
 use crate::error::Error;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerGap};
+use crate::ledger::{CountGap, LedgerError, LedgerGap};
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, Position, Term};
@@ -116,17 +116,18 @@ impl StoredCounts<'_> {
 }
 
 fn last_state(conn: &Connection, at: Index) -> Sqlite<Index> {
-    if conn.knows_state(int(at.0))? { Ok(at) } else { state_before(conn, int(at.0)) }
+    if conn.knows_state(at)? { Ok(at) } else { state_before(conn, at) }
 }
 
 /// Returns the entries that no run has replayed between two states. The ledger can have the entries themselves.
 fn entries_without_counts(conn: &Connection, base: Index, last: Index) -> Sqlite<Vec<LedgerGap>> {
-    let sql = "SELECT DISTINCT idx FROM snapshot WHERE role = 'gap' AND idx > ? AND idx <= ? ORDER BY idx";
     let mut gaps = Vec::new();
-    for snapshot in conn.rows(sql, [int(base.0), int(last.0)], |row| row.get(0))? {
-        let known = state_before(conn, snapshot)?;
-        if known < index(snapshot) {
-            gaps.push(gap_after(known, index(snapshot)));
+    for parts in CountGap::read_all(conn)?.chunk_by(|a, b| a.counted == b.counted) {
+        if let Some(&CountGap { counted: Some(counted), last_index, .. }) = parts.last()
+            && base < last_index
+            && last_index <= last
+        {
+            gaps.push(gap_after(counted, last_index));
         }
     }
     Ok(gaps)
@@ -139,7 +140,7 @@ fn reconstructed_ranges(conn: &Connection, last: Index) -> Sqlite<ReconstructedR
                         WHERE idx > ?1 AND idx <= ?2 AND EXISTS (SELECT 1 FROM count_row WHERE idx > ?1 AND idx < ?2)";
     let mut ranges = Vec::new();
     for snapshot in conn.rows(snapshots, [], |row| row.get(0))? {
-        let first = conn.value(first_entry, [int(state_before(conn, snapshot)?.0), snapshot])?.map(index);
+        let first = conn.value(first_entry, [int(state_before(conn, index(snapshot))?.0), snapshot])?.map(index);
         if let Some(first_index) = first.filter(|first| *first <= last) {
             ranges.push(ReconstructedRange { first_index, last_index: index(snapshot) });
         }
