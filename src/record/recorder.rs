@@ -224,8 +224,7 @@ impl<'b> Recorder<'b> {
         self.writer.write_acts_ahead(&mut self.history.acts);
         let mut revisions = self.doctor.take_revisions();
         revisions.append(&mut self.count_revisions.borrow_mut());
-        self.writer.write_problem_revisions(revisions);
-        self.writer.write_health(self.doctor.take_standings());
+        self.writer.write_observations(revisions, self.doctor.take_standings());
     }
 
     /// Gives the writer the job restarts and shortfalls that have become final, and returns the others.

@@ -2,108 +2,91 @@
 
 use rusqlite::{Result as Sqlite, params};
 
-use super::{LedgerWriter, sources};
+use super::run::Run;
+use super::sources::{self, SourceWriter};
+use super::tokens::TokenWriter;
+use super::undone::RebuildWriter;
 use crate::acts::senders::Sender;
 use crate::acts::{Act, ActStanding, Action, ClusterAction};
 use crate::ledger::act_row::{self, ActTable, VerbFacts};
-use crate::ledger::sql::{CachedQueries, index, int};
-use crate::ledger::unrecorded::Unrecorded;
+use crate::ledger::sql::{CachedQueries, indexes, stored};
+use crate::types::Index;
 use crate::words::{Event, kind};
 
-impl LedgerWriter<'_> {
-    /// Saves what people did, except at entries that a better-informed copy has described.
-    pub fn write_events(&mut self, events: &[Event]) {
-        self.write_acts(events.iter().cloned().map(Act::of_event).collect());
-    }
+pub(super) struct ActWriter<'r> {
+    pub run: &'r Run<'r>,
+    pub sources: &'r SourceWriter,
+    pub rebuild: &'r RebuildWriter,
+}
 
-    /// Saves the last acts before a commit.
-    pub(crate) fn write_acts(&mut self, acts: Vec<Act>) {
-        self.attempt(|writer| {
-            writer.write_waiting(None)?;
-            writer.merge_acts(acts)?;
-            let (conn, end) = (&writer.ledger.conn, index(writer.end));
-            Unrecorded::Events.filled(conn, index(writer.before_log), end)?;
-            Ok(Unrecorded::Accessors.filled(conn, index(writer.base), end)?)
-        });
-    }
-
-    /// Saves acts while the replay goes on. Those that depend on later entries stay in `acts`.
-    pub(crate) fn write_acts_ahead(&mut self, acts: &mut Vec<Act>) {
-        if !self.can_write_ahead() {
-            return;
-        }
-        // The acts at one index are saved together, and the last index can get more.
-        let last = acts.last().map(Act::index);
-        let complete = acts.iter().rposition(|act| Some(act.index()) != last).map_or(0, |position| position + 1);
-        self.attempt(|writer| {
-            writer.write_waiting_ahead()?;
-            let later = acts.split_off(complete);
-            Ok(writer.merge_acts(std::mem::replace(acts, later))?)
-        });
-    }
-
-    fn merge_acts(&mut self, mut acts: Vec<Act>) -> Sqlite<()> {
+impl ActWriter<'_> {
+    pub fn merge(&self, mut acts: Vec<Act>) -> Sqlite<()> {
         // Readers work out the standing, which a later copy can change.
-        acts.iter_mut().for_each(|act| act.standing = ActStanding::Current);
+        for act in &mut acts {
+            act.standing = ActStanding::Current;
+        }
         acts.chunk_by(|a, b| a.at.index == b.at.index).try_for_each(|acts| self.write_acts_at(acts))
     }
 
-    /// This run's acts replace those that the ledger has of an entry.
-    pub(super) fn take_over_events(&mut self, idx: i64) -> Sqlite<()> {
-        self.sources.win(idx);
-        if idx <= self.last {
-            self.ledger.conn.run("DELETE FROM event WHERE idx = ? AND until_idx IS NULL", [idx])?;
-            self.ledger.conn.run("DELETE FROM event_revision WHERE until_idx = ?", [idx])?;
-        }
-        Ok(())
-    }
-
     /// All `acts` have the same index.
-    fn write_acts_at(&mut self, acts: &[Act]) -> Sqlite<()> {
-        let idx = acts.first().map_or(0, |act| int(act.at.index.0));
-        if self.is_undone(idx) {
-            return self.write_undone_acts(idx, acts.iter().filter(|act| !act.is_gap() && !is_older(act)));
+    fn write_acts_at(&self, acts: &[Act]) -> Sqlite<()> {
+        let run = self.run;
+        let conn = run.conn();
+        let Some(at) = acts.first().map(|act| act.at.index) else { return Ok(()) };
+        if run.ranges.is_undone(at) {
+            return self.rebuild.write_acts(conn, at, acts.iter().filter(|act| !act.is_gap() && !is_older(act)));
         }
-        let conn = &self.ledger.conn;
-        if self.sources.has_won(idx) {
-            return acts.iter().try_for_each(|act| self.insert_act(act).map(drop));
+        if run.ranges.supplied.contains(at) {
+            return acts.iter().try_for_each(|act| insert_act(run, act).map(drop));
         }
-        let entry_before = self.sources.entry_up_to(idx);
-        if entry_before == Some(idx) || sources::covers(&self.stale, idx) {
+        let entry_before = self.sources.entry_up_to(at);
+        if entry_before == Some(at) || run.ranges.stale.contains(at) {
             return Ok(());
         }
         // This copy has no entry here: it shows a restore, a recovery, a version in a snapshot, or its own gap.
         let is_restore = acts.iter().any(is_restore);
-        if is_restore && !conn.has("SELECT 1 FROM snapshot WHERE idx = ? AND role = 'restored'", [idx])? {
-            let missed = self.evidence.as_ref().and_then(|evidence| evidence.missed_before_restore(index(idx)));
-            let before = entry_before.filter(|_| missed.is_none());
-            sources::add_restore(conn, before.map_or(idx, |before| before + 1), idx)?;
+        if is_restore && !conn.has("SELECT 1 FROM snapshot WHERE idx = ? AND role = 'restored'", indexes([at]))? {
+            let missed = run.copy.evidence.as_ref().and_then(|evidence| evidence.missed_before_restore(at));
+            let before = if missed.is_none() { entry_before } else { None };
+            sources::add_restore(conn, before.map_or(at, Index::next), at)?;
         }
         let acts: Vec<&Act> = acts.iter().filter(|act| is_restore || !act.is_gap()).collect();
-        if conn.has("SELECT 1 FROM entry WHERE idx = ?", [idx])? {
+        if conn.has("SELECT 1 FROM entry WHERE idx = ?", indexes([at]))? {
             // A recovery has the index of the last entry before it.
             for act in acts.into_iter().filter(|act| !is_older(act)) {
-                if !conn.has("SELECT 1 FROM event WHERE idx = ? AND kind = ?", params![idx, Event::from(act).kind])? {
-                    self.insert_act(act)?;
+                if !conn
+                    .has("SELECT 1 FROM event WHERE idx = ? AND kind = ?", params![stored(at), Event::from(act).kind])?
+                {
+                    insert_act(run, act)?;
                 }
             }
             return Ok(());
         }
         let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
-        let kept = conn.rows(&sql, [idx], act_row::read)?;
+        let kept = conn.rows(&sql, indexes([at]), act_row::read)?;
         if detail(&acts) > detail(&Vec::from_iter(kept.iter().map(|row| &row.act))) {
-            conn.run("DELETE FROM event WHERE idx = ?", [idx])?;
-            acts.into_iter().try_for_each(|act| self.insert_act(act).map(drop))?;
+            conn.run("DELETE FROM event WHERE idx = ?", indexes([at]))?;
+            acts.into_iter().try_for_each(|act| insert_act(run, act).map(drop))?;
         }
         Ok(())
     }
+}
 
-    /// Returns the ID of the row.
-    pub(super) fn insert_act(&self, act: &Act) -> Sqlite<i64> {
-        let id = act_row::insert(&self.ledger.conn, ActTable::Current, act)?;
-        self.name_tokens_of(act)?;
-        Ok(id)
+/// Notes that this run supplies the acts of an entry, and deletes those that the ledger has.
+pub(super) fn make_room(run: &mut Run<'_>, entry: Index) -> Sqlite<()> {
+    run.ranges.supplied.add(entry..=entry);
+    if !run.ranges.is_past_ledger(entry) {
+        run.conn().run("DELETE FROM event WHERE idx = ? AND until_idx IS NULL", indexes([entry]))?;
+        run.conn().run("DELETE FROM event_revision WHERE until_idx = ?", indexes([entry]))?;
     }
+    Ok(())
+}
+
+/// Returns the ID of the row.
+pub(super) fn insert_act(run: &Run<'_>, act: &Act) -> Sqlite<i64> {
+    let id = act_row::insert(run.conn(), ActTable::Current, act)?;
+    TokenWriter::new(run).name_tokens_of(act)?;
+    Ok(id)
 }
 
 fn is_older(act: &Act) -> bool {

@@ -1,19 +1,31 @@
-//! The one writer: listens to a replay and merges it into the ledger.
+//! Merges a replay into the ledger.
 //!
-//! A copy of the log can be newer or older than the ledger, or lie in one of its gaps. Each file here merges one kind
-//! of row, and `commit.rs` ends the transaction.
+//! ```text
+//! what the ledger has + what this copy has → a plan of ranges → one writer for each kind of row
+//! ```
+//!
+//! A copy of the log can be newer or older than the ledger, or lie in one of its gaps. `plan.rs` says for each range
+//! whether the run keeps, adds or replaces its rows. `replay.rs` follows that plan from entry to entry, and `run.rs`
+//! records the ranges that were written. The writers of things that last, such as problems, replace their rows only
+//! within those ranges, and join them to the ledger's at both ends. `commit.rs` ends the transaction.
 
 mod checkpoints;
 mod cluster;
 mod commit;
 mod entries;
 mod events;
+mod faults;
 mod health;
 mod indexes;
 mod names;
+mod plan;
+mod problem_rows;
 mod problems;
 mod reconstructed;
+mod removal;
+mod replay;
 mod rules;
+mod run;
 mod sources;
 mod specs;
 mod states;
@@ -21,163 +33,101 @@ mod stretches;
 mod tokens;
 mod undone;
 
-use std::ops::RangeInclusive;
-use std::sync::Arc;
+use std::path::PathBuf;
 
-use super::handover::CountHandover;
+use rusqlite::Result as Sqlite;
+use serde::Serialize;
+
+use super::alarms::ReportedFindings;
 use super::retention::{Pruner, Retention};
-use super::sql::{CachedQueries, int};
-use super::{Ledger, LedgerError, LedgerGap, LedgerProblem, coverage};
-use crate::acts::decode;
+use super::sql::{CachedQueries, index};
+use super::unrecorded::Unrecorded;
+use super::{Durability, Ledger, LedgerError, LedgerProblem, LedgerSummary};
+use crate::acts::Act;
+use crate::audit::Audited;
+use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
 use crate::entry::message_type::MessageTypes;
-use crate::evidence::{Damage, Evidence, Record};
-use crate::fsm::state::State;
-use crate::questions::spec::JobPasts;
-use crate::replay::clock::EntryTime;
-use crate::replay::reconstruct::Reconstruction;
-use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
+use crate::history::SummedUp;
+use crate::history::revisions::SummaryRevisions;
+use crate::replay::Replay;
 use crate::rows::Bodies;
-use crate::types::{Index, IndexSpan, Term};
+use crate::types::Index;
+use crate::words::Event;
 use cluster::ClusterProof;
-use entries::EntryRow;
-use indexes::PostponedIndexes;
-use problems::{PendingRevisions, SavedProblems};
+use commit::Upkeep;
+use events::ActWriter;
+use faults::FindingWriter;
+use problems::ProblemWriter;
+use replay::WaitingEntries;
 use rules::RunRules;
-use sources::RunSources;
-use stretches::SavedStretches;
-use undone::{Divergence, UndoneEntries};
+use run::Run;
+use sources::SourceWriter;
+use specs::SpecWriter;
+use states::StateWriter;
+use stretches::StretchWriter;
+use undone::RebuildWriter;
 
 /// Writes what a replay shows and the ledger lacks, or knows less well. [`LedgerWriter::finish`] returns the first error.
 pub struct LedgerWriter<'b> {
-    ledger: Ledger,
-    types: MessageTypes,
-    rules: RunRules,
+    run: Run<'b>,
     cluster: ClusterProof,
-    sources: RunSources,
-    stretches: SavedStretches,
-    problems: Option<SavedProblems>,
-    ended_problems: problems::ParsedProblems,
-    /// The entry of a checkpoint whose doctor knew more than this run's does, even if this log has more entries.
-    keeps_problems_through: Option<i64>,
-    health: health::PendingHealth,
-    revisions: PendingRevisions,
-    indexes: PostponedIndexes,
-    /// Those of the log; without them, no tokens are saved.
-    bodies: Option<&'b dyn Bodies>,
-    evidence: Option<Arc<Evidence>>,
-    reconstruction: Arc<Reconstruction>,
-    /// This serves only the first findings of a run, because the ledger then has a state for the base.
-    handover: CountHandover,
-    /// The next commit gives these warnings.
-    warnings: Vec<String>,
-    keeps_specs: bool,
-    pruner: Option<Pruner>,
-    /// The last entry or snapshot that the ledger had before this run; -1 for a new one.
-    last: i64,
-    /// The indexes of the replay's first state and of its latest.
-    base: i64,
-    end: i64,
-    /// The log has every entry between this one and the base.
-    before_log: i64,
-    /// The term of the log's last entry, if known.
-    last_term: Term,
-    /// The first index whose state this run has written, and the first since the last commit.
-    first_written: Option<i64>,
-    first_uncommitted: Option<i64>,
-    /// The next rows in the ledger came from a state that this run has corrected.
-    is_rewriting: bool,
-    /// The log has lost an entry that the ledger has.
-    is_damaged: bool,
-    /// Entries of this log that the cluster has since overwritten.
-    stale: Vec<RangeInclusive<i64>>,
-    /// Entries without a state wait here for the next one.
-    waiting: Vec<EntryRow>,
-    /// The last unbroken run of entries without a state, until the next state comes.
-    last_unreplayed: Option<RangeInclusive<i64>>,
-    /// The specifications in the entries without a state.
-    pasts: JobPasts,
-    /// Entries of the ledger that this log has overwritten since the last commit.
-    replaced: IndexSpan,
-    divergence: Divergence,
-    undone: Option<UndoneEntries>,
-    /// The replay has come to a state of the current history.
-    has_base: bool,
-    /// The gaps at the last commit, and SQLite's count of changed rows.
-    gaps: Vec<LedgerGap>,
-    changes: u64,
-    has_committed: bool,
+    waiting: WaitingEntries,
+    sources: SourceWriter,
+    rebuild: RebuildWriter,
+    states: StateWriter,
+    specs: SpecWriter,
+    stretches: StretchWriter,
+    findings: FindingWriter,
+    problems: ProblemWriter,
+    upkeep: Upkeep,
     error: Option<LedgerProblem>,
 }
 
 type Written = Result<(), LedgerProblem>;
 
 impl Ledger {
-    /// The writer for one replay. `rules` names all that decides what entries do.
+    /// Returns the writer for one replay. `rules` names all that decides what entries do.
     pub fn writer<'b>(self, rules: String, types: MessageTypes) -> Result<LedgerWriter<'b>, LedgerError> {
-        let read = || Ok((RunRules::new(&self.conn, rules)?, self.conn.last_idx()?, coverage::gaps(&self.conn)?));
-        let (rules, last, gaps) = read().map_err(|problem| self.failed(problem))?;
-        let indexes = if last.is_none() { PostponedIndexes::remove(&self.conn) } else { Ok(Default::default()) };
-        let indexes = indexes.map_err(|error| self.failed(error.into()))?;
+        let rules = RunRules::new(&self.conn, rules).map_err(|problem| self.failed(problem))?;
+        let last = self.checked(self.conn.last_idx())?.map(index);
         Ok(LedgerWriter {
-            types,
-            rules,
+            upkeep: self.checked(Upkeep::new(&self.conn, last.is_none()))?,
+            run: Run::new(self, rules, types, last),
             cluster: ClusterProof::default(),
-            sources: RunSources::default(),
-            stretches: SavedStretches::default(),
-            problems: None,
-            ended_problems: problems::ParsedProblems::default(),
-            keeps_problems_through: None,
-            health: health::PendingHealth::default(),
-            revisions: PendingRevisions::default(),
-            indexes,
-            bodies: None,
-            evidence: None,
-            reconstruction: Arc::default(),
-            handover: CountHandover::default(),
-            warnings: Vec::new(),
-            keeps_specs: false,
-            pruner: None,
-            last: last.unwrap_or(-1),
-            base: 0,
-            end: 0,
-            before_log: 0,
-            last_term: Term(0),
-            first_written: None,
-            first_uncommitted: None,
-            is_rewriting: false,
-            is_damaged: false,
-            stale: Vec::new(),
-            waiting: Vec::new(),
-            last_unreplayed: None,
-            pasts: JobPasts::default(),
-            replaced: None,
-            divergence: Divergence::default(),
-            undone: None,
-            has_base: false,
-            gaps,
-            changes: self.conn.total_changes(),
-            has_committed: false,
+            waiting: WaitingEntries::default(),
+            sources: SourceWriter::default(),
+            rebuild: RebuildWriter::default(),
+            states: StateWriter::default(),
+            specs: SpecWriter::default(),
+            stretches: StretchWriter::default(),
+            findings: FindingWriter::default(),
+            problems: ProblemWriter::default(),
             error: None,
-            ledger: self,
         })
     }
 
-    /// The same with all that `replay` knows before it runs.
+    /// Returns a writer that also has what `replay` knows before it runs.
     pub(crate) fn writer_for<'b>(
         self,
         replay: &Replay,
         bodies: &'b dyn Bodies,
         types: MessageTypes,
     ) -> Result<LedgerWriter<'b>, LedgerError> {
-        let divergence = Divergence::find(&self.conn, replay).map_err(|error| self.failed(error.into()))?;
         let mut writer = self.writer([&[replay.chosen.rules.name()], &*replay.altered].concat().join(", "), types)?;
-        writer.divergence = divergence;
-        writer.rules.allow_for_inference(&replay.chosen);
-        writer.last_term = replay.evidence.window.terms.last().map(|span| span.term).unwrap_or_default();
-        (writer.bodies, writer.evidence) = (Some(bodies), Some(replay.evidence.clone()));
-        let anchor = writer.count_anchor(replay).map_err(|error| writer.ledger.failed(error.into()))?;
-        writer.reconstruction = replay.reconstruction_with(anchor.as_ref());
+        let run = &mut writer.run;
+        let rebuild = RebuildWriter::find(run, replay);
+        writer.rebuild = run.ledger.checked(rebuild)?;
+        run.rules.allow_for_inference(&replay.chosen);
+        run.copy.last_term = replay.evidence.window.terms.last().map(|span| span.term).unwrap_or_default();
+        run.copy.bodies = Some(bodies);
+        run.copy.evidence = Some(replay.evidence.clone());
+        let anchor = run.ledger.checked(reconstructed::count_anchor(run, replay))?;
+        run.copy.reconstruction = replay.reconstruction_with(anchor.as_ref());
         Ok(writer)
+    }
+
+    fn checked<T>(&self, result: Result<T, impl Into<LedgerProblem>>) -> Result<T, LedgerError> {
+        result.map_err(|error| self.failed(error.into()))
     }
 }
 
@@ -185,119 +135,159 @@ impl<'b> LedgerWriter<'b> {
     /// Also keeps each submitted specification. `bodies` are those of the log. From now on only the file's owner can read
     /// it, since specifications hold secrets.
     pub fn keep_specs(&mut self, bodies: &'b dyn Bodies) {
-        (self.bodies, self.keeps_specs) = (Some(bodies), true);
-        self.attempt(|writer| Ok(writer.ledger.make_private()?));
+        self.run.copy.bodies = Some(bodies);
+        self.specs.is_enabled = true;
+        self.attempt(|writer| Ok(writer.run.ledger.make_private()?));
     }
 
     pub(crate) fn retain(&mut self, retention: Retention) {
-        self.pruner = Some(Pruner::new(retention));
+        self.upkeep.pruner = Some(Pruner::new(retention));
     }
 
+    /// A subscriber cannot return an error, so the first one waits for the commit, and nothing more is written.
     fn attempt(&mut self, write: impl FnOnce(&mut Self) -> Written) {
         if self.error.is_none() {
             self.error = write(self).err();
         }
     }
 
-    /// The replay starts or continues from a snapshot.
-    fn reach_snapshot(&mut self, state: &State, index: Index) -> Written {
-        self.end = int(index.0);
-        self.write_waiting(Some(self.end))?;
-        if let Some(evidence) = self.evidence.as_ref().filter(|_| self.sources.has_gap_before(self.end)) {
-            self.sources.prove_earlier_runs(self.end, &committed::unproven_before_gaps(evidence));
-        }
-        self.sources.reach_state(&self.ledger.conn, self.end)?;
-        self.sources.prove(self.end);
-        self.write_snapshot_tokens(state)?;
-        self.write_snapshot_specs(state, index)
-    }
-}
-
-impl Subscriber for LedgerWriter<'_> {
-    fn wants_unreplayed(&self) -> bool {
-        true
+    /// Saves what people did, except at entries that a better-informed copy has described.
+    pub fn write_events(&mut self, events: &[Event]) {
+        self.write_acts(events.iter().cloned().map(Act::of_event).collect());
     }
 
-    fn unreplayed(&mut self, record: &Record<'_>) {
-        let proves = committed::proves(record, decode(record).map(Ok).as_ref(), || None);
-        let mut row = EntryRow::of(record, EntryTime::of_record(record));
-        row.proves = proves.map_or(0, |last| int(last.0));
-        let continued = self.last_unreplayed.take().filter(|run| *run.end() == row.idx - 1);
-        self.last_unreplayed = Some(continued.map_or(row.idx, |run| *run.start())..=row.idx);
-        self.waiting.push(row);
-        self.attempt(|writer| Ok(writer.write_requested_tokens(record)?));
-        if self.keeps_specs && !self.is_undone(int(record.index.0)) {
-            self.pasts.unreplayed(record);
-        }
-    }
-
-    fn base(&mut self, state: &State, index: Index, term: Term) {
-        if self.is_undone_state(int(index.0)) {
-            return self.attempt(|writer| {
-                // A copy of the old cluster's log can begin after the backup.
-                if writer.divergence.restore.is_none() {
-                    writer.note_cluster_id(state)?;
-                }
-                writer.write_waiting(None)
-            });
-        }
-        (self.base, self.has_base) = (int(index.0), true);
-        let up_to_base = self.last_unreplayed.as_ref().filter(|run| *run.end() == self.base);
-        self.before_log = up_to_base.map_or(self.base, |run| run.start() - 1);
+    /// Saves the last acts before a commit.
+    pub(crate) fn write_acts(&mut self, acts: Vec<Act>) {
         self.attempt(|writer| {
-            writer.recognise_base(state, term)?;
-            writer.follow_rebuild(state, writer.base)?;
-            writer.reach_snapshot(state, index)?;
-            writer.write_unknown_state((index, term), state)
+            writer.write_waiting(None)?;
+            writer.merge_acts(acts)?;
+            let run = &writer.run;
+            Unrecorded::Events.filled(run.conn(), run.ranges.before_log, run.ranges.end)?;
+            Ok(Unrecorded::Accessors.filled(run.conn(), run.ranges.base, run.ranges.end)?)
         });
     }
 
-    fn entry(&mut self, entry: Replayed<'_>) {
-        self.attempt(|writer| writer.write_replayed(&entry));
-    }
-
-    fn rebase(&mut self, rebased: Rebased<'_>) {
-        if !self.has_base || self.is_undone_state(int(rebased.index.0)) {
-            return self.base(rebased.state, rebased.index, rebased.term);
-        }
+    /// Saves acts while the replay goes on. Those that depend on later entries stay in `acts`.
+    pub(crate) fn write_acts_ahead(&mut self, acts: &mut Vec<Act>) {
+        // The acts at one index are saved together, and the last index can get more.
+        let last = acts.last().map(Act::index);
+        let complete = acts.iter().rposition(|act| Some(act.index()) != last).map_or(0, |position| position + 1);
         self.attempt(|writer| {
-            let follows_hole = writer.end < int(rebased.index.0);
-            writer.note_cluster_id(rebased.before)?;
-            writer.reach_snapshot(rebased.state, rebased.index)?;
-            match follows_hole {
-                true => writer.write_unknown_state((rebased.index, rebased.term), rebased.state),
-                false => writer.write_correction(rebased),
+            if writer.write_waiting_ahead()? {
+                let later = acts.split_off(complete);
+                writer.merge_acts(std::mem::replace(acts, later))?;
             }
-        });
-    }
-
-    fn restore(&mut self, restored: Rebased<'_>) {
-        if !self.has_base || self.is_undone_state(int(restored.index.0)) {
-            return self.base(restored.state, restored.index, restored.term);
-        }
-        self.attempt(|writer| {
-            writer.note_cluster_id(restored.before)?;
-            writer.write_restore(restored)?;
-            writer.reach_snapshot(restored.state, restored.index)?;
-            Ok(writer.note_cluster_id(restored.state)?)
-        });
-    }
-
-    fn damage(&mut self, damage: &Damage) {
-        self.attempt(|writer| {
-            let Some(first) = damage.first else { return Ok(()) };
-            let lost = [int(first.0), int(damage.last.unwrap_or(first).0).min(writer.last)];
-            writer.is_damaged |= writer.ledger.conn.has("SELECT 1 FROM entry WHERE idx BETWEEN ? AND ?", lost)?;
-            writer.is_rewriting = false;
             Ok(())
         });
     }
 
-    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
-        self.evidence = Some(evidence.clone());
+    fn merge_acts(&self, acts: Vec<Act>) -> Sqlite<()> {
+        ActWriter { run: &self.run, sources: &self.sources, rebuild: &self.rebuild }.merge(acts)
     }
 
-    fn is_done(&self) -> bool {
-        self.error.is_some()
+    /// Takes the restarts and shortfalls that have become final, and saves and removes the superseded `revisions`.
+    pub(crate) fn settle_stretches(&mut self, settled: Vec<SummedUp>, revisions: &mut SummaryRevisions) {
+        self.attempt(|writer| Ok(writer.stretches.settle(&writer.run, settled, revisions)?));
+    }
+
+    /// Saves the restarts and shortfalls before a commit. `open` replace those of the last call.
+    pub(crate) fn write_stretches(&mut self, open: Vec<SummedUp>, revisions: &SummaryRevisions) {
+        self.attempt(|writer| Ok(writer.stretches.write(&writer.run, open, revisions)?));
+    }
+
+    /// Marks what an audit of the same replay found and the ledger knew before.
+    pub fn mark_known(&mut self, audited: &mut Audited) {
+        self.attempt(|writer| Ok(writer.findings.mark_known(&writer.run, audited)?));
+    }
+
+    /// `audited` has every finding that reaches the entry `complete_from`. It gains what only the ledger knows.
+    pub(crate) fn write_findings(&mut self, audited: &mut Audited, complete_from: Index) {
+        self.attempt(|writer| Ok(writer.findings.write(&writer.run, audited, complete_from)?));
+    }
+
+    /// Treats all findings as reported with the next commit, for a caller that gets them as a value.
+    pub(crate) fn take_as_reported(&mut self, audited: &Audited) {
+        let reported = ReportedFindings { findings: audited.all_findings(), last: self.run.ranges.end };
+        self.attempt(|writer| Ok(reported.remove_from_unreported(writer.run.conn())?));
+    }
+
+    /// Saves that these findings were reported. The replay must not be ahead of the last commit.
+    pub(crate) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), LedgerError> {
+        self.run.ledger.checked(reported.remove_from_unreported(self.run.conn()))?;
+        let committed = self.run.commit(Durability::Deferred);
+        self.run.ledger.checked(committed)
+    }
+
+    /// Takes what the doctor has noted since the last call, at any point of the replay.
+    pub(crate) fn write_observations(&mut self, revisions: Vec<ProblemRevision>, health: Vec<StandingChange>) {
+        self.attempt(|writer| Ok(writer.problems.write_observations(&writer.run, revisions, health)?));
+    }
+
+    /// `problems` are the open ones, and at least those that ended since the last call.
+    pub(crate) fn write_problems(&mut self, problems: Vec<Problem>) {
+        self.attempt(|writer| Ok(writer.problems.write(&writer.run, problems)?));
+    }
+
+    /// Returns the ledger's open problems once the replay has come to the entry from which it knows better, or to the
+    /// ledger's end. Until then, it returns `None`.
+    pub(crate) fn problems_to_adopt(&mut self) -> Option<RecordedProblems> {
+        let mut recorded = None;
+        self.attempt(|writer| {
+            recorded = writer.problems.to_adopt(&writer.run)?;
+            Ok(())
+        });
+        recorded
+    }
+
+    /// Returns the problems that have ended most recently.
+    pub(crate) fn ended_problems(&self) -> Result<Vec<Problem>, LedgerError> {
+        self.run.ledger.checked(problem_rows::recently_ended(self.run.conn()))
+    }
+
+    /// Returns the entry of the checkpoint that the doctor is to resume from.
+    pub(crate) fn choose_checkpoint(&mut self, replay: &Replay) -> Result<Option<Index>, LedgerError> {
+        let checkpoint = self.run.ledger.checked(checkpoints::choose(self.run.conn(), replay))?;
+        self.problems.kept_through = checkpoint.filter(|found| found.knows_more).map(|found| found.at);
+        Ok(checkpoint.map(|found| found.at))
+    }
+
+    /// Returns the checkpoint of the entry that the replay has come to, unless the run already knows more than the ledger.
+    pub(crate) fn read_checkpoint(&self, at: Index) -> Option<String> {
+        if self.problems.replaced_after(&self.run).is_some() {
+            return None;
+        }
+        checkpoints::read(self.run.conn(), at)
+    }
+
+    /// Returns true if the ledger has this run's problems at the given entry, and knows no later state.
+    pub(crate) fn accepts_checkpoint(&self, at: Index) -> bool {
+        self.problems.saved_through().is_some()
+            && self.run.ranges.end == at
+            && self.run.ledger_resumes().is_ok_and(|later| later.is_none())
+    }
+
+    /// Saves a checkpoint of the current entry with the next commit.
+    pub(crate) fn write_checkpoint(&mut self, base: Index, checkpoint: &impl Serialize) {
+        self.attempt(|writer| Ok(checkpoints::write(&writer.run, base, checkpoint)?));
+    }
+
+    /// Returns true if the last commit has the problems of the replay's latest entry, and nothing was written since.
+    pub(crate) fn is_committed(&self) -> bool {
+        self.error.is_none() && !self.run.has_changes() && self.problems.saved_through() == Some(self.run.ranges.end)
+    }
+
+    pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
+        self.run.ledger.checked(LedgerSummary::read(self.run.conn(), &self.upkeep.gaps))
+    }
+
+    pub(crate) fn absolute_path(&self) -> PathBuf {
+        let path = &self.run.ledger.path;
+        std::path::absolute(path).unwrap_or_else(|_| path.clone())
+    }
+
+    /// Returns true if an event is about an object whose ID begins with this text.
+    pub(crate) fn knows_object(&self, id: &str) -> bool {
+        let sql = "SELECT 1 FROM event WHERE object >= ?1 AND object < ?1 || char(0x10ffff)";
+        self.run.conn().has(sql, [id]).unwrap_or(false)
     }
 }

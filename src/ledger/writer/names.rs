@@ -2,7 +2,7 @@
 
 use rusqlite::Result as Sqlite;
 
-use super::LedgerWriter;
+use super::run::Run;
 use crate::acts::TargetKind;
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::fsm::state::State;
@@ -10,24 +10,21 @@ use crate::fsm::table::TableName;
 use crate::ledger::act_row::save_name;
 use crate::rows;
 
-impl LedgerWriter<'_> {
-    pub(super) fn write_snapshot_names(&self, state: &State) -> Sqlite<()> {
-        let Some(bodies) = self.bodies else { return Ok(()) };
-        let save = |kind, namespace: &str, id: &str, name: &str| {
-            save_name(&self.ledger.conn, kind, namespace, id, if name == id { "" } else { name })
-        };
-        // A row that cannot be read keeps only its ID.
-        for (id, row) in rows::all(TableName::Nodes, state) {
-            save(TargetKind::Node, "", &id.key.id, row.build(bodies).unwrap_or_default().text("Name"))?;
-        }
-        // Tokens have a table of their own, and a ledger keeps no registrations of services.
-        for &kind in ObjectKind::ALL.iter().filter(|kind| !matches!(kind, ObjectKind::Token | ObjectKind::Service)) {
-            for (id, row) in rows::all(kind.table(), state) {
-                let ClusterObject { key, name, .. } =
-                    ClusterObject::new(kind, &id.key, row.build(bodies).ok().as_ref());
-                save(TargetKind::Object(kind), &key.namespace, &key.id, &name)?;
-            }
-        }
-        Ok(())
+pub(super) fn write_snapshot_names(run: &Run<'_>, state: &State) -> Sqlite<()> {
+    let Some(bodies) = run.copy.bodies else { return Ok(()) };
+    let save = |kind, namespace: &str, id: &str, name: &str| {
+        save_name(run.conn(), kind, namespace, id, if name == id { "" } else { name })
+    };
+    // A row that cannot be read keeps only its ID.
+    for (id, row) in rows::all(TableName::Nodes, state) {
+        save(TargetKind::Node, "", &id.key.id, row.build(bodies).unwrap_or_default().text("Name"))?;
     }
+    // Tokens have a table of their own, and a ledger keeps no registrations of services.
+    for &kind in ObjectKind::ALL.iter().filter(|kind| !matches!(kind, ObjectKind::Token | ObjectKind::Service)) {
+        for (id, row) in rows::all(kind.table(), state) {
+            let ClusterObject { key, name, .. } = ClusterObject::new(kind, &id.key, row.build(bodies).ok().as_ref());
+            save(TargetKind::Object(kind), &key.namespace, &key.id, &name)?;
+        }
+    }
+    Ok(())
 }

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use foldhash::HashMap;
-use rusqlite::Result as Sqlite;
+use rusqlite::{Connection, Result as Sqlite};
 
 use super::rules::RulesFit;
-use super::{LedgerWriter, Written, sources};
+use super::run::Run;
+use super::{names, reconstructed, sources};
 use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
-use crate::ledger::handover::CountHandover;
 use crate::ledger::reader::gaps::state_before;
-use crate::ledger::sql::{CachedQueries, insert, int, non_empty};
+use crate::ledger::sql::{CachedQueries, index, indexes, insert, int, non_empty, stored};
 use crate::replay::{Rebased, Replayed};
-use crate::types::{JobKey, Position};
+use crate::types::{Index, JobKey, Position};
 
 /// A table in which each row holds until the next one of the same job.
 struct ChangeTable {
@@ -42,64 +42,72 @@ const CHANGE_TABLES: [ChangeTable; 2] = [
     },
 ];
 
-impl LedgerWriter<'_> {
-    /// Writes a snapshot that the replay starts or continues from, unless the ledger's own rows lead there.
-    pub(super) fn write_unknown_state(&mut self, at: Position, state: &State) -> Written {
-        self.is_rewriting = false;
-        if !self.ledger.conn.knows_state(self.end)? {
-            self.sources.contribute();
-            let reconstruction = self.reconstruction.clone();
-            let stretch = reconstruction.leading_to(at.0);
-            if self.end == self.base {
-                self.handover = CountHandover::new(state_before(&self.ledger.conn, self.end)?, at.0, state, stretch);
-            }
-            if let Some(stretch) = stretch {
-                self.write_reconstructed(stretch)?;
-            }
-            self.write_state("gap", at, state, None)?;
+#[derive(Default)]
+pub(super) struct StateWriter {
+    /// True if the next rows in the ledger came from a state that this run has corrected.
+    pub is_correcting: bool,
+    /// The first index that has got rows since the last commit.
+    first_uncommitted: Option<Index>,
+}
+
+impl StateWriter {
+    /// Writes a state that the ledger's rows do not lead to, and the counts that were reconstructed before it.
+    pub fn write_after_gap(&mut self, run: &mut Run<'_>, (at, term): Position, state: &State) -> Sqlite<()> {
+        if let Some(stretch) = run.copy.reconstruction.leading_to(at) {
+            let known = state_before(run.conn(), at)?;
+            self.first_uncommitted.get_or_insert(known.next());
+            reconstructed::write(run.conn(), stretch, known)?;
         }
-        Ok(())
+        self.write_state(run, "gap", (at, term), state, None)
     }
 
     /// The replay came to another state than the server's snapshot.
-    pub(super) fn write_correction(&mut self, rebased: Rebased<'_>) -> Written {
-        let is_known = self.ledger.conn.has("SELECT 1 FROM snapshot WHERE idx = ? AND role != 'rules'", [self.end])?;
-        let is_trusted = self.rules.fit == RulesFit::Same && !self.is_damaged;
-        if !is_known && (is_trusted || self.sources.has_won(self.end)) {
+    pub fn write_correction(&mut self, run: &mut Run<'_>, rebased: Rebased<'_>) -> Sqlite<()> {
+        let is_known =
+            run.conn().has("SELECT 1 FROM snapshot WHERE idx = ? AND role != 'rules'", indexes([rebased.index]))?;
+        if !is_known && (run.replays_alike() || run.ranges.supplied.contains(rebased.index)) {
             let differences = Some(int(rebased.differences.len() as u64)).filter(|differences| *differences > 0);
             let role = if differences.is_some() { "differs" } else { "gap" };
-            self.write_state(role, (rebased.index, rebased.term), rebased.state, differences)?;
-            self.is_rewriting = true;
+            self.write_state(run, role, (rebased.index, rebased.term), rebased.state, differences)?;
+            self.is_correcting = true;
         }
         Ok(())
     }
 
-    pub(super) fn write_restore(&mut self, restored: Rebased<'_>) -> Written {
-        let (conn, idx) = (&self.ledger.conn, int(restored.index.0));
+    pub fn write_restore(&mut self, run: &mut Run<'_>, restored: Rebased<'_>) -> Sqlite<()> {
+        let conn = run.conn();
+        let at = restored.index;
         // A restore skips several indexes only to get past the backup's. Otherwise this server missed entries before it.
-        let is_ahead = restored.state.table_indexes().values().any(|index| int(index.0) > self.end);
-        sources::add_restore(conn, if is_ahead { self.end + 1 } else { idx }, idx)?;
-        conn.run("UPDATE snapshot SET role = 'restored' WHERE idx = ? AND role != 'restored'", [idx])?;
-        self.is_rewriting = false;
-        if !conn.knows_state(idx)? {
-            self.write_state("restored", (restored.index, restored.term), restored.state, None)?;
+        let is_ahead = restored.state.table_indexes().values().any(|index| *index > run.ranges.end);
+        sources::add_restore(conn, if is_ahead { run.ranges.end.next() } else { at }, at)?;
+        conn.run("UPDATE snapshot SET role = 'restored' WHERE idx = ? AND role != 'restored'", indexes([at]))?;
+        self.is_correcting = false;
+        if !conn.knows_state(at)? {
+            self.write_state(run, "restored", (restored.index, restored.term), restored.state, None)?;
         }
         Ok(())
     }
 
     /// Writes every job of a state from which the history continues, and ends those that are gone.
-    fn write_state(&mut self, role: &str, (index, term): Position, state: &State, differences: Option<i64>) -> Written {
-        let (conn, idx) = (&self.ledger.conn, int(index.0));
-        self.first_written.get_or_insert(idx);
-        self.first_uncommitted.get_or_insert(idx);
+    fn write_state(
+        &mut self,
+        run: &mut Run<'_>,
+        role: &str,
+        (at, term): Position,
+        state: &State,
+        differences: Option<i64>,
+    ) -> Sqlite<()> {
+        run.ranges.first_state.get_or_insert(at);
+        self.first_uncommitted.get_or_insert(at);
+        let conn = run.conn();
         insert!(conn, "INSERT INTO snapshot", {
-            idx: idx,
+            idx: stored(at),
             term: int(term.0),
             role: role,
-            rules: self.rules.name,
+            rules: run.rules.name,
             differences: differences,
         })?;
-        self.write_snapshot_names(state)?;
+        names::write_snapshot_names(run, state)?;
         let last_ids = CHANGE_TABLES.map(|table| conn.value(&format!("SELECT max(id) FROM {}", table.name), []));
         let mut keys: Vec<&JobKey> = state.jobs().map(|job| &job.key).collect();
         // A summary can outlive its job.
@@ -109,48 +117,38 @@ impl LedgerWriter<'_> {
         for key in keys {
             let job = JobPair::now(key, state);
             if let Some(children) = job.counted() {
-                self.insert_count(idx, key, None, Some(children))?;
+                insert_count(conn, at, key, None, Some(children))?;
             }
             if job.job.is_some() {
-                self.insert_job(idx, key, &job, true)?;
+                insert_job(conn, at, key, &job, true)?;
             }
         }
         for (table, last_id) in CHANGE_TABLES.iter().zip(last_ids) {
-            self.end_missing(table, idx, last_id?.unwrap_or(0))?;
+            end_missing(conn, table, at, last_id?.unwrap_or(0))?;
         }
         Ok(())
     }
 
-    /// Ends the jobs that the snapshot at `idx` lacks. Its own rows have IDs above `last_id`.
-    fn end_missing(&self, table: &ChangeTable, idx: i64, last_id: i64) -> Sqlite<usize> {
-        let ChangeTable { name, job, value, insert } = table;
-        let sql = format!(
-            "INSERT INTO {name} {insert}
-               FROM (SELECT *, row_number() OVER (PARTITION BY namespace, {job} ORDER BY idx DESC, id DESC) AS age FROM {name}
-                      WHERE idx <= ?1 AND idx >= (SELECT coalesce(max(idx), 0) FROM snapshot WHERE idx < ?1 AND role != 'agrees'))
-              WHERE age = 1 AND {value} NOT NULL AND (idx < ?1 OR id <= ?2)"
-        );
-        self.ledger.conn.run(&sql, [idx, last_id])
-    }
-
     /// Fits the rows that were added before the ledger's end to the later ones. Other jobs can now be missing from the
     /// next snapshot.
-    pub(super) fn join_later_states(&mut self) -> Sqlite<()> {
-        let Some(first) = self.first_uncommitted.take().filter(|first| *first <= self.last) else { return Ok(()) };
-        self.end_counts_before_reconstructed()?;
+    pub fn join_later_rows(&mut self, run: &Run<'_>) -> Sqlite<()> {
+        let Some(first) = self.first_uncommitted.take().filter(|first| !run.ranges.is_past_ledger(*first)) else {
+            return Ok(());
+        };
+        let conn = run.conn();
         let sql = "SELECT idx FROM snapshot
                     WHERE idx > ?1 AND idx <= coalesce((SELECT min(idx) FROM snapshot WHERE idx > ?2), ?2)
                       AND NOT EXISTS (SELECT 1 FROM entry WHERE entry.idx = snapshot.idx AND outcome != 'unknown')
                     ORDER BY idx";
-        for idx in self.ledger.conn.rows(sql, [first, self.end], |row| row.get(0))? {
+        for at in conn.rows(sql, indexes([first, run.ranges.end]), |row| row.get(0).map(index))? {
             for table @ ChangeTable { name, value, .. } in &CHANGE_TABLES {
-                self.ledger.conn.run(&format!("DELETE FROM {name} WHERE idx = ? AND {value} IS NULL"), [idx])?;
-                self.end_missing(table, idx, 0)?;
+                conn.run(&format!("DELETE FROM {name} WHERE idx = ? AND {value} IS NULL"), indexes([at]))?;
+                end_missing(conn, table, at, 0)?;
             }
         }
         // Queries order these rows by their IDs.
         for table in ["job_row", "count_row", "health", "snapshot"] {
-            self.ledger.conn.execute_batch(&format!(
+            conn.execute_batch(&format!(
                 "CREATE TEMP TABLE later AS SELECT * FROM {table} WHERE idx >= {first} ORDER BY idx, id;
                  DELETE FROM {table} WHERE idx >= {first};
                  UPDATE temp.later SET id = NULL;
@@ -162,104 +160,118 @@ impl LedgerWriter<'_> {
     }
 
     /// Replaces the rows at the index of an entry, and any snapshot that stood in for them.
-    pub(super) fn write_changes(&mut self, idx: i64, entry: &Replayed<'_>) -> Written {
-        let conn = &self.ledger.conn;
-        self.first_written.get_or_insert(idx);
-        self.first_uncommitted.get_or_insert(idx);
-        let begins_section = if idx <= self.last {
-            conn.run("DELETE FROM job_row WHERE idx = ?", [idx])?;
-            conn.run("DELETE FROM count_row WHERE idx = ?", [idx])?;
-            conn.run("DELETE FROM health WHERE idx = ?", [idx])?;
-            let roles =
-                conn.rows("DELETE FROM snapshot WHERE idx = ? RETURNING role", [idx], |row| row.get::<_, String>(0))?;
-            self.is_rewriting = roles.is_empty();
+    pub fn write_changes(&mut self, run: &mut Run<'_>, entry: &Replayed<'_>) -> Sqlite<()> {
+        let at = entry.record.index;
+        run.ranges.first_state.get_or_insert(at);
+        self.first_uncommitted.get_or_insert(at);
+        let begins_section = if !run.ranges.is_past_ledger(at) {
+            let conn = run.conn();
+            conn.run("DELETE FROM job_row WHERE idx = ?", indexes([at]))?;
+            conn.run("DELETE FROM count_row WHERE idx = ?", indexes([at]))?;
+            conn.run("DELETE FROM health WHERE idx = ?", indexes([at]))?;
+            let roles = conn.rows("DELETE FROM snapshot WHERE idx = ? RETURNING role", indexes([at]), |row| {
+                row.get::<_, String>(0)
+            })?;
+            self.is_correcting = roles.is_empty();
             roles.iter().any(|role| role == "rules")
         } else {
-            self.rules.fit == RulesFit::Other && !std::mem::replace(&mut self.rules.has_section, true)
+            run.rules.fit == RulesFit::Other && !std::mem::replace(&mut run.rules.has_section, true)
         };
-        self.insert_changes(idx, entry)?;
+        insert_changes(run.conn(), at, entry)?;
         if begins_section {
-            self.write_state("rules", (entry.record.index, entry.record.term), entry.state, None)?;
+            self.write_state(run, "rules", (entry.record.index, entry.record.term), entry.state, None)?;
         }
         Ok(())
     }
+}
 
-    fn insert_changes(&self, idx: i64, entry: &Replayed<'_>) -> Sqlite<()> {
-        let (net, state) = (entry.net, entry.state);
-        if net.jobs.is_empty() && net.summaries.is_empty() {
-            return Ok(());
-        }
-        let mut moved: HashMap<&JobKey, Children> = HashMap::default();
-        for step in &entry.step.moves {
-            self.insert_count(idx, &step.parent, Some((&step.child.id, &step.old, &step.new)), Some(step.after))?;
-            moved.insert(&step.parent, step.after);
-        }
-        let mut before: BTreeMap<&JobKey, JobPair<'_>> = BTreeMap::new();
-        for row in &net.jobs {
-            before.entry(row.key).or_insert_with(|| JobPair::now(row.key, state)).job = row.before.map(|job| &**job);
-        }
-        for row in &net.summaries {
-            let pair = before.entry(row.key).or_insert_with(|| JobPair::now(row.key, state));
-            pair.summary = row.before.map(|summary| &**summary);
-        }
-        for (key, before) in before {
-            let after = JobPair::now(key, state);
-            let (known, children) = match moved.get(key) {
-                Some(moved) => (Some(*moved), after.summary.and_then(|summary| summary.children)),
-                None => (before.counted(), after.counted()),
-            };
-            if known != children {
-                self.insert_count(idx, key, None, children)?;
-            }
-            if before.shown() != after.shown() {
-                self.insert_job(idx, key, &after, false)?;
-            }
-        }
-        Ok(())
-    }
+/// Ends the jobs that the snapshot at `at` lacks. Its own rows have IDs above `last_id`.
+fn end_missing(conn: &Connection, table: &ChangeTable, at: Index, last_id: i64) -> Sqlite<usize> {
+    let ChangeTable { name, job, value, insert } = table;
+    let sql = format!(
+        "INSERT INTO {name} {insert}
+           FROM (SELECT *, row_number() OVER (PARTITION BY namespace, {job} ORDER BY idx DESC, id DESC) AS age FROM {name}
+                  WHERE idx <= ?1 AND idx >= (SELECT coalesce(max(idx), 0) FROM snapshot WHERE idx < ?1 AND role != 'agrees'))
+          WHERE age = 1 AND {value} NOT NULL AND (idx < ?1 OR id <= ?2)"
+    );
+    conn.run(&sql, [stored(at), last_id])
+}
 
-    pub(super) fn insert_count(
-        &self,
-        idx: i64,
-        parent: &JobKey,
-        moved: Option<(&str, &Word, &Word)>,
-        children: Option<Children>,
-    ) -> Sqlite<usize> {
-        let [pending, running, dead] = counters(children);
-        insert!(&self.ledger.conn, "INSERT INTO count_row", {
-            idx: idx,
-            namespace: parent.namespace,
-            parent: parent.id,
-            child: moved.map(|(child, ..)| child),
-            old_status: moved.and_then(|(_, old, _)| non_empty(old.as_str())),
-            new_status: moved.map(|(.., new)| new.as_str()),
-            pending: pending,
-            running: running,
-            dead: dead,
-        })
+fn insert_changes(conn: &Connection, at: Index, entry: &Replayed<'_>) -> Sqlite<()> {
+    let (net, state) = (entry.net, entry.state);
+    if net.jobs.is_empty() && net.summaries.is_empty() {
+        return Ok(());
     }
+    let mut moved: HashMap<&JobKey, Children> = HashMap::default();
+    for step in &entry.step.moves {
+        insert_count(conn, at, &step.parent, Some((&step.child.id, &step.old, &step.new)), Some(step.after))?;
+        moved.insert(&step.parent, step.after);
+    }
+    let mut before: BTreeMap<&JobKey, JobPair<'_>> = BTreeMap::new();
+    for row in &net.jobs {
+        before.entry(row.key).or_insert_with(|| JobPair::now(row.key, state)).job = row.before.map(|job| &**job);
+    }
+    for row in &net.summaries {
+        let pair = before.entry(row.key).or_insert_with(|| JobPair::now(row.key, state));
+        pair.summary = row.before.map(|summary| &**summary);
+    }
+    for (key, before) in before {
+        let after = JobPair::now(key, state);
+        let (known, children) = match moved.get(key) {
+            Some(moved) => (Some(*moved), after.summary.and_then(|summary| summary.children)),
+            None => (before.counted(), after.counted()),
+        };
+        if known != children {
+            insert_count(conn, at, key, None, children)?;
+        }
+        if before.shown() != after.shown() {
+            insert_job(conn, at, key, &after, false)?;
+        }
+    }
+    Ok(())
+}
 
-    fn insert_job(&self, idx: i64, key: &JobKey, job: &JobPair<'_>, from_snapshot: bool) -> Sqlite<usize> {
-        let summary = job.summary.filter(|_| job.job.is_some());
-        let [pending, running, dead] = counters(summary.and_then(|summary| summary.children));
-        let job = job.job;
-        insert!(&self.ledger.conn, "INSERT INTO job_row", {
-            idx: idx,
-            namespace: key.namespace,
-            job: key.id,
-            parent: job.and_then(|job| non_empty(&job.parent_id)),
-            type: job.map(|job| job.kind.as_str()),
-            version: job.map(|job| int(job.version)),
-            stop: job.map(|job| job.stop),
-            status: job.map(|job| job.status.as_str()),
-            pending: pending,
-            running: running,
-            dead: dead,
-            groups: summary.map(|summary| group_numbers(&summary.groups)),
-            from_snapshot: from_snapshot,
-            version_idx: job.filter(|_| from_snapshot).map(|job| int(job.job_modify_index.0)),
-        })
-    }
+pub(super) fn insert_count(
+    conn: &Connection,
+    at: Index,
+    parent: &JobKey,
+    moved: Option<(&str, &Word, &Word)>,
+    children: Option<Children>,
+) -> Sqlite<usize> {
+    let [pending, running, dead] = counters(children);
+    insert!(conn, "INSERT INTO count_row", {
+        idx: stored(at),
+        namespace: parent.namespace,
+        parent: parent.id,
+        child: moved.map(|(child, ..)| child),
+        old_status: moved.and_then(|(_, old, _)| non_empty(old.as_str())),
+        new_status: moved.map(|(.., new)| new.as_str()),
+        pending: pending,
+        running: running,
+        dead: dead,
+    })
+}
+
+fn insert_job(conn: &Connection, at: Index, key: &JobKey, job: &JobPair<'_>, from_snapshot: bool) -> Sqlite<usize> {
+    let summary = job.summary.filter(|_| job.job.is_some());
+    let [pending, running, dead] = counters(summary.and_then(|summary| summary.children));
+    let job = job.job;
+    insert!(conn, "INSERT INTO job_row", {
+        idx: stored(at),
+        namespace: key.namespace,
+        job: key.id,
+        parent: job.and_then(|job| non_empty(&job.parent_id)),
+        type: job.map(|job| job.kind.as_str()),
+        version: job.map(|job| int(job.version)),
+        stop: job.map(|job| job.stop),
+        status: job.map(|job| job.status.as_str()),
+        pending: pending,
+        running: running,
+        dead: dead,
+        groups: summary.map(|summary| group_numbers(&summary.groups)),
+        from_snapshot: from_snapshot,
+        version_idx: job.filter(|_| from_snapshot).map(|job| int(job.job_modify_index.0)),
+    })
 }
 
 /// A job and its summary; either can be missing.

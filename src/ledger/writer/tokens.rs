@@ -1,9 +1,9 @@
 //! Remembers ACL tokens, so that one copy of the log can name a token that only another copy knows.
 
-use rusqlite::{Result as Sqlite, params};
+use rusqlite::{Connection, Result as Sqlite, params};
 use sha2::{Digest, Sha256};
 
-use super::LedgerWriter;
+use super::run::{Run, RunRanges};
 use crate::acts::secrets::BOOTSTRAP_TOKEN;
 use crate::acts::senders::{self, Sender, TokenOwner};
 use crate::acts::{Act, Action, TargetKind};
@@ -17,9 +17,10 @@ use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::{TableName, token_key};
 use crate::ledger::act_row::{self, ActRow};
-use crate::ledger::sql::{CachedQueries, insert, int};
+use crate::ledger::sql::{CachedQueries, index, insert, stored};
 use crate::replay::Replayed;
-use crate::rows::{self, StateRow};
+use crate::rows::{self, Bodies, StateRow};
+use crate::types::Index;
 use crate::words::Event;
 
 /// Finds the token that the accessor or hash `?1` meant at the entry `?2`. `?3` is the name of bootstrap tokens.
@@ -37,8 +38,17 @@ const OWNER: &str = "
                                     WHERE event.idx BETWEEN token.idx AND ?2 AND verb = 'restored'))
      ORDER BY coalesce(until_idx < ?2, 0), iif(name = ?3, -idx, idx) LIMIT 1";
 
-impl LedgerWriter<'_> {
-    pub(super) fn write_snapshot_tokens(&self, state: &State) -> Sqlite<()> {
+pub(super) struct TokenWriter<'r> {
+    conn: &'r Connection,
+    bodies: Option<&'r dyn Bodies>,
+}
+
+impl<'r> TokenWriter<'r> {
+    pub fn new(run: &'r Run<'_>) -> Self {
+        TokenWriter { conn: run.conn(), bodies: run.copy.bodies }
+    }
+
+    pub fn write_snapshot(&self, state: &State, ranges: &RunRanges) -> Sqlite<()> {
         let tokens = rows::all(TableName::AclTokens, state);
         tokens.iter().try_for_each(|(_, row)| self.write_token_row(row))?;
         let accessors = serde_json::Value::from_iter(tokens.iter().map(|(id, _)| &*id.key.id)).to_string();
@@ -46,33 +56,33 @@ impl LedgerWriter<'_> {
         let sql = "UPDATE token SET until_idx = iif(until_idx IS NULL, ?1, NULL)
                     WHERE coalesce(until_idx, idx) <= ?1
                       AND (until_idx NOT NULL) = (accessor IN (SELECT value FROM json_each(?2)))";
-        if self.end > self.last {
-            self.ledger.conn.run(sql, params![self.end, accessors])?;
+        if ranges.is_past_ledger(ranges.end) {
+            self.conn.run(sql, params![stored(ranges.end), accessors])?;
         }
         Ok(())
     }
 
-    pub(super) fn write_changed_tokens(&self, entry: &Replayed<'_>) -> Sqlite<()> {
+    pub fn write_changed(&self, entry: &Replayed<'_>) -> Sqlite<()> {
         for change in &entry.step.changes {
             let RowChange::Row { table: table @ TableName::AclTokens, key, .. } = change else { continue };
             match entry.state.row(*table, key) {
                 Some(row) => self.write_token_row(&StateRow::Other(*table, key.clone(), row.clone()))?,
-                None => self.end_token(self.end, &key.id)?,
+                None => self.end_token(entry.record.index, &key.id)?,
             }
         }
         Ok(())
     }
 
-    pub(super) fn write_requested_tokens(&self, record: &Record<'_>) -> Sqlite<()> {
-        let idx = int(record.index.0);
+    pub fn write_requested(&self, record: &Record<'_>) -> Sqlite<()> {
+        let at = record.index;
         match (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten() {
             Some(Ok(Message::AclTokenUpsert(_) | Message::AclTokenBootstrap(_))) => {
                 let names = TokenNames::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
                 let mut tokens = names.tokens.iter().chain(&names.token);
-                tokens.try_for_each(|token| self.write_token(idx, &token.accessor, &token.name, &token.secret))
+                tokens.try_for_each(|token| self.write_token(at, &token.accessor, &token.name, &token.secret))
             }
             Some(Ok(Message::AclTokenDelete(delete))) => {
-                delete.accessor_ids.iter().try_for_each(|id| self.end_token(idx, &token_key(id).id))
+                delete.accessor_ids.iter().try_for_each(|id| self.end_token(at, &token_key(id).id))
             }
             _ => Ok(()),
         }
@@ -81,28 +91,28 @@ impl LedgerWriter<'_> {
     fn write_token_row(&self, row: &StateRow) -> Sqlite<()> {
         // A token whose row cannot be read stays unknown.
         let Some(Ok(row)) = self.bodies.map(|bodies| row.build(bodies)) else { return Ok(()) };
-        self.write_token(row.int("ModifyIndex"), row.text("AccessorID"), row.text("Name"), row.text("SecretID"))
+        self.write_token(index(row.int("ModifyIndex")), row.text("AccessorID"), row.text("Name"), row.text("SecretID"))
     }
 
-    fn write_token(&self, idx: i64, accessor: &str, name: &str, secret: &str) -> Sqlite<()> {
+    fn write_token(&self, at: Index, accessor: &str, name: &str, secret: &str) -> Sqlite<()> {
         let sql = "INSERT INTO token (idx, accessor, name, secret_hash) VALUES (?1, ?2, ?3, ?4)
                    ON CONFLICT DO UPDATE SET idx = ?1, secret_hash = ?4 WHERE idx > ?1";
         let accessor = &*token_key(accessor).id;
         let hash = hash(secret);
-        if self.ledger.conn.run(sql, params![idx, accessor, name, hash])? > 0 {
+        if self.conn.run(sql, params![stored(at), accessor, name, hash])? > 0 {
             self.name_token(&hash)?;
             self.name_token(accessor)?;
         }
         Ok(())
     }
 
-    fn end_token(&self, idx: i64, accessor: &str) -> Sqlite<()> {
+    fn end_token(&self, at: Index, accessor: &str) -> Sqlite<()> {
         let sql = "UPDATE token SET until_idx = ?1 WHERE accessor = ?2 AND (until_idx IS NULL OR until_idx > ?1)";
-        self.ledger.conn.run(sql, params![idx, accessor]).map(drop)
+        self.conn.run(sql, params![stored(at), accessor]).map(drop)
     }
 
     /// Completes a saved event that lacks the name of a token: now, or when a later run brings the token.
-    pub(super) fn name_tokens_of(&self, act: &Act) -> Sqlite<()> {
+    pub fn name_tokens_of(&self, act: &Act) -> Sqlite<()> {
         let can_be_about_token = matches!(act.action, Action::Object(..) | Action::Released(_));
         if act.sender != Sender::UnknownToken && !can_be_about_token {
             return Ok(());
@@ -114,22 +124,21 @@ impl LedgerWriter<'_> {
         let target = act.target();
         let is_unnamed = can_be_about_token && target.kind == TargetKind::TOKEN && target.name.is_empty();
         for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&target.object)) {
-            let idx = int(act.at.index.0);
-            insert!(&self.ledger.conn, "INSERT OR IGNORE INTO unknown_token", { token: token, idx: idx })?;
-            self.name_token_at(token, idx)?;
+            insert!(self.conn, "INSERT OR IGNORE INTO unknown_token", { token: token, idx: stored(act.at.index) })?;
+            self.name_token_at(token, act.at.index)?;
         }
         Ok(())
     }
 
     /// Completes all events that wait for a token. `token` is an accessor or the hash of a secret.
     fn name_token(&self, token: &str) -> Sqlite<()> {
-        let waiting =
-            self.ledger.conn.rows("SELECT idx FROM unknown_token WHERE token = ?", [token], |row| row.get(0))?;
-        waiting.into_iter().try_for_each(|idx| self.name_token_at(token, idx))
+        let waiting = self.conn.rows("SELECT idx FROM unknown_token WHERE token = ?", [token], |row| row.get(0))?;
+        waiting.into_iter().try_for_each(|idx| self.name_token_at(token, index(idx)))
     }
 
-    fn name_token_at(&self, token: &str, idx: i64) -> Sqlite<()> {
-        let conn = &self.ledger.conn;
+    fn name_token_at(&self, token: &str, at: Index) -> Sqlite<()> {
+        let conn = self.conn;
+        let idx = stored(at);
         let Some(accessor) = conn.value::<String>(OWNER, params![token, idx, BOOTSTRAP_TOKEN])? else { return Ok(()) };
         let then = "SELECT nullif(name, '') FROM token WHERE accessor = ?1 ORDER BY idx > ?2, abs(idx - ?2) LIMIT 1";
         let name = conn.value(then, params![accessor, idx])?.unwrap_or_else(|| accessor.clone());

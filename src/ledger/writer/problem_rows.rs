@@ -1,0 +1,226 @@
+//! Writes the table `problem`, and joins a run's problems to the ledger's on either side of its range.
+
+use std::collections::{HashMap, HashSet};
+
+use rusqlite::{Connection, Result as Sqlite, params};
+
+use super::run::{NEVER, Run};
+use crate::doctor::{Mark, Problem, final_pass};
+use crate::ledger::reader::gaps::state_before;
+use crate::ledger::reader::problems::{mark, problem_at};
+use crate::ledger::sql::{CachedQueries, index, indexes, stored, time_text};
+use crate::ledger::stored_json;
+use crate::ledger::unrecorded::Unrecorded;
+use crate::types::Index;
+
+/// The ended problems that the last commit read, by their JSON. The next commit mostly reads the same rows.
+#[derive(Default)]
+pub(super) struct EndedProblems(HashMap<String, Problem>);
+
+#[derive(Clone, PartialEq)]
+struct ProblemRow {
+    id: Option<i64>,
+    found: Index,
+    problem: Problem,
+}
+
+/// Where this run's account meets the ledger's.
+#[derive(Clone, Copy)]
+struct Seam {
+    idx: Index,
+    /// The last known state before it, if the states in between are unknown.
+    gap_after: Option<Index>,
+    /// The end of a problem that does not cross it.
+    end: Mark,
+}
+
+impl Seam {
+    /// In a gap, a problem can have ended and come back for another reason.
+    fn joins(self, later: &Problem) -> bool {
+        self.gap_after.is_none_or(|last_known| !later.has_cause_after(last_known))
+    }
+
+    fn close(self, row: &mut ProblemRow) {
+        (row.problem.open, row.problem.until, row.problem.links.closed) = (false, Some(self.end), None);
+    }
+}
+
+impl ProblemRow {
+    fn holds_at(&self, idx: Index) -> bool {
+        self.found <= idx && outlasts(&self.problem, idx)
+    }
+
+    fn continued(&self, later: &Problem) -> Self {
+        ProblemRow { problem: self.problem.continued(later), ..*self }
+    }
+}
+
+pub(super) fn outlasts(problem: &Problem, idx: Index) -> bool {
+    problem.closed().is_none_or(|closed| closed > idx)
+}
+
+/// The problems with one key.
+#[derive(Default)]
+struct Accounts {
+    kept: Vec<ProblemRow>,
+    /// This run's, in order.
+    new: Vec<ProblemRow>,
+}
+
+impl Accounts {
+    fn merge(&mut self, start: Seam, end: Option<Seam>) {
+        let Accounts { kept, new } = self;
+        // The doctor has adopted the problems that go on, so they have their IDs. Only a wrong count has none.
+        for earlier in kept.iter().filter(|row| row.holds_at(start.idx)) {
+            let id = earlier.problem.clone().identified().id;
+            let is_free = |row: &&mut ProblemRow| row.id.is_none();
+            if let Some(row) = new.iter_mut().filter(is_free).find(|row| row.problem.id == id) {
+                (row.id, row.found) = (earlier.id, earlier.found);
+            } else if let Some(row) = new.iter_mut().filter(is_free).find(|row| row.holds_at(start.idx))
+                && start.joins(&row.problem)
+            {
+                *row = earlier.continued(&row.problem);
+            } else {
+                let mut row = earlier.clone();
+                start.close(&mut row);
+                new.insert(0, row);
+            }
+        }
+        let Some(end) = end else { return };
+        let mut later_rows = kept.iter().filter(|row| row.holds_at(end.idx));
+        let next = later_rows.next();
+        let others = Vec::from_iter(later_rows.filter(|row| new.iter().all(|own| own.id != row.id)).cloned());
+        new.splice(..0, others);
+        match (new.last_mut().filter(|row| row.holds_at(end.idx)), next) {
+            (Some(row), Some(later)) if end.joins(&later.problem) => *row = row.continued(&later.problem),
+            (row, later) => {
+                row.into_iter().for_each(|row| end.close(row));
+                let Some(mut later) = later.cloned() else { return };
+                if later.found <= start.idx {
+                    // The ledger took two problems on either side of a gap for one.
+                    (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
+                    later.problem.id.clear();
+                }
+                new.push(later);
+            }
+        }
+    }
+}
+
+impl EndedProblems {
+    /// Weighs the problems together with those that the ledger has closed by the entry `from`, as a report would. It saves
+    /// a changed cause only for the later half of those rows, because the earlier half lacks its own neighbours.
+    pub fn weigh_with(&mut self, conn: &Connection, problems: &mut Vec<Problem>, from: Index) -> Sqlite<()> {
+        const ENDED_ROWS: usize = 100;
+        let mut ended = Vec::new();
+        if problems.iter().any(Problem::bears_on_others) {
+            let sql = "SELECT id, found_idx, json FROM problem WHERE closed_idx <= ? ORDER BY closed_idx DESC LIMIT ?";
+            let mut known = std::mem::take(&mut self.0);
+            ended = conn.rows(sql, [stored(from), ENDED_ROWS as i64], |row| {
+                let json: String = row.get(2)?;
+                let problem = match known.remove(&json) {
+                    Some(problem) => problem,
+                    None => problem_at(row, 2)?,
+                };
+                self.0.insert(json, problem.clone());
+                Ok(ProblemRow { id: row.get(0)?, found: index(row.get(1)?), problem })
+            })?;
+            ended.retain(|row| problems.iter().all(|own| own.id != row.problem.id));
+        }
+        let count = problems.len();
+        problems.extend(ended.iter().map(|row| row.problem.clone()));
+        final_pass(problems);
+        for (row, problem) in ended.iter().zip(problems.split_off(count)).take(ENDED_ROWS / 2) {
+            if problem.cause != row.problem.cause && !row.problem.has_cause_from_earlier_release() {
+                conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+                insert_problem(conn, &ProblemRow { problem, ..*row })?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// With `objects`, the problems of all other objects are left as they are.
+pub(super) fn merge(run: &Run<'_>, problems: &[Problem], from: Index, objects: Option<&HashSet<String>>) -> Sqlite<()> {
+    let is_merged = |object: &str| objects.is_none_or(|objects| objects.contains(object));
+    let conn = run.conn();
+    let (start, end) = (seam(conn, from)?, run.ledger_resumes()?.map(|idx| seam(conn, idx)).transpose()?);
+    let sql = "SELECT id, found_idx, object, json FROM problem
+                WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
+    let kept = conn.rows(sql, indexes([from, end.map_or(NEVER, |end| end.idx)]), |row| {
+        if !is_merged(row.get_ref(2)?.as_str()?) {
+            return Ok(None);
+        }
+        Ok(Some(ProblemRow { id: row.get(0)?, found: index(row.get(1)?), problem: problem_at(row, 3)? }))
+    })?;
+    let mut accounts: HashMap<_, Accounts> = HashMap::new();
+    for row in kept.into_iter().flatten() {
+        // What an older schema stored as a problem of its own can be a stage of an outage now.
+        let id = || row.problem.clone().identified().id;
+        let adopted =
+            row.problem.links.facts.is_none().then(id).and_then(|id| problems.iter().find(|new| new.id == id));
+        let key = adopted.unwrap_or(&row.problem).key();
+        accounts.entry(key).or_default().kept.push(row);
+    }
+    for problem in problems.iter().filter(|problem| is_merged(&problem.object)) {
+        let row = ProblemRow { id: None, found: problem.since.index.max(from), problem: problem.clone() };
+        accounts.entry(problem.key()).or_default().new.push(row);
+    }
+    let mut changed = Vec::new();
+    for account in accounts.values_mut() {
+        let is_hidden =
+            end.is_some() && account.new.last().map_or(Ok(false), |row| is_hidden_later(run, &row.problem))?;
+        account.merge(start, end.filter(|_| !is_hidden));
+        for row in account.kept.iter().filter(|row| !account.new.contains(row)) {
+            conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+        }
+        changed.extend(account.new.iter().filter(|row| !account.kept.contains(row)));
+    }
+    // A new row must not take the ID of one that is yet to be written back.
+    changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, row.problem.key()));
+    changed.into_iter().try_for_each(|row| insert_problem(conn, row))?;
+    Unrecorded::Problems.filled(conn, from, run.ranges.end)
+}
+
+/// Whether a problem is open to the ledger's end, although the runs that recorded the later states could not see it.
+fn is_hidden_later(run: &Run<'_>, problem: &Problem) -> Sqlite<bool> {
+    let conn = run.conn();
+    let is_back = "SELECT 1 FROM job_row WHERE idx > ? AND namespace = ? AND job = ? AND status NOT NULL";
+    Ok(problem.outlasts_its_job_at(mark(conn, run.ranges.ledger_last.unwrap_or_default())?)
+        && !conn.has(is_back, params![stored(run.ranges.end), problem.namespace, problem.object])?)
+}
+
+/// Returns the problems that have ended most recently.
+pub(super) fn recently_ended(conn: &Connection) -> Sqlite<Vec<Problem>> {
+    let sql = "SELECT json FROM problem WHERE until_idx NOT NULL ORDER BY until_idx DESC LIMIT 20000";
+    conn.rows(sql, [], |row| problem_at(row, 0))
+}
+
+fn seam(conn: &Connection, idx: Index) -> Sqlite<Seam> {
+    let is_after_gap = !conn.has("SELECT 1 FROM entry WHERE idx = ? AND outcome != 'unknown'", indexes([idx]))?;
+    let end = if is_after_gap || !conn.knows_state(idx.next())? { idx } else { idx.next() };
+    let gap_after = is_after_gap.then(|| state_before(conn, idx)).transpose()?;
+    Ok(Seam { idx, gap_after, end: Mark { or_earlier: true, ..mark(conn, end)? } })
+}
+
+fn insert_problem(conn: &Connection, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {
+    let Problem { check, namespace, object, since, until, .. } = problem;
+    let found = stored(*found);
+    // A problem that comes back with the same start had not ended after all.
+    let resumed = "DELETE FROM problem
+                    WHERE object = ?1 AND (check_name = ?2 OR json ->> 'id' = ?7) AND namespace IS ?3 AND idx = ?4
+                      AND time IS ?5 AND until_idx BETWEEN ?4 AND ?6";
+    let time = since.time.map(time_text);
+    conn.run(resumed, params![object, check, namespace, stored(since.index), time, found, problem.id])?;
+    let sql = "INSERT INTO problem (id, check_name, severity, namespace, object, idx, time, until_idx, until_time,
+                                    lasts, text, cause_idx, cause_by, cause_text, found_idx, json, closed_idx,
+                                    cause_basis)
+               SELECT ?1, p ->> 'check', p ->> 'severity', p ->> 'namespace', p ->> 'object', p ->> '$.since.index', ?2,
+                      p ->> '$.until.index', ?3, p ->> 'open', p ->> 'text', p ->> '$.cause.index', p ->> '$.cause.by',
+                      p ->> '$.cause.text', ?4, p, ?6, p ->> '$.cause.basis'
+                 FROM (SELECT ?5 AS p)";
+    // Texts and numbers always become JSON.
+    let json = stored_json::to_string(&problem.as_stored()).unwrap_or_default();
+    let (until_time, closed) = (until.and_then(|until| until.time).map(time_text), problem.closed().map(stored));
+    conn.run(sql, params![id, time, until_time, found, json, closed]).map(drop)
+}

@@ -1,0 +1,265 @@
+//! Hands each entry and snapshot of a replay to the writers, as the plan says.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use rusqlite::Result as Sqlite;
+
+use super::entries::{EntryMatch, EntryRow};
+use super::plan::{RangeActions, RowAction};
+use super::run::NEVER;
+use super::tokens::TokenWriter;
+use super::{LedgerWriter, Written, events};
+use crate::acts::decode;
+use crate::evidence::{Damage, Evidence, Record};
+use crate::fsm::outcome::Outcome;
+use crate::fsm::state::State;
+use crate::history::why::UNKNOWN_OUTCOME;
+use crate::ledger::sql::{CachedQueries, indexes};
+use crate::replay::clock::EntryTime;
+use crate::replay::{Rebased, Replayed, Subscriber, committed};
+use crate::types::{Index, Position, Term};
+
+/// Entries without a state wait for the next state, because that decides the rank of their copy.
+#[derive(Default)]
+pub(super) struct WaitingEntries {
+    rows: Vec<EntryRow>,
+    /// The last unbroken run of such entries, including those that were written ahead.
+    last_range: Option<RangeInclusive<Index>>,
+}
+
+impl WaitingEntries {
+    fn push(&mut self, row: EntryRow) {
+        let continued = self.last_range.take().filter(|range| range.end().next() == row.index);
+        self.last_range = Some(continued.map_or(row.index, |range| *range.start())..=row.index);
+        self.rows.push(row);
+    }
+}
+
+impl Subscriber for LedgerWriter<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        true
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        let proves = committed::proves(record, decode(record).map(Ok).as_ref(), || None);
+        self.waiting.push(EntryRow::new(record, EntryTime::of_record(record), proves));
+        self.attempt(|writer| Ok(TokenWriter::new(&writer.run).write_requested(record)?));
+        self.specs.note_unreplayed(&self.run, record);
+    }
+
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.attempt(|writer| writer.write_base(state, (index, term)));
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.attempt(|writer| writer.write_replayed(&entry));
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        if self.starts_anew_at(rebased.index) {
+            return self.base(rebased.state, rebased.index, rebased.term);
+        }
+        self.attempt(|writer| {
+            let follows_gap = writer.run.ranges.end < rebased.index;
+            writer.cluster.note_id(&writer.run, rebased.before)?;
+            writer.reach_snapshot(rebased.state, rebased.index)?;
+            if follows_gap {
+                return writer.write_state_after_gap(rebased.state, (rebased.index, rebased.term));
+            }
+            Ok(writer.states.write_correction(&mut writer.run, rebased)?)
+        });
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        if self.starts_anew_at(restored.index) {
+            return self.base(restored.state, restored.index, restored.term);
+        }
+        self.attempt(|writer| {
+            writer.cluster.note_id(&writer.run, restored.before)?;
+            writer.states.write_restore(&mut writer.run, restored)?;
+            writer.reach_snapshot(restored.state, restored.index)?;
+            Ok(writer.cluster.note_id(&writer.run, restored.state)?)
+        });
+    }
+
+    fn damage(&mut self, damage: &Damage) {
+        self.attempt(|LedgerWriter { run, states, .. }| {
+            let Some(first) = damage.first else { return Ok(()) };
+            let last = damage.last.unwrap_or(first).min(run.ranges.ledger_last.unwrap_or_default());
+            run.copy.is_damaged |=
+                run.conn().has("SELECT 1 FROM entry WHERE idx BETWEEN ? AND ?", indexes([first, last]))?;
+            states.is_correcting = false;
+            Ok(())
+        });
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.run.copy.evidence = Some(evidence.clone());
+    }
+
+    fn is_done(&self) -> bool {
+        self.error.is_some()
+    }
+}
+
+impl LedgerWriter<'_> {
+    /// Returns true unless the snapshot at this index continues a replay of the current history.
+    fn starts_anew_at(&self, index: Index) -> bool {
+        !self.run.ranges.has_base || self.rebuild.is_undone_state(&self.run, index)
+    }
+
+    fn write_base(&mut self, state: &State, (index, term): Position) -> Written {
+        if self.rebuild.is_undone_state(&self.run, index) {
+            // A copy of the old cluster's log can begin after the backup.
+            if !self.rebuild.awaits_restore() {
+                self.cluster.note_id(&self.run, state)?;
+            }
+            return self.write_waiting(None);
+        }
+        let ranges = &mut self.run.ranges;
+        let up_to_base = self.waiting.last_range.as_ref().filter(|range| *range.end() == index);
+        ranges.has_base = true;
+        ranges.base = index;
+        ranges.before_log = up_to_base.map_or(index, |range| range.start().prev());
+        self.cluster.recognise_base(&self.run, state, term)?;
+        self.rebuild.follow(&mut self.run, state)?;
+        self.reach_snapshot(state, index)?;
+        self.write_state_after_gap(state, (index, term))
+    }
+
+    fn reach_snapshot(&mut self, state: &State, index: Index) -> Written {
+        self.run.ranges.end = index;
+        self.write_waiting(Some(index))?;
+        self.sources.reach_snapshot(&self.run);
+        TokenWriter::new(&self.run).write_snapshot(state, &self.run.ranges)?;
+        Ok(self.specs.write_snapshot(&self.run, state)?)
+    }
+
+    /// Writes a snapshot that the replay starts or continues from, unless the ledger's own rows lead there.
+    fn write_state_after_gap(&mut self, state: &State, at: Position) -> Written {
+        self.states.is_correcting = false;
+        if self.run.conn().knows_state(self.run.ranges.end)? {
+            return Ok(());
+        }
+        self.sources.contribute();
+        if self.run.ranges.end == self.run.ranges.base {
+            self.findings.prepare_handover(&self.run, state)?;
+        }
+        Ok(self.states.write_after_gap(&mut self.run, at, state)?)
+    }
+
+    fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
+        let proves = committed::proves(entry.record, entry.message, || None);
+        let row = EntryRow::new(entry.record, EntryTime::of(entry), proves);
+        let outcome = entry.step.outcome.word();
+        if self.run.ranges.is_undone(row.index) {
+            return Ok(self.rebuild.write_entry(&self.run, &row, outcome)?);
+        }
+        let found = self.compare_replayed(&row, entry.state)?;
+        if found == EntryMatch::Stale {
+            self.run.ranges.stale.add(row.index..=row.index);
+            return Ok(());
+        }
+        if found == EntryMatch::Variant && matches!(entry.step.outcome, Outcome::Undecodable(_) | Outcome::Empty) {
+            self.run.copy.is_damaged = true;
+            self.states.is_correcting = false;
+        }
+        self.run.ranges.end = row.index;
+        self.sources.reach_entry(row.index, Some(row.index.prev()));
+        // The plan knows only ranges. It cannot foresee an entry whose content differs, or the counts that follow it.
+        let actions = match (found, &entry.step.outcome) {
+            (EntryMatch::New, _) => RangeActions::ADD,
+            (EntryMatch::Variant, Outcome::Undecodable(_) | Outcome::Empty) => RangeActions::KEEP,
+            (EntryMatch::Same, _) if !self.states.is_correcting => self.sources.planned_actions(&self.run)?,
+            _ => RangeActions::REPLACE,
+        };
+        self.write_entry(&row, actions, outcome, entry.detail())?;
+        if actions.entries != RowAction::Keep {
+            self.states.write_changes(&mut self.run, entry)?;
+        }
+        TokenWriter::new(&self.run).write_changed(entry)?;
+        Ok(self.specs.write_entry(&self.run, entry, actions.entries)?)
+    }
+
+    fn compare_replayed(&mut self, row: &EntryRow, state: &State) -> Result<EntryMatch, crate::ledger::LedgerProblem> {
+        let LedgerWriter { run, cluster, .. } = self;
+        // The entries after an overwritten one were overwritten too.
+        if run.ranges.end < row.index.prev() && run.ranges.stale.contains(row.index.prev()) {
+            return Ok(EntryMatch::Stale);
+        }
+        if !cluster.is_certain {
+            cluster.note_id(run, state)?;
+        }
+        let found = row.compare(run, cluster, row.term.max(run.copy.last_term))?;
+        // Different clusters can have the same first entries, but not the same ID.
+        if found == EntryMatch::Variant && !super::cluster::has_known_id(run.conn(), state)? {
+            return cluster.refuse_entry(run, row.index);
+        }
+        Ok(found)
+    }
+
+    fn write_entry(
+        &mut self,
+        row: &EntryRow,
+        actions: RangeActions,
+        outcome: &str,
+        detail: Option<String>,
+    ) -> Sqlite<()> {
+        self.sources.prove(row.proves);
+        if actions.acts != RowAction::Keep {
+            self.sources.contribute();
+            events::make_room(&mut self.run, row.index)?;
+        }
+        if actions.entries != RowAction::Keep {
+            row.insert(&self.run, outcome, detail)?;
+        }
+        Ok(())
+    }
+
+    /// Writes the entries without a state. `next_state` is the index of the snapshot after them.
+    pub(super) fn write_waiting(&mut self, next_state: Option<Index>) -> Written {
+        let base = next_state.unwrap_or(NEVER);
+        self.sources.lead_to(base);
+        let mut waiting = std::mem::take(&mut self.waiting).rows;
+        for row in waiting.extract_if(.., |row| self.run.ranges.is_undone(row.index)) {
+            self.rebuild.write_entry(&self.run, &row, UNKNOWN_OUTCOME)?;
+        }
+        for rows in waiting.chunk_by(|a, b| a.index.next() == b.index) {
+            let Some(last) = rows.last() else { continue };
+            // Only entries that lead to a snapshot share the standing of the log's end.
+            let last_term = if last.index == base { last.term.max(self.run.copy.last_term) } else { last.term };
+            for row in rows {
+                let found = row.compare(&mut self.run, &mut self.cluster, last_term)?;
+                if found == EntryMatch::Stale {
+                    self.run.ranges.stale.add(row.index..=last.index);
+                    break;
+                }
+                self.sources.reach_entry(row.index, Some(base));
+                let actions = match found {
+                    EntryMatch::New => RangeActions::ADD,
+                    EntryMatch::Same => self.sources.planned_actions(&self.run)?,
+                    EntryMatch::Variant | EntryMatch::Stale => RangeActions::KEEP,
+                };
+                self.write_entry(row, actions, UNKNOWN_OUTCOME, None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the entries without a state before the next state is known, and returns false if that is not possible.
+    /// Where the ledger has entries of its own, only that state shows which copy is better, and whether the cluster was
+    /// rebuilt.
+    pub(super) fn write_waiting_ahead(&mut self) -> Sqlite<bool> {
+        let ranges = &self.run.ranges;
+        let is_new = |row: &EntryRow| ranges.is_past_ledger(row.index) && !ranges.is_undone(row.index);
+        if (!ranges.has_base && ranges.ledger_last.is_some()) || !self.waiting.rows.iter().all(is_new) {
+            return Ok(false);
+        }
+        for row in std::mem::take(&mut self.waiting.rows) {
+            self.sources.reach_entry(row.index, None);
+            self.write_entry(&row, RangeActions::ADD, UNKNOWN_OUTCOME, None)?;
+        }
+        Ok(true)
+    }
+}

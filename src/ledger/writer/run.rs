@@ -1,0 +1,145 @@
+//! What the writers of all kinds of rows know of a run: its copy of the log, and the ranges that it has written.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use rusqlite::{Connection, Result as Sqlite};
+
+use super::removal::RemovedEntries;
+use super::rules::{RulesFit, RunRules};
+use crate::entry::message_type::MessageTypes;
+use crate::evidence::Evidence;
+use crate::ledger::sql::{CachedQueries, index, indexes};
+use crate::ledger::unrecorded::Unrecorded;
+use crate::ledger::{Durability, Ledger, LedgerProblem};
+use crate::replay::reconstruct::Reconstruction;
+use crate::rows::Bodies;
+use crate::types::{Index, Term};
+
+/// This is the highest index that SQLite can store, and so is later than every entry.
+pub(super) const NEVER: Index = Index(i64::MAX.unsigned_abs());
+
+pub(super) struct Run<'b> {
+    pub ledger: Ledger,
+    pub copy: LogCopy<'b>,
+    pub rules: RunRules,
+    pub ranges: RunRanges,
+    pub removed: RemovedEntries,
+    pub has_committed: bool,
+    /// SQLite's count of changed rows at the last commit.
+    committed_changes: u64,
+}
+
+/// A writer that [`Ledger::writer`] has made knows only the types.
+#[derive(Default)]
+pub(super) struct LogCopy<'b> {
+    pub types: MessageTypes,
+    /// The entries' bodies, which are needed to read tokens, names and specifications.
+    pub bodies: Option<&'b dyn Bodies>,
+    pub evidence: Option<Arc<Evidence>>,
+    pub reconstruction: Arc<Reconstruction>,
+    /// The term of the log's last entry.
+    pub last_term: Term,
+    /// True if the log has lost an entry that the ledger has.
+    pub is_damaged: bool,
+}
+
+#[derive(Default)]
+pub(super) struct RunRanges {
+    /// The last entry or snapshot that the ledger had before this run. It is `None` for a new ledger.
+    pub ledger_last: Option<Index>,
+    /// True once the replay has come to a state of the current history.
+    pub has_base: bool,
+    /// The index of the replay's first state.
+    pub base: Index,
+    /// The index of the replay's latest state. The run knows nothing of the time after it.
+    pub end: Index,
+    /// The log has every entry between this one and the base.
+    pub before_log: Index,
+    /// The first index whose state this run has written.
+    pub first_state: Option<Index>,
+    /// The entries whose acts this run has added or replaced.
+    pub supplied: IndexRanges,
+    /// The entries of this log that a later leader has overwritten.
+    pub stale: IndexRanges,
+    /// The entries of this log that a rebuild has taken out of the current history.
+    pub undone: Option<RangeInclusive<Index>>,
+}
+
+impl RunRanges {
+    /// Returns true if the ledger had no row at this index or a later one.
+    pub fn is_past_ledger(&self, index: Index) -> bool {
+        self.ledger_last.is_none_or(|last| index > last)
+    }
+
+    pub fn is_undone(&self, index: Index) -> bool {
+        self.undone.as_ref().is_some_and(|entries| entries.contains(&index))
+    }
+}
+
+impl Run<'_> {
+    pub fn new(ledger: Ledger, rules: RunRules, types: MessageTypes, last: Option<Index>) -> Self {
+        Run {
+            committed_changes: ledger.conn.total_changes(),
+            ledger,
+            copy: LogCopy { types, ..LogCopy::default() },
+            rules,
+            ranges: RunRanges { ledger_last: last, ..RunRanges::default() },
+            removed: RemovedEntries::default(),
+            has_committed: false,
+        }
+    }
+
+    pub fn conn(&self) -> &Connection {
+        &self.ledger.conn
+    }
+
+    pub fn has_changes(&self) -> bool {
+        self.ledger.is_migrating || self.conn().total_changes() != self.committed_changes
+    }
+
+    /// Returns true if the replay comes to the same states as the ledger's earlier runs did.
+    pub fn replays_alike(&self) -> bool {
+        self.rules.fit == RulesFit::Same && !self.copy.is_damaged
+    }
+
+    /// Returns true if an older schema left this out for entries after the base.
+    pub fn ledger_lacks(&self, what: Unrecorded) -> bool {
+        what.through(self.conn()).is_ok_and(|last| last.is_some_and(|last| last > self.ranges.base))
+    }
+
+    /// Returns the index from which the ledger knows later states than this run, or `None` if it knows none.
+    pub fn ledger_resumes(&self) -> Sqlite<Option<Index>> {
+        let sql = "SELECT min(idx) FROM (
+                       SELECT min(idx) AS idx FROM snapshot WHERE idx > ?1
+                       UNION ALL SELECT min(idx) - 1 FROM entry WHERE idx > ?1 AND outcome != 'unknown')";
+        Ok(self.conn().value(sql, indexes([self.ranges.end]))?.map(index))
+    }
+
+    pub fn commit(&mut self, durability: Durability) -> Result<(), LedgerProblem> {
+        // The first commit creates or migrates the file.
+        self.ledger.commit(if self.has_committed { durability } else { Durability::Flushed })?;
+        self.committed_changes = self.conn().total_changes();
+        self.has_committed = true;
+        Ok(())
+    }
+}
+
+/// A set of indexes that are added in ascending order.
+#[derive(Default)]
+pub(super) struct IndexRanges(Vec<RangeInclusive<Index>>);
+
+impl IndexRanges {
+    pub fn add(&mut self, range: RangeInclusive<Index>) {
+        let continued = self.0.pop_if(|last| last.end().next() == *range.start());
+        self.0.push(*continued.as_ref().unwrap_or(&range).start()..=*range.end());
+    }
+
+    pub fn contains(&self, index: Index) -> bool {
+        self.0.iter().rev().any(|range| range.contains(&index))
+    }
+
+    pub fn first_after(&self, index: Index) -> Option<Index> {
+        self.0.iter().find(|range| *range.end() > index).map(|range| index.next().max(*range.start()))
+    }
+}
