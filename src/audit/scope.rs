@@ -63,8 +63,15 @@ pub(crate) struct CheckedJobs {
     pub jobs: usize,
     /// The stale counts come first.
     pub unchecked_queued: Vec<QueuedCount>,
+    /// The number of groups whose Queued a reconcile has set, which a replay cannot reproduce.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unknown_queued: usize,
     #[serde(skip)]
     pub is_filtered: bool,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
 }
 
 /// A Queued above 0. It is what the scheduler last reported, and the state has no rows to compare it with.
@@ -86,8 +93,12 @@ impl CheckedJobs {
         filter: &Filter,
     ) -> Self {
         let faulty = BTreeSet::from_iter(report.faults.iter().map(Fault::key));
-        let mut checked =
-            CheckedJobs { jobs: faulty.len(), unchecked_queued: Vec::new(), is_filtered: !filter.is_empty() };
+        let mut checked = CheckedJobs {
+            jobs: faulty.len(),
+            unchecked_queued: Vec::new(),
+            unknown_queued: 0,
+            is_filtered: !filter.is_empty(),
+        };
         for FinalSummary { key, parent, status, groups, job } in summaries {
             if !filter.asks_for(&JobFact {
                 parent: Some(parent.into()),
@@ -98,6 +109,7 @@ impl CheckedJobs {
             }
             checked.jobs += usize::from(!faulty.contains(key));
             for (group, counts) in groups {
+                checked.unknown_queued += usize::from(counts.queued.is_none());
                 if let Some(queued @ 1..) = counts.queued {
                     checked.unchecked_queued.push(QueuedCount {
                         namespace: key.namespace.clone(),

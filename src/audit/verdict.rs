@@ -1,7 +1,7 @@
 //! States the verdict of an audit together with what it has checked. Every format takes its sentences from here.
 
 use super::report::{AuditReport, NothingChecked};
-use super::scope::{AuditScope, QueuedCount};
+use super::scope::AuditScope;
 use super::words::{job_name, list, number, upgrade_advice};
 use crate::evidence::coverage::PartialSource;
 use crate::words::{counted, first_of};
@@ -59,10 +59,6 @@ impl ScopedVerdict<'_> {
         self.report.complete && self.scope.checked.as_ref().is_some_and(|checked| checked.jobs == 0)
     }
 
-    fn unchecked_queued(&self) -> &[QueuedCount] {
-        self.scope.checked.as_ref().map_or(&[], |checked| &checked.unchecked_queued)
-    }
-
     /// Returns the first sentence of the totals.
     pub(crate) fn answer(&self) -> String {
         let report = self.report;
@@ -95,7 +91,7 @@ impl ScopedVerdict<'_> {
             "No count is wrong in the entries that could be read."
         } else if !self.is_all_clear() {
             "No wrong count was found."
-        } else if !self.unchecked_queued().is_empty() {
+        } else if self.queued().is_some() {
             "Every checked count is right."
         } else if scope.coverage.as_ref().is_some_and(|limits| limits.is_for_one_object) {
             "Every matching count is right."
@@ -184,9 +180,11 @@ impl ScopedVerdict<'_> {
         self.report.version_words.clone()
     }
 
+    /// Says where Queued is, or may be, above 0.
     fn queued(&self) -> Option<String> {
+        let checked = self.scope.checked.as_ref()?;
         let mut sentences = Vec::new();
-        for counts in self.unchecked_queued().chunk_by(|a, b| a.stale == b.stale) {
+        for counts in checked.unchecked_queued.chunk_by(|a, b| a.stale == b.stale) {
             let named = counts
                 .iter()
                 .map(|count| format!("{} in group {} of {}", count.queued, count.group, job_name(&count.key())));
@@ -194,8 +192,12 @@ impl ScopedVerdict<'_> {
             sentences.push(if counts.iter().any(|count| count.stale) {
                 format!("Queued is stale where a group was removed: it is still {named}.")
             } else {
-                format!("Queued cannot be checked; it is {named}.")
+                format!("Queued is {named}, but an audit cannot check that count.")
             });
+        }
+        if checked.unknown_queued > 0 {
+            let groups = counted(number(checked.unknown_queued), "group");
+            sentences.push(format!("Queued is unknown in {groups}, because a reconcile does not log its result."));
         }
         (!sentences.is_empty()).then(|| sentences.join(" "))
     }

@@ -135,3 +135,11 @@ fn faults_in_a_state_share_their_explanation_and_repair() {
     );
     assert!(said.contains("prod/etl: Running is -3, should be 0; Dead"), "{said}");
 }
+
+#[test]
+fn a_queued_that_a_reconcile_has_set_is_not_called_right() {
+    let log = fixture("oracles/real-1.0.4/s2");
+    let said = text(0, &["audit", &log]);
+    assert!(said.contains("Every checked count is right") && said.contains("Queued is unknown in"), "{said}");
+    assert_eq!(report(0, &["web", &log])["checked"]["unknown_queued"], 1);
+}
