@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use memchr::memmem;
 
 use super::configuration::Server;
+use super::describe::first_paths;
 use super::log::{Log, NoLog, Record, last_entry};
 use super::msgpack::Reader;
 use super::snapshot::Snapshot;
@@ -52,10 +53,18 @@ pub(super) fn remove_other_clusters<T>(
     candidates.extract_if(.., |_| verdicts.next() == Some(true)).collect()
 }
 
+/// Keeps the snapshots of the preferred cluster, which must be sorted by index. Returns a warning if there were others.
+pub(super) fn keep_one_cluster(snapshots: &mut Vec<Snapshot>) -> Option<String> {
+    let foreign = remove_other_clusters(snapshots, |snapshot| Some(snapshot.into()));
+    if foreign.is_empty() {
+        return None;
+    }
+    let ignored = first_paths(foreign.iter().map(|snapshot| &snapshot.info().path));
+    Some(warning(&snapshots.last()?.info().path, &ignored))
+}
+
 pub(super) fn warning(chosen: &str, ignored: &str) -> String {
-    format!(
-        "another cluster seems to have written {ignored}; reading {chosen}, so give the other path if you meant that"
-    )
+    format!("reading {chosen}; another cluster seems to have written {ignored}; to read that cluster, give its path")
 }
 
 impl ClusterCopy<'_> {

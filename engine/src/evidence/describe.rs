@@ -87,6 +87,14 @@ fn is_text(head: &[u8]) -> bool {
     !valid.contains(&0)
 }
 
+/// Lists the first few paths, and counts the others.
+pub(super) fn first_paths(paths: impl ExactSizeIterator<Item = impl ToString>) -> String {
+    const MOST_NAMED: usize = 5;
+    let more = paths.len().saturating_sub(MOST_NAMED);
+    let named = Vec::from_iter(paths.take(MOST_NAMED).map(|path| path.to_string())).join(", ");
+    if more == 0 { named } else { format!("{named} and {more} more") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

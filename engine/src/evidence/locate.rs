@@ -23,7 +23,7 @@ use super::search::{CLOSED, SearchResult, search};
 use super::snapshot::{self, Snapshot, stream};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::window::{self, Window};
-use super::{node_id, pipe, wal};
+use super::{clusters, node_id, pipe, wal};
 use crate::types::{Index, IndexSpan};
 
 /// A backup in a compressed tar in a zip is as deep as anybody packs.
@@ -282,9 +282,13 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
     if let Some(snapshot) = snapshot::in_dir(dir) {
         return Ok(Located::new(Store::None(dir.shown()), vec![snapshot], remarks));
     }
-    let snapshots = snapshot::list(dir);
+    let mut snapshots = snapshot::list(dir);
     if !snapshots.is_empty() {
-        return Ok(Located::new(Store::None(dir.shown()), snapshots, remarks));
+        // A server's own snapshots belong to one log, even if a restore has changed the cluster's ID between them.
+        let is_of_one_server = dir.name() == "snapshots" && dir.parent().is_some_and(|parent| parent.name() == "raft");
+        let warning = if is_of_one_server { None } else { clusters::keep_one_cluster(&mut snapshots) };
+        let located = Located::new(Store::None(dir.shown()), snapshots, remarks);
+        return Ok(Located { warnings: Vec::from_iter(warning), ..located });
     }
     match search(dir, remarks)? {
         SearchResult::Opened(located) => Ok(*located),

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::bolt::meta;
-use super::describe::no_log_in;
+use super::describe::{first_paths, no_log_in};
 use super::file::File;
 use super::listed::print;
 use super::parcel::{self, Packing};
@@ -18,8 +18,6 @@ use crate::types::Index;
 
 /// Enough for the `meta.json` of a backup and the start of its state.
 const HEAD: usize = 16 << 10;
-
-const MOST_NAMED: usize = 5;
 
 pub(super) struct LooseFile {
     pub file: PlacedFile,
@@ -120,9 +118,5 @@ pub(super) fn choose(
 }
 
 fn names(files: &[Candidate]) -> String {
-    let names: Vec<String> = files.iter().take(MOST_NAMED).map(|candidate| candidate.loose.file.shown()).collect();
-    match files.len() - names.len() {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
+    first_paths(files.iter().map(|candidate| candidate.loose.file.shown()))
 }

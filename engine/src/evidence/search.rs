@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use super::backend::{RaftStores, stores_of};
 use super::clusters::{self, ClusterCopy};
-use super::describe::no_log_in;
+use super::describe::{first_paths, no_log_in};
 use super::listed::bundle;
 use super::locate::Located;
 use super::log::{EvidenceError, Remarks};
@@ -48,7 +48,7 @@ impl FoundLog {
 }
 
 fn paths(logs: &[FoundLog]) -> String {
-    Vec::from_iter(logs.iter().map(|log| log.stores.live.path())).join(", ")
+    first_paths(logs.iter().map(|log| log.stores.live.path()))
 }
 
 #[derive(Default)]
@@ -190,13 +190,11 @@ impl Findings {
     }
 
     fn only_snapshots(mut self, root: &Dir) -> Result<Located, EvidenceError> {
-        let foreign = clusters::remove_other_clusters(&mut self.snapshots, |snapshot| Some(snapshot.into()));
-        self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
-        let Some(newest) = self.snapshots.last() else { return self.only_bundle(root) };
-        if !foreign.is_empty() {
-            let paths = Vec::from_iter(foreign.iter().map(|snapshot| snapshot.info().path.as_str()));
-            self.warnings.push(clusters::warning(&newest.info().path, &paths.join(", ")));
+        if self.snapshots.is_empty() {
+            return self.only_bundle(root);
         }
+        self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
+        self.warnings.extend(clusters::keep_one_cluster(&mut self.snapshots));
         let store = match self.without_log {
             Some(raft) => {
                 self.remarks.doubts.push(format!(

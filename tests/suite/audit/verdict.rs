@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::json;
 
 use super::production::{report, text};
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{copy_tree, fixture, refused, run_to};
 
 fn recorded(name: &str) -> String {
     fixture(&format!("reports/{name}/raft.tar.xz"))
@@ -142,4 +142,20 @@ fn a_queued_that_a_reconcile_has_set_is_not_called_right() {
     let said = text(0, &["audit", &log]);
     assert!(said.contains("Every checked count is right") && said.contains("Queued is unknown in"), "{said}");
     assert_eq!(report(0, &["web", &log])["checked"]["unknown_queued"], 1);
+}
+
+/// These snapshots are of two clusters with three servers each.
+const OLD_SNAPSHOT: &str = "oracles/compacted_old_rules/snapshots/3-90-1610953454943";
+const NEW_SNAPSHOT: &str = "oracles/timetable_snapshot/snapshots/2-30-1770090304114";
+
+#[test]
+fn the_latest_snapshot_in_a_folder_wins_and_few_others_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    copy_tree(fixture(NEW_SNAPSHOT).as_ref(), &folder.path().join("new"));
+    for number in 0..7 {
+        copy_tree(fixture(OLD_SNAPSHOT).as_ref(), &folder.path().join(format!("old{number}")));
+    }
+    let output = run_to(0, &["audit", folder.path().to_str().unwrap()]);
+    assert!(output.stdout.contains("snapshot at entry 30"), "{}", output.stdout);
+    assert!(output.stderr.contains("another cluster") && output.stderr.contains(" and 2 more;"), "{}", output.stderr);
 }
