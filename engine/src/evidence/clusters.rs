@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use memchr::memmem;
 
 use super::configuration::Server;
@@ -18,6 +18,9 @@ use crate::types::{Index, Term};
 
 /// This many entries are read at each end of a log, and where two logs begin to overlap.
 const SAMPLE: u64 = 64;
+
+/// A follower's snapshot is assumed to lag behind its cluster by at most this long.
+const MAX_LAG: SignedDuration = SignedDuration::from_mins(10);
 
 /// The first byte of the entry in which a cluster gives itself an ID (docs/nomad/storage.md 6.3).
 const CLUSTER_METADATA: u8 = 32;
@@ -80,8 +83,11 @@ impl ClusterCopy<'_> {
         if let Some((own_id, other_id)) = self.cluster_id().zip(other.cluster_id()) {
             return own_id == other_id;
         }
-        let is_shared = |server: &Server| other.servers().iter().any(|known| known.id == server.id);
-        self.servers().is_empty() || other.servers().is_empty() || self.servers().iter().any(is_shared)
+        self.servers().is_empty() || other.servers().is_empty() || self.shares_server_with(other)
+    }
+
+    fn shares_server_with(&self, other: &ClusterCopy<'_>) -> bool {
+        self.servers().iter().any(|server| other.servers().iter().any(|known| known.id == server.id))
     }
 
     /// In one cluster, two entries with the same index and term are equal. Returns `None` if no such pair is found.
@@ -108,7 +114,11 @@ impl ClusterCopy<'_> {
         let Some(((own_term, own_index), (other_term, other_index))) = self.end().zip(other.end()) else {
             return false;
         };
-        let is_later = self.latest_time().zip(other.latest_time()).is_some_and(|(own, other)| own > other);
+        // A snapshot has the time at which it was taken, and not that of its last entry.
+        let can_lag = self.log.bounds().is_none() && self.servers().len() > 1 && self.shares_server_with(other);
+        let lag = if can_lag { MAX_LAG } else { SignedDuration::ZERO };
+        let times = self.latest_time().zip(other.latest_time());
+        let is_later = times.is_some_and(|(own, other)| own.duration_since(other) > lag);
         is_later && (own_term < other_term || own_index < other_index)
     }
 

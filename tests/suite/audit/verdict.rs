@@ -159,3 +159,20 @@ fn the_latest_snapshot_in_a_folder_wins_and_few_others_are_named() {
     assert!(output.stdout.contains("snapshot at entry 30"), "{}", output.stdout);
     assert!(output.stderr.contains("another cluster") && output.stderr.contains(" and 2 more;"), "{}", output.stderr);
 }
+
+#[test]
+fn a_lagging_follower_is_not_taken_for_a_rebuilt_cluster() {
+    for (delay_millis, is_rebuilt) in [(300, false), (86_400_000, true)] {
+        let folder = tempfile::tempdir().unwrap();
+        let [ahead, behind] = ["a/snapshot", "b/snapshot"].map(|name| folder.path().join(name));
+        copy_tree(fixture(NEW_SNAPSHOT).as_ref(), &ahead);
+        copy_tree(&ahead, &behind);
+        let mut meta: serde_json::Value = serde_json::from_slice(&fs::read(ahead.join("meta.json")).unwrap()).unwrap();
+        meta["Index"] = json!(40);
+        meta["ID"] = json!(format!("2-40-{}", 1_770_090_304_114_u64 - delay_millis));
+        write(&ahead, "meta.json", &meta.to_string());
+        let output = run_to(0, &["audit", folder.path().to_str().unwrap()]);
+        assert_eq!(output.stderr.contains("another cluster"), is_rebuilt, "{}", output.stderr);
+        assert_eq!(output.stdout.contains("snapshot at entry 30"), is_rebuilt, "{}", output.stdout);
+    }
+}
