@@ -380,7 +380,7 @@ impl AuditReport {
         fail_on.verdict(&self.faults, &self.findings, self.complete && !self.depends_on_guessed_version())
     }
 
-    /// Returns true if the log does not show its version, and another one would count or refuse some entry differently.
+    /// Returns true if the log does not show its version, and another one would apply some entry differently.
     pub(super) fn depends_on_guessed_version(&self) -> bool {
         self.versions.iter().any(|stretch| stretch.is_guess && stretch.rivals_in_words().is_some())
     }

@@ -203,6 +203,12 @@ impl LogTally {
                 cache.state(evidence, Base::Snapshot(index), &chosen.rules_at(index))?;
                 self.damage.extend(cache.damage().cloned().map(Damage::somewhere));
             }
+            if chosen.is_guess()
+                && let Some((register, _)) = &mut self.register
+            {
+                let data = evidence.log.data(register.index)?.unwrap_or_default();
+                register.release = data.get(1..).and_then(writer::of_abridged_register).unwrap_or_default();
+            }
             self.chosen = Some(chosen).filter(|chosen| chosen.from != RulesFrom::Default);
         }
         self.skipped.extend(self.damage.extract_if(.., |gap| evidence.is_restore(gap)));

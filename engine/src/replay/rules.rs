@@ -181,10 +181,13 @@ impl VersionStretch {
         (2..=MAX_RANGES).contains(&self.parts().len())
     }
 
-    /// Names the other releases that fit the log, and that would count or refuse some entry differently.
+    /// Names the other releases that fit the log, and that would count or refuse some entry differently. If the
+    /// version is a guess, another status of a job is enough, because a child's status decides what a count should be.
     #[doc(hidden)]
     pub fn rivals_in_words(&self) -> Option<String> {
-        let matters = |dissent: &&Dissent| dissent.entries.iter().any(|(_, kind)| *kind != DissentKind::JobStatus);
+        let matters = |dissent: &&Dissent| {
+            self.is_guess || dissent.entries.iter().any(|(_, kind)| *kind != DissentKind::JobStatus)
+        };
         let rivals = BTreeSet::from_iter(self.dissents.iter().filter(matters).flat_map(|dissent| &dissent.versions));
         (!rivals.is_empty()).then(|| ranges(&Vec::from_iter(rivals.into_iter().copied())))
     }
@@ -343,6 +346,12 @@ impl Chosen {
         words.collect()
     }
 
+    /// Returns true if the log has too few keys to show its version.
+    #[doc(hidden)]
+    pub fn is_guess(&self) -> bool {
+        self.stretches.iter().any(|stretch| stretch.is_guess)
+    }
+
     pub fn rules_at(&self, index: Index) -> Rules {
         match self.stretches.iter().rfind(|stretch| stretch.first_index <= index) {
             Some(stretch) if stretch.version != self.rules.version => {
@@ -375,9 +384,12 @@ impl Chosen {
         if let Some(writer) = self.stretches.iter().find_map(|stretch| stretch.too_old) {
             notes.warn(format!("{writer}; replaying it as {}, whose rules may differ", Version::OLDEST));
         }
-        if self.stretches.iter().any(|stretch| stretch.is_guess) {
+        if self.is_guess() {
             let versions = self.versions();
-            notes.warn(format!("the JSON has too few keys to show its version; replaying it as Nomad {versions}, so give yours with --rules"));
+            notes.warn(format!(
+                "the JSON has too few keys to show its version, so the replay assumes Nomad {versions}; name your \
+                 version with --rules"
+            ));
             return;
         }
         if self.stretches.len() > 1 {

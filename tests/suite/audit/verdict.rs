@@ -176,3 +176,18 @@ fn a_lagging_follower_is_not_taken_for_a_rebuilt_cluster() {
         assert_eq!(output.stdout.contains("snapshot at entry 30"), is_rebuilt, "{}", output.stdout);
     }
 }
+
+#[test]
+fn a_guess_names_the_versions_that_give_a_child_another_status() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = typed_log(folder.path(), "default", "", false);
+    let mut entries: Vec<serde_json::Value> = serde_json::from_slice(&fs::read(&log).unwrap()).unwrap();
+    let stop = json!({"JobID": "hey/periodic-1", "Namespace": "default"});
+    entries.push(json!({"Index": 3, "Term": 2, "CommandType": "JobDeregisterRequestType", "Body": stop}));
+    fs::write(&log, json!(entries).to_string()).unwrap();
+    run_to(0, &["audit", "--rules", "1.0.3", &log]);
+    let said = text(1, &["audit", &log]);
+    assert!(said.contains("is a guess; if you ran 0.12.1 to"), "{said}");
+    let writer = &run_to(0, &["info", "--json", &log]).json()["writer"];
+    assert!(writer["at_least"] == "0.12.1" && writer["before"].is_null(), "{writer}");
+}

@@ -62,12 +62,25 @@ const WRAPPED_KEYS: Version = Version::new(1, 9, 0);
 
 /// The writer of a JobRegister, by its body. `None` if that carries no job or cannot be decoded.
 pub fn of_register(body: &[u8]) -> Option<WriterRelease> {
+    let signs = signs_of_register(body)?;
+    signs.include_a_job().then(|| signs.possible())
+}
+
+/// Returns the writer of a JobRegister from which somebody may have removed keys.
+#[doc(hidden)]
+pub fn of_abridged_register(body: &[u8]) -> Option<WriterRelease> {
+    let mut signs = signs_of_register(body)?;
+    signs.ignore_missing_keys();
+    Some(signs.possible())
+}
+
+fn signs_of_register(body: &[u8]) -> Option<WriterSigns> {
     let mut signs = WriterSigns::default();
     signs.read_part(Part::Request(JOB_REGISTER), &mut Reader::new(body), MAIN).ok()?;
     if signs.may_copy_status() {
         signs.read_register(body);
     }
-    signs.include_a_job().then(|| signs.possible())
+    Some(signs)
 }
 
 /// Whether a command is a register with EnforceIndex, without decoding it.
