@@ -81,6 +81,11 @@ impl EvidenceSummary {
         PartialSource::ALL.into_iter().find(|source| source.name() == self.store)
     }
 
+    /// A ledger keeps other possible rules only if a run had to guess the version.
+    pub(super) fn is_ledger_with_guess(&self) -> bool {
+        self.store == LEDGER && !self.rules_also_possible.is_empty()
+    }
+
     fn of(replay: &Replay, audited: &Audited) -> Self {
         let missing = |first_index, last_index| MissingEntries { first_index, last_index };
         let stopped = replay.reached.stopped_by.iter().filter(|damage| damage.kind == DamageKind::Gap);
@@ -317,7 +322,7 @@ impl AuditReport {
         let is_empty =
             evidence.entries == 0 && evidence.base.index == Index(0) && faults.is_empty() && findings.is_empty();
         let complete = reaches && !is_empty && !findings.iter().any(Finding::is_about_evidence);
-        let verdict = fail_on.verdict(&faults, &findings, complete);
+        let verdict = fail_on.verdict(&faults, &findings, complete && !evidence.is_ledger_with_guess());
         let wrong_now = faults.iter().filter(|fault| fault.wrong_now).count();
         let healed = faults.len() - wrong_now;
         let schema_version = SCHEMA_VERSION;
@@ -382,7 +387,8 @@ impl AuditReport {
 
     /// Returns true if the log does not show its version, and another one would apply some entry differently.
     pub(super) fn depends_on_guessed_version(&self) -> bool {
-        self.versions.iter().any(|stretch| stretch.is_guess && stretch.rivals_in_words().is_some())
+        self.evidence.is_ledger_with_guess()
+            || self.versions.iter().any(|stretch| stretch.is_guess && stretch.rivals_in_words().is_some())
     }
 
     /// Keeps at most `limit` faults and as many other findings, and prefers those that fail the audit. The verdict and

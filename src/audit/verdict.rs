@@ -171,6 +171,12 @@ impl ScopedVerdict<'_> {
 
     /// Names the version of the replay, and says what to do if the answer depends on that choice.
     fn version(&self) -> String {
+        if self.report.evidence.is_ledger_with_guess() {
+            return format!(
+                "{}. Some entries were recorded under a guessed version; record them in a new ledger with --rules",
+                self.report.version_words
+            );
+        }
         if let [only] = self.report.versions.as_slice()
             && let Some(rivals) = only.rivals_in_words()
         {

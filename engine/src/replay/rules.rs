@@ -352,6 +352,13 @@ impl Chosen {
         self.stretches.iter().any(|stretch| stretch.is_guess)
     }
 
+    /// If the version is a guess, returns those that would answer differently, separated by spaces.
+    #[doc(hidden)]
+    pub fn rivals_of_guess(&self) -> Option<String> {
+        let rivals = Vec::from_iter(self.also_possible.iter().map(ToString::to_string));
+        (self.is_guess() && !rivals.is_empty()).then(|| rivals.join(" "))
+    }
+
     pub fn rules_at(&self, index: Index) -> Rules {
         match self.stretches.iter().rfind(|stretch| stretch.first_index <= index) {
             Some(stretch) if stretch.version != self.rules.version => {

@@ -191,3 +191,15 @@ fn a_guess_names_the_versions_that_give_a_child_another_status() {
     let writer = &run_to(0, &["info", "--json", &log]).json()["writer"];
     assert!(writer["at_least"] == "0.12.1" && writer["before"].is_null(), "{writer}");
 }
+
+#[test]
+fn a_ledger_remembers_that_its_version_was_a_guess() {
+    let folder = tempfile::tempdir().unwrap();
+    let log = typed_log(folder.path(), "default", "", true);
+    for (rules, code) in [("auto", 3), ("2.0.5", 0)] {
+        let ledger = write(folder.path(), &format!("{rules}.db"), "");
+        run_to(code, &["audit", "--rules", rules, "--db", &ledger, &log]);
+        let said = text(code, &["audit", &ledger]);
+        assert_eq!(said.contains("guessed version"), code == 3, "{said}");
+    }
+}

@@ -52,6 +52,7 @@ impl LedgerFile {
     }
 
     fn evidence_summary(&self, conn: &Connection) -> Sqlite<EvidenceSummary> {
+        let rivals = conn.meta("rivals_of_guess")?.unwrap_or_default();
         Ok(EvidenceSummary {
             path: self.name.clone(),
             store: LEDGER.to_owned(),
@@ -60,6 +61,7 @@ impl LedgerFile {
             base: ReplayBase { kind: "empty", ..ReplayBase::default() },
             rules: conn.meta("rules")?.unwrap_or_default(),
             rules_from: LEDGER.to_owned(),
+            rules_also_possible: rivals.split_whitespace().map(str::to_owned).collect(),
             ..EvidenceSummary::default()
         })
     }
