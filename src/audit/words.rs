@@ -549,8 +549,10 @@ pub fn finding(finding: &Finding) -> String {
 }
 
 pub(crate) fn finding_prose(finding: &Finding) -> Prose {
-    // The detail of a gap already says which entries are missing.
-    if let (FindingKind::Gap, Some(detail)) = (finding.kind, &finding.detail) {
+    // If either end of a gap is known, its detail already says which entries are missing.
+    if let (FindingKind::Gap, Some(detail)) = (finding.kind, &finding.detail)
+        && (finding.last_index.is_some() || detail.contains(&format!("entry {} ", finding.at.index)))
+    {
         return detail.as_str().into();
     }
     let dated = if finding.counter.is_some() { dated_count } else { dated };

@@ -203,3 +203,9 @@ fn a_ledger_remembers_that_its_version_was_a_guess() {
         assert_eq!(said.contains("guessed version"), code == 3, "{said}");
     }
 }
+
+#[test]
+fn a_gap_without_bounds_is_listed_with_its_entry() {
+    let said = text(3, &["audit", "--salvage", &fixture("post-mortem/torn.tar.xz")]);
+    assert!(said.contains("entry 563: carved entries"), "{said}");
+}
