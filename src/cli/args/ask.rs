@@ -1,6 +1,7 @@
 //! The one way to ask: `[NAME] [PATH]`, `--namespace`, `--by` and `--filter`, of a log or a ledger.
 
 use std::cell::OnceCell;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -231,10 +232,16 @@ impl ActFilterFlag {
 fn is_path(operand: &Path) -> bool {
     let holds_log = |path: &Path| replay::open(path).is_ok();
     is_spelled_as_path(operand)
+        || is_in_closed_dir(operand)
         || (operand.exists() && !operand.is_dir())
         || matches!(evidence::last_entry(operand), Ok(_) | Err(EvidenceError::Unreadable { .. }))
         || !holds_log(Path::new("."))
         || holds_log(operand)
+}
+
+/// Returns true if the user may not find out whether the path exists.
+pub(super) fn is_in_closed_dir(operand: &Path) -> bool {
+    operand.try_exists().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
 }
 
 pub fn is_spelled_as_path(operand: &Path) -> bool {

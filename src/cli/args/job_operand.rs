@@ -54,7 +54,8 @@ pub(super) fn job_and_servers(command: &str, operands: &[PathBuf]) -> Result<Ope
 }
 
 fn neither_path_nor_job(operand: &Path) -> OperandMistake {
+    let reason = if ask::is_in_closed_dir(operand) { "permission denied" } else { "no such file or directory" };
     let operand = operand.display().to_string();
-    let complaint = format!("{operand}: no such file or directory, and it is not the whole name of exactly one job");
+    let complaint = format!("{operand}: {reason}, and it is not the whole name of exactly one job");
     OperandMistake { kind: OperandFlaw::Unknown(operand), complaint, advice: None }
 }

@@ -287,3 +287,25 @@ fn snapshots_without_permission() {
     assert_eq!(output.status.code(), Some(3), "{told}");
     assert!(told.contains("snapshots: permission denied; its snapshots are not read"), "{told}");
 }
+
+#[cfg(unix)]
+#[test]
+fn a_path_in_a_closed_directory_is_not_called_missing() {
+    use std::os::unix::fs::PermissionsExt;
+    if !without_power().arg("--version").output().is_ok_and(|output| output.status.success()) {
+        eprintln!("skipped: root needs setpriv to give up its permissions");
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let closed = dir.path().join("closed");
+    fs::create_dir(&closed).unwrap();
+    fs::copy(fixture("oracles/healthy/raft.db"), dir.path().join("raft.db")).unwrap();
+    fs::set_permissions(&closed, fs::Permissions::from_mode(0o000)).unwrap();
+    let outputs = ["audit closed/raft", "doctor closed/raft", "audit closed/raft raft.db"]
+        .map(|line| without_power().args(line.split(' ')).current_dir(dir.path()).output().unwrap());
+    fs::set_permissions(&closed, fs::Permissions::from_mode(0o700)).unwrap();
+    for output in outputs {
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(2) && error.contains("closed/raft: permission denied"), "{error}");
+    }
+}
