@@ -92,3 +92,13 @@ fn one_log_proves_that_a_purge_on_another_never_committed() {
     assert_eq!(comparison["committed"]["proven_to"], 21);
     assert_eq!(comparison["differences"][1]["groups"][1]["standing"], "refuted");
 }
+
+#[test]
+fn why_has_the_same_broken_counts_on_a_ledger() {
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = folder.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(1, &["audit", "--db", &ledger, &two_namespaces()]);
+    let [of_log, of_ledger] = [two_namespaces(), ledger].map(|path| run_to(0, &["why", "125", "--json", &path]).json());
+    assert_eq!(of_ledger["broken_counts"][0]["counter"], "Running");
+    assert_eq!(of_ledger["broken_counts"], of_log["broken_counts"]);
+}

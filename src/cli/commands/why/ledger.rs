@@ -1,5 +1,6 @@
 //! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
 
+use raftscope::audit::broken::BrokenCount;
 use raftscope::audit::words::job_name;
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
@@ -11,6 +12,7 @@ use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::JobKey;
 use raftscope::words::times::TimeStyle;
+use serde::Serialize;
 
 use super::{
     NOTHING_SELECTED, SHORT_ID, WhyCommand, is_too_high_for_index, note_id_in_place_of_entry, warn_of_selection,
@@ -22,6 +24,14 @@ use crate::cli::output::terminal::Reporter;
 
 /// The columns of an entry in CSV.
 const COLUMNS: &str = "index term log_type entry time what by accessor bytes outcome detail counters";
+
+#[derive(Serialize)]
+struct StoredEntryDocument {
+    #[serde(flatten)]
+    entry: StoredEntry,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    broken_counts: Vec<BrokenCount>,
+}
 
 impl WhyCommand {
     pub(super) fn of_ledger(
@@ -100,11 +110,12 @@ impl WhyCommand {
                 false => Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}"))),
             };
         };
+        let broken_counts = ledger.counts_broken_by(at)?;
         match self.output.style.format {
-            Format::Json => self.output.document(&entry)?,
+            Format::Json => self.output.document(&StoredEntryDocument { entry, broken_counts })?,
             Format::Table => {
                 self.output.text(&text(&entry, namesakes))?;
-                for count in ledger.counts_broken_by(at)? {
+                for count in broken_counts {
                     self.output.text(&count.to_string())?;
                 }
                 acts.retain(|act| act.standing() > ActStanding::Unproven);
