@@ -253,7 +253,7 @@ fn committed(comparison: &Comparison) -> String {
     };
     let mut text = format!("{proof} proves that the log is committed up to entry {}.", committed.proven_to);
     if let Some(detail) = &committed.detail {
-        text.push_str(&format!(" Counting the servers proves no more: {detail}."));
+        text.push_str(&format!(" No entry after that is proven to be committed: {detail}."));
     }
     text
 }

@@ -246,7 +246,7 @@ fn is_like_entry(text: &[u8]) -> bool {
 /// The type of an entry; its payload is appended to `data`.
 fn decode(head: &Head<'_>, numbers: TypeNumber, data: &mut Vec<u8>) -> Result<LogType, String> {
     let kind = head.kind.as_ref().map_or(Some(LogType::Command), NameOrNumber::log_type);
-    let kind = kind.ok_or("its LogType is none of raft's")?;
+    let kind = kind.ok_or("it has an unknown LogType")?;
     let mut batch = false;
     if kind == LogType::Command {
         // Without a type the payload is empty, as it was in the log.
