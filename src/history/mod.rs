@@ -17,6 +17,7 @@ mod operations;
 mod order;
 #[doc(hidden)]
 pub mod panic;
+mod parts;
 mod rendered;
 pub(crate) mod revisions;
 pub(crate) mod search;

@@ -101,6 +101,7 @@ const REMOVE: &[&str] = &[
     "DELETE FROM checkpoint WHERE idx < ?1",
     "DELETE FROM entry_time WHERE idx <= ?1",
     "DELETE FROM event_link WHERE idx <= ?1",
+    "DELETE FROM restart_write WHERE idx <= ?1",
     "DELETE FROM event_revision WHERE until_idx <= ?1",
     // A problem that lasts keeps the wording that it had at the start.
     "DELETE FROM problem_revision AS old WHERE last_idx <= ?1 AND (

@@ -17,6 +17,7 @@ CREATE TABLE meta (
                                -- no_nodes_through, no_revisions_through, no_health_through: the last entry for which
                                -- an older schema did not record them;
                                -- unreported: JSON, the faults that are still new to --fail-on new;
+                               -- rivals_of_guess if a run guessed the version: those that would answer differently;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number
@@ -298,6 +299,16 @@ CREATE TABLE name (
 -- What a job restart or a shortfall looked like while it lasted: a row of event that held from known_idx to until_idx.
 CREATE TABLE event_revision AS SELECT * FROM event WHERE 0;
 CREATE INDEX event_revision_by_end ON event_revision (until_idx);
+
+-- The label of each write by nomad-restart. It gives the course of a job restart that spans several copies of the log.
+CREATE TABLE restart_write (
+    idx INTEGER PRIMARY KEY,
+    job TEXT NOT NULL,
+    run TEXT NOT NULL,         -- the ID that nomad-restart printed
+    status TEXT NOT NULL,      -- running, paused, failed, cancelled, complete
+    expected_idx INTEGER NOT NULL -- the entry whose record the write was to replace; 0 if there was none
+);
+CREATE INDEX restart_write_by_run ON restart_write (run);
 
 -- What `raftscope doctor` said of a problem after each entry that changed it, in blocks. `doctor --until` reads them.
 -- A revision without "problem" has that of the revision before it. Its "counts", if it has any, replace the number of

@@ -102,8 +102,9 @@ impl Collector {
         let never_ran = JobCounts::default();
         for (job, traces) in jobs {
             let counts = self.counts.jobs.get(job).unwrap_or(&never_ran);
-            let (clocks, end) = (&self.clocks, self.last);
-            let bench = |kind, rough| Bench { job, kind, counts, clocks, rough, end, min_running, variable: None };
+            let (clocks, began, end) = (&self.clocks, self.began, self.last);
+            let bench =
+                |kind, rough| Bench { job, kind, counts, clocks, rough, began, end, min_running, variable: None };
             // A restart that has entries of its own is not listed a second time for its traces.
             let books: Vec<&Book> = self.books.iter().filter(|book| book.job == *job).collect();
             let is_new = |trace: &Member| !books.iter().any(|book| book.covers(trace));

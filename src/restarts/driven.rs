@@ -20,7 +20,7 @@ use crate::types::{Index, JobKey};
 const FOLDER: &str = "nomad-restart/";
 
 /// A driver writes every 15 seconds, and counts as dead after this.
-pub(super) const SILENCE: i64 = 45 * SECOND;
+pub(crate) const SILENCE: i64 = 45 * SECOND;
 
 /// The job whose record a variable is. `~` and two hex digits stand for a byte that a path may not have.
 fn job_of(path: &str) -> Option<String> {
@@ -36,14 +36,16 @@ fn job_of(path: &str) -> Option<String> {
 
 /// The idempotency token of a write: `nomad-restart:RUN:STATUS:INDEX:JOB`.
 #[derive(Debug)]
-pub(super) struct WriteLabel {
+pub(crate) struct WriteLabel {
     pub run: String,
     pub status: RestartStatus,
-    job: String,
+    /// The entry that wrote the version which this write is to replace.
+    pub expected: Index,
+    pub job: String,
 }
 
 impl WriteLabel {
-    fn read(data: &[u8]) -> Option<WriteLabel> {
+    pub fn read(data: &[u8]) -> Option<WriteLabel> {
         let mut reader = Reader::new(split(data)?.body);
         for _ in 0..reader.map().ok()?? {
             match reader.key().ok()? {
@@ -56,8 +58,9 @@ impl WriteLabel {
 
     fn parse(token: &str) -> Option<WriteLabel> {
         let parts: Vec<&str> = token.splitn(5, ':').collect();
-        let ["nomad-restart", run, status, _, job] = parts[..] else { return None };
-        Some(WriteLabel { run: run.into(), status: RestartStatus::of(status), job: job.into() })
+        let ["nomad-restart", run, status, expected, job] = parts[..] else { return None };
+        let expected = Index(expected.parse().unwrap_or_default());
+        Some(WriteLabel { expected, run: run.into(), status: RestartStatus::of(status), job: job.into() })
     }
 }
 
@@ -81,7 +84,7 @@ impl RecordWrite {
     }
 
     pub(super) fn ends_for_good(&self) -> bool {
-        matches!(self.status(), Some(RestartStatus::Complete | RestartStatus::Cancelled))
+        self.status().is_some_and(RestartStatus::is_final)
     }
 
     pub(super) fn is_idle(&self) -> bool {

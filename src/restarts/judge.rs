@@ -13,7 +13,7 @@ use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 
 /// A command that waits for its next batch is believed to run for that long where its wait is not known.
-const PATIENCE: i64 = 600 * SECOND;
+pub(crate) const PATIENCE: i64 = 600 * SECOND;
 
 /// An allocation that is not back after this will not come back.
 const GIVEN_UP: i64 = 3600 * SECOND;
@@ -26,6 +26,8 @@ pub(super) struct Bench<'a> {
     pub clocks: &'a Clocks,
     /// Clocks had to be corrected.
     pub rough: bool,
+    /// The time of the first replayed entry, if the replay began at a snapshot.
+    pub began: Option<i64>,
     /// The last entry of the log.
     pub end: Moment,
     pub min_running: Option<Amount>,
@@ -132,7 +134,11 @@ impl Bench<'_> {
             return (RestartStatus::Cancelled, false);
         }
         let patience = wait.map_or(PATIENCE, |w| w.saturating_mul(3).max(5 * SECOND));
+        // The other allocations may have had their turn before the snapshot.
+        let lead = batches.first().and_then(|first| Some(first.started?.saturating_sub(self.began?)));
+        let may_lack_start = lead.is_some_and(|lead| lead <= patience);
         match since(last.finished) {
+            Some(since) if since > patience && may_lack_start => (RestartStatus::unknown(), false),
             Some(since) if since > patience => (RestartStatus::Cancelled, false),
             Some(_) => (RestartStatus::Running, true),
             None if self.end.index > last.last => (RestartStatus::Cancelled, false),

@@ -46,6 +46,8 @@ pub mod threshold;
 
 pub use crate::moved::restarts::*;
 pub use collect::Collector;
+pub(crate) use driven::{SILENCE, WriteLabel};
+pub(crate) use judge::PATIENCE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -92,7 +94,11 @@ impl RestartStatus {
         RestartStatus::Other("unknown".into())
     }
 
-    fn of(word: &str) -> Self {
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(self, RestartStatus::Complete | RestartStatus::Cancelled)
+    }
+
+    pub(crate) fn of(word: &str) -> Self {
         match word {
             "complete" | "completed" => RestartStatus::Complete,
             "cancelled" | "canceled" => RestartStatus::Cancelled,

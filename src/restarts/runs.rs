@@ -31,27 +31,37 @@ impl DriverRecord {
 
     /// Empty without labels.
     pub(super) fn changes_of(&self, driver: &RestartDriver, senders: &RunSenders) -> Vec<(Moment, RunChange)> {
-        let mut changes = Vec::new();
-        let mut before: Option<(&RestartStatus, &Sender)> = None;
-        for write in self.writes_of(driver) {
-            let (Some(status), sender) = (write.status(), senders.of(write.at.index)) else { continue };
-            let verb = match (before.replace((status, sender)), status) {
-                (None, _) if write.is_first => RunVerb::Started,
-                (Some((RestartStatus::Running, driver)), RestartStatus::Running) if driver != sender => {
-                    RunVerb::TakenOver
-                }
-                (Some((earlier, _)), _) if earlier == status => continue,
-                (Some(_), RestartStatus::Running) => RunVerb::Resumed,
-                (_, RestartStatus::Paused) => RunVerb::Paused,
-                (_, RestartStatus::Cancelled) => RunVerb::Cancelled,
-                (_, RestartStatus::Failed) => RunVerb::Failed,
-                (_, RestartStatus::Complete) => RunVerb::Completed,
-                (None, RestartStatus::Running) | (_, RestartStatus::Other(_)) => continue,
-            };
-            let (by, accessor) = (sender.to_string(), sender.accessor().to_owned());
-            changes.push((write.at, RunChange { verb, by, accessor }));
-        }
-        changes
+        let mut course = RunCourse::default();
+        let writes = self.writes_of(driver).into_iter();
+        writes
+            .filter_map(|write| {
+                Some((write.at, course.change(write.status()?, senders.of(write.at.index), write.is_first)?))
+            })
+            .collect()
+    }
+}
+
+/// Follows the writes of one run, in order.
+#[derive(Default)]
+pub(crate) struct RunCourse<'w> {
+    before: Option<(&'w RestartStatus, &'w Sender)>,
+}
+
+impl<'w> RunCourse<'w> {
+    /// Returns what the next write changes. `has_start` is false if the run can have earlier writes than those given.
+    pub fn change(&mut self, status: &'w RestartStatus, sender: &'w Sender, has_start: bool) -> Option<RunChange> {
+        let verb = match (self.before.replace((status, sender)), status) {
+            (None, _) if has_start => RunVerb::Started,
+            (Some((RestartStatus::Running, driver)), RestartStatus::Running) if driver != sender => RunVerb::TakenOver,
+            (Some((earlier, _)), _) if earlier == status => return None,
+            (Some(_), RestartStatus::Running) => RunVerb::Resumed,
+            (_, RestartStatus::Paused) => RunVerb::Paused,
+            (_, RestartStatus::Cancelled) => RunVerb::Cancelled,
+            (_, RestartStatus::Failed) => RunVerb::Failed,
+            (_, RestartStatus::Complete) => RunVerb::Completed,
+            (None, RestartStatus::Running) | (_, RestartStatus::Other(_)) => return None,
+        };
+        Some(RunChange { verb, by: sender.to_string(), accessor: sender.accessor().to_owned() })
     }
 }
 

@@ -40,7 +40,7 @@ const WITH_STATES: i64 = 13;
 /// The first schema with the view `v_negative`, repairs for wrong counts, and updates without what Nomad derives.
 const WITH_NEGATIVES: i64 = 14;
 
-/// The first schema with the view `count_gap`, whose other views end their counts where that view begins.
+/// The first schema with the table `restart_write` and the view `count_gap`, at which other views end their counts.
 const WITH_COUNT_GAPS: i64 = 15;
 
 /// The schemas that can be read and migrated.

@@ -6,12 +6,15 @@ use rusqlite::{Connection, Result as Sqlite, params};
 use super::cluster::ClusterProof;
 use super::removal::{self, UndoneReason};
 use super::run::Run;
+use crate::entry::message::Message;
 use crate::entry::split;
+use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
 use crate::ledger::LedgerProblem;
 use crate::ledger::sql::{CachedQueries, indexes, insert, int, stored, time_at, time_text};
-use crate::replay::Replay;
 use crate::replay::clock::EntryTime;
+use crate::replay::{Replay, committed};
+use crate::restarts::WriteLabel;
 use crate::types::{Index, Term};
 
 /// An entry without its payload.
@@ -27,6 +30,7 @@ pub(super) struct EntryRow {
     pub hash: String,
     /// The last entry that it proves to be committed.
     pub proves: Index,
+    pub restart_label: Option<Box<WriteLabel>>,
 }
 
 /// How an entry of the log relates to the ledger.
@@ -48,7 +52,7 @@ struct KeptEntry {
 }
 
 impl EntryRow {
-    pub fn new(record: &Record<'_>, time: Option<EntryTime>, proves: Option<Index>) -> Self {
+    pub fn new(record: &Record<'_>, time: Option<EntryTime>, message: Option<&Decoded<Message<'_>>>) -> Self {
         let Record { index, term, kind, data, appended_at } = *record;
         EntryRow {
             index,
@@ -59,7 +63,11 @@ impl EntryRow {
             appended_at,
             body_time: if appended_at.is_none() { time.map(|at| at.time) } else { None },
             hash: format!("{:016x}", record.hash()),
-            proves: proves.unwrap_or_default(),
+            proves: committed::proves(record, message, || None).unwrap_or_default(),
+            restart_label: match message {
+                Some(Ok(Message::VarApplyState(_))) => WriteLabel::read(data).map(Box::new),
+                _ => None,
+            },
         }
     }
 

@@ -24,6 +24,7 @@ const TABLES_BY_ENTRY: &[&str] = &[
     "event_link",
     "entry_time",
     "checkpoint",
+    "restart_write",
 ];
 
 /// These statements correct the rows that reach into the removed entries `?1` to `?2`.

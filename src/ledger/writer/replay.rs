@@ -9,7 +9,7 @@ use super::entries::{EntryMatch, EntryRow};
 use super::plan::{RangeActions, RowAction};
 use super::run::NEVER;
 use super::tokens::TokenWriter;
-use super::{LedgerWriter, Written, events};
+use super::{LedgerWriter, Written, events, restart_writes};
 use crate::acts::decode;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::outcome::Outcome;
@@ -17,7 +17,7 @@ use crate::fsm::state::State;
 use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::replay::clock::EntryTime;
-use crate::replay::{Rebased, Replayed, Subscriber, committed};
+use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, Position, Term};
 
 /// Entries without a state wait for the next state, because that decides the rank of their copy.
@@ -42,8 +42,8 @@ impl Subscriber for LedgerWriter<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        let proves = committed::proves(record, decode(record).map(Ok).as_ref(), || None);
-        self.waiting.push(EntryRow::new(record, EntryTime::of_record(record), proves));
+        let message = decode(record).map(Ok);
+        self.waiting.push(EntryRow::new(record, EntryTime::of_record(record), message.as_ref()));
         self.attempt(|writer| Ok(TokenWriter::new(&writer.run).write_requested(record)?));
         self.specs.note_unreplayed(&self.run, record);
     }
@@ -150,8 +150,7 @@ impl LedgerWriter<'_> {
     }
 
     fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
-        let proves = committed::proves(entry.record, entry.message, || None);
-        let row = EntryRow::new(entry.record, EntryTime::of(entry), proves);
+        let row = EntryRow::new(entry.record, EntryTime::of(entry), entry.message);
         let outcome = entry.step.outcome.word();
         if self.run.ranges.is_undone(row.index) {
             return Ok(self.rebuild.write_entry(&self.run, &row, outcome)?);
@@ -213,6 +212,9 @@ impl LedgerWriter<'_> {
         }
         if actions.entries != RowAction::Keep {
             row.insert(&self.run, outcome, detail)?;
+        }
+        if let Some(label) = &row.restart_label {
+            restart_writes::write(self.run.conn(), row.index, label)?;
         }
         Ok(())
     }

@@ -72,6 +72,11 @@ impl RunRanges {
         self.ledger_last.is_none_or(|last| index > last)
     }
 
+    /// Returns the last index that this run or the ledger knows.
+    pub fn last_known(&self) -> Index {
+        self.ledger_last.unwrap_or_default().max(self.end)
+    }
+
     pub fn is_undone(&self, index: Index) -> bool {
         self.undone.as_ref().is_some_and(|entries| entries.contains(&index))
     }

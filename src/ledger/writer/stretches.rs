@@ -1,169 +1,313 @@
 //! Saves job restarts and shortfalls. Each sums up several entries, so later entries and other copies can revise it.
+//!
+//! A run replaces a stored stretch only if it has seen all of it. The other stored stretches are parts, to which it
+//! joins what it finds. Each commit works out the rows of a job anew, and writes those that differ.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use rusqlite::{Result as Sqlite, params};
 
 use super::events::insert_act;
+use super::restart_writes;
 use super::run::Run;
-use crate::acts::Act;
+use crate::acts::{Act, RestartSummary};
 use crate::history::SummedUp;
 use crate::history::revisions::{SummaryRevision, SummaryRevisions};
-use crate::ledger::act_row::{self, ActTable};
-use crate::ledger::sql::{CachedQueries, index, stored};
-use crate::types::Index;
-use crate::words::Event;
+use crate::ledger::act_row::{self, ActRow, ActTable};
+use crate::ledger::sql::{CachedQueries, indexes, stored};
+use crate::restarts::RestartStatus;
+use crate::types::{Index, JobKey};
 
 #[derive(Default)]
 pub(super) struct StretchWriter {
-    /// Those of earlier runs that reach past the base; `None` until they are read.
-    earlier: Option<Vec<StretchRow>>,
-    /// Those of this run that can still change, by their first index.
-    open: HashMap<Index, Vec<OpenStretch>>,
-    /// Those that have become final since the last commit. Which of the ledger's rows they replace shows only then.
-    settled: Vec<FoundStretch>,
+    /// This is `None` until the first commit has read the ledger's stretches.
+    jobs: Option<StretchesByJob>,
+    /// The stretches that have become final since the last commit.
+    settled: Vec<Stretch>,
 }
 
-struct FoundStretch {
-    stretch: SummedUp,
+type StretchesByJob = BTreeMap<JobKey, JobStretches>;
+
+#[derive(Default)]
+struct JobStretches {
+    /// What other runs have found, as long as this run can still add to it.
+    parts: Vec<Stretch>,
+    /// What this run has found, for the next commit.
+    found: Vec<Stretch>,
+    /// The rows that the next commit can change.
+    rows: Vec<StretchRow>,
+}
+
+#[derive(Clone, PartialEq)]
+struct Stretch {
+    summary: SummedUp,
     /// The entry since which it has had these facts.
     known: Option<Index>,
+    /// True if later entries can revise it.
     lasts: bool,
-}
-
-struct OpenStretch {
-    id: i64,
-    stretch: SummedUp,
 }
 
 struct StretchRow {
     id: i64,
-    first: Index,
-    last: Index,
-    kind: String,
-    namespace: String,
-    job: String,
-    lasts: bool,
+    stretch: Stretch,
 }
 
-impl StretchRow {
-    /// A stretch that begins with the entry that ends another does not overlap it.
-    fn overlaps(&self, act: &Act, last: Index) -> bool {
-        let is_of_job =
-            || Some(act.target()).is_some_and(|target| self.job == target.job && self.namespace == target.namespace);
-        let first = act.at.index;
-        (self.first == first || (self.first < last && first < self.last)) && is_of_job()
-    }
+/// A row that the ledger is to have after the commit.
+struct DueRow {
+    /// The row that has the same act, if there is one.
+    stored: Option<StretchRow>,
+    stretch: Stretch,
+    can_change: bool,
 }
 
 impl StretchWriter {
     /// Takes the stretches that have become final, each once, and saves and removes the superseded `revisions`.
     pub fn settle(&mut self, run: &Run<'_>, settled: Vec<SummedUp>, revisions: &mut SummaryRevisions) -> Sqlite<()> {
-        for stretch in settled {
-            let known = revisions.known_since(&stretch.act);
-            revisions.forget(&stretch.act);
-            self.settled.push(FoundStretch { stretch, known, lasts: false });
+        for summary in settled {
+            let known = revisions.known_since(&summary.act);
+            revisions.forget(&summary.act);
+            self.settled.push(Stretch { summary, known, lasts: false });
         }
         let mut superseded = std::mem::take(&mut revisions.superseded);
         superseded.retain(|revision| run.ranges.supplied.contains(revision.superseded));
-        if !superseded.is_empty() {
-            self.insert_superseded(run, &superseded)?;
+        if superseded.is_empty() {
+            return Ok(());
+        }
+        // The rest of this run can still remove rows, so they are not kept in memory before the first commit.
+        let jobs = match &self.jobs {
+            Some(jobs) => jobs,
+            None => &read_stored(run)?,
+        };
+        for revision in superseded {
+            let mut parts = jobs.get(&job_key(&revision.act)).into_iter().flat_map(|job| &job.parts);
+            let own = || SummedUp { act: revision.act.clone(), last: revision.superseded };
+            if !parts.any(|part| part.first() <= run.ranges.base && part.summary.overlaps(&own())) {
+                insert_revision(run, &revision)?;
+            }
         }
         Ok(())
     }
 
     /// Saves the stretches before a commit. `open` replace those of the last call.
     pub fn write(&mut self, run: &Run<'_>, open: Vec<SummedUp>, revisions: &SummaryRevisions) -> Sqlite<()> {
-        let mut all = std::mem::take(&mut self.settled);
-        for stretch in open {
-            all.push(FoundStretch { known: revisions.known_since(&stretch.act), stretch, lasts: true });
+        let mut found = std::mem::take(&mut self.settled);
+        if !run.has_changes() {
+            return Ok(());
         }
-        all.retain(|found| found.stretch.last <= run.ranges.end && !run.ranges.is_undone(found.stretch.last));
+        for summary in open {
+            found.push(Stretch { known: revisions.known_since(&summary.act), summary, lasts: true });
+        }
+        found.retain(|found| found.summary.last <= run.ranges.end && !run.ranges.is_undone(found.summary.last));
+        let mut jobs = self.jobs.take().map_or_else(|| read_stored(run), Ok)?;
+        for stretch in found {
+            jobs.entry(job_key(&stretch.summary.act)).or_default().found.push(stretch);
+        }
+        let mut due = Vec::new();
+        for job in jobs.values_mut() {
+            due.extend(job.take_due_rows(run)?);
+        }
         // The IDs of the rows must not depend on when each stretch was settled.
-        all.sort_by_cached_key(|FoundStretch { stretch, .. }| {
-            let target = stretch.act.target();
-            (stretch.act.at.index, stretch.last, target.namespace, target.job)
-        });
-        if run.has_changes() {
-            self.merge(run, &all)?;
+        due.sort_by_key(|row| (row.stretch.first(), row.stretch.summary.last));
+        for row in due {
+            let id = row.save(run)?;
+            if row.can_change {
+                let job = jobs.entry(job_key(&row.stretch.summary.act)).or_default();
+                job.rows.push(StretchRow { id, stretch: row.stretch });
+            }
         }
+        jobs.retain(|_, job| !job.rows.is_empty());
+        self.jobs = Some(jobs);
         Ok(())
     }
+}
 
-    fn merge(&mut self, run: &Run<'_>, all: &[FoundStretch]) -> Sqlite<()> {
-        let StretchWriter { earlier, open: mut before, .. } = std::mem::take(self);
-        let mut earlier = earlier.map_or_else(|| Self::earlier_stretches(run), Ok)?;
-        let old = Vec::from_iter(all.iter().filter(|found| !run.ranges.is_past_ledger(found.stretch.act.at.index)));
-        // Only a run that saw all of a stretch can revise it.
-        let is_revised = |row: &mut StretchRow| {
-            let overlapping = || old.iter().filter(|found| row.overlaps(&found.stretch.act, found.stretch.last));
-            let is_unchanged = |found: &&FoundStretch| {
-                found.lasts && found.stretch.last == row.last && Event::from(&found.stretch.act).kind == row.kind
-            };
-            let is_outdated = || row.lasts && overlapping().next().is_some() && !overlapping().any(is_unchanged);
-            let is_corrected =
-                || overlapping().any(|found| found.known.is_some_and(|known| run.ranges.is_past_ledger(known)));
-            row.first > run.ranges.base
-                && row.last <= run.ranges.end
-                && (run.ranges.supplied.contains(row.first) || is_outdated() || is_corrected())
+impl JobStretches {
+    /// Returns the rows that the job is to have, and deletes its other rows.
+    fn take_due_rows(&mut self, run: &Run<'_>) -> Sqlite<Vec<DueRow>> {
+        let mut found = std::mem::take(&mut self.found);
+        self.parts.retain(|part| !part.is_replaced(run, &found));
+        let is_touched = |part: &Stretch| found.iter().any(|found| part.summary.is_same_stretch(&found.summary));
+        let parts_can_change = self.parts.iter().any(|part| part.can_grow(run) || is_touched(part));
+        found.retain(|own| !self.parts.iter().any(|part| part.is_within(run) && part.summary.repeats(&own.summary)));
+        let ranges = &run.ranges;
+        for part in self.parts.iter_mut().filter(|part| !part.is_within(run)) {
+            part.add_unseen_course(run, ranges.is_past_ledger(ranges.end))?;
+        }
+        for own in &mut found {
+            own.add_unseen_course(run, ranges.end < ranges.last_known())?;
+        }
+        // A settled stretch comes only once, so its part keeps it. An open one comes again with every commit.
+        join_to_parts(run, &mut self.parts, &mut found, |found| !found.lasts)?;
+        let mut joined = self.parts.clone();
+        join_to_parts(run, &mut joined, &mut found, |found| found.lasts)?;
+
+        let due_row = |stretch, can_change| DueRow { stored: None, stretch, can_change };
+        let mut due = Vec::from_iter(joined.into_iter().map(|stretch| due_row(stretch, parts_can_change)));
+        due.extend(found.into_iter().map(|stretch| DueRow { can_change: stretch.lasts, stored: None, stretch }));
+        if !self.parts.is_empty() {
+            let summaries = due.iter().map(|row| &row.stretch.summary);
+            let restarts = Vec::from_iter(summaries.filter(|summary| summary.restart().is_some()).cloned());
+            due.retain(|row| !restarts.iter().any(|restart| restart.stands_for(&row.stretch.summary)));
+        }
+        for row in &mut due {
+            row.stored = self.rows.extract_if(.., |old| old.stretch.summary.act == row.stretch.summary.act).next();
+        }
+        for old in std::mem::take(&mut self.rows) {
+            let is_part = self.parts.iter().any(|part| part.first() == old.stretch.first());
+            let successor = due.iter().find(|row| is_part && row.stretch.first() == old.stretch.first());
+            old.remove(run, successor.and_then(|row| row.stretch.known))?;
+        }
+        if !parts_can_change {
+            self.parts.clear();
+        }
+        Ok(due)
+    }
+}
+
+/// Moves each `chosen` stretch out of `found` if it belongs to some of the parts, which then become one.
+fn join_to_parts(
+    run: &Run<'_>,
+    parts: &mut Vec<Stretch>,
+    found: &mut Vec<Stretch>,
+    chosen: fn(&Stretch) -> bool,
+) -> Sqlite<()> {
+    for own in std::mem::take(found) {
+        let is_same =
+            |part: &mut Stretch| chosen(&own) && !part.is_within(run) && part.summary.is_same_stretch(&own.summary);
+        let same = Vec::from_iter(parts.extract_if(.., is_same));
+        if same.is_empty() {
+            found.push(own);
+            continue;
+        }
+        let mut whole = same.iter().fold(own, |whole, part| part.joined(&whole));
+        whole.add_unseen_course(run, false)?;
+        parts.push(whole);
+    }
+    Ok(())
+}
+
+impl Stretch {
+    fn first(&self) -> Index {
+        self.summary.act.index()
+    }
+
+    fn joined(&self, other: &Stretch) -> Stretch {
+        let summary = self.summary.joined(&other.summary);
+        match [self, other].into_iter().find(|part| part.summary.act == summary.act) {
+            Some(part) => Stretch { summary, ..*part },
+            None => Stretch { summary, known: self.known.max(other.known), lasts: true },
+        }
+    }
+
+    /// Returns true if this run has seen all of a stored stretch, and knows it better.
+    fn is_replaced(&self, run: &Run<'_>, found: &[Stretch]) -> bool {
+        let ranges = &run.ranges;
+        let is_newer = |found: &Stretch| {
+            let has_changed = self.lasts && (!found.lasts || found.summary.last != self.summary.last);
+            self.summary.overlaps(&found.summary)
+                && !ranges.is_past_ledger(found.first())
+                && (has_changed || found.known.is_some_and(|known| ranges.is_past_ledger(known)))
         };
-        for row in earlier.extract_if(.., is_revised) {
-            Self::delete_stretch(run, row.id, row.first)?;
-        }
-        for &FoundStretch { ref stretch, known, lasts } in all {
-            let (act, first) = (&stretch.act, stretch.act.at.index);
-            if earlier.iter().any(|row| row.overlaps(&stretch.act, stretch.last) && row.kind == Event::from(act).kind) {
-                continue;
-            }
-            let saved = before.get_mut(&first).and_then(|saved| saved.extract_if(.., |s| s.stretch.act == *act).next());
-            let id = saved.as_ref().map_or_else(|| insert_act(run, act), |saved| Ok(saved.id))?;
-            if !lasts || saved.is_none_or(|saved| saved.stretch.last != stretch.last) {
-                let sql = "UPDATE event SET until_idx = ? + 1, lasts = ?, known_idx = ? WHERE id = ? AND idx = ?";
-                let known = known.map(stored);
-                run.conn().run(sql, params![stored(stretch.last), lasts, known, id, stored(first)])?;
-            }
-            if lasts {
-                self.open.entry(first).or_default().push(OpenStretch { id, stretch: stretch.clone() });
-            }
-        }
-        for (first, revised) in before {
-            revised.iter().try_for_each(|saved| Self::delete_stretch(run, saved.id, first))?;
-        }
-        self.earlier = Some(earlier);
-        Ok(())
+        self.is_within(run) && (ranges.supplied.contains(self.first()) || found.iter().any(is_newer))
     }
 
-    fn insert_superseded(&self, run: &Run<'_>, revisions: &[SummaryRevision]) -> Sqlite<()> {
-        // The rest of this run can still remove rows, so they are not kept in memory before the first commit.
-        let earlier = match &self.earlier {
-            Some(earlier) => earlier,
-            None => &Self::earlier_stretches(run)?,
+    /// Returns true if the run has replayed all entries of a stored stretch.
+    fn is_within(&self, run: &Run<'_>) -> bool {
+        let first_write = self.summary.restart().and_then(RestartSummary::first_write);
+        first_write.unwrap_or(self.first()) > run.ranges.base && self.summary.last <= run.ranges.end
+    }
+
+    fn can_grow(&self, run: &Run<'_>) -> bool {
+        self.summary.last >= run.ranges.end || self.summary.restart().is_some_and(RestartSummary::may_go_on)
+    }
+
+    /// Corrects a restart by what other runs have seen. `is_cut_off` says that the ledger goes on after its account.
+    fn add_unseen_course(&mut self, run: &Run<'_>, is_cut_off: bool) -> Sqlite<()> {
+        let (Some(restart), Some(_)) = (self.summary.restart_mut(), run.ranges.ledger_last) else { return Ok(()) };
+        let mut completed = restart.clone();
+        match restart_writes::complete(run, &mut completed)? {
+            Some(last_write) if completed.record != restart.record || completed.status != restart.status => {
+                *restart = completed;
+                self.known = self.known.max(Some(last_write));
+            }
+            // Without labels, nothing shows how a restart went on once no replay follows it.
+            None if is_cut_off && restart.has_status(RestartStatus::Running) => {
+                restart.status = None;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+impl DueRow {
+    /// Returns the ID of the row.
+    fn save(&self, run: &Run<'_>) -> Sqlite<i64> {
+        let Stretch { summary, known, lasts } = &self.stretch;
+        let id = match &self.stored {
+            Some(row) if row.stretch == self.stretch => return Ok(row.id),
+            Some(row) => row.id,
+            None => insert_act(run, &summary.act)?,
         };
-        for revision in revisions {
-            let (act, superseded) = (&revision.act, revision.superseded);
-            let is_known_longer = |row: &StretchRow| row.first <= run.ranges.base && row.overlaps(act, superseded);
-            if !earlier.iter().any(is_known_longer) {
-                let id = act_row::insert(run.conn(), ActTable::Revisions, act)?;
-                let sql = "UPDATE event_revision SET known_idx = ?, until_idx = ? WHERE rowid = ?";
-                run.conn().run(sql, [stored(revision.known), stored(superseded), id])?;
-            }
+        let sql = "UPDATE event SET until_idx = ? + 1, lasts = ?, known_idx = ? WHERE id = ? AND idx = ?";
+        let values = params![stored(summary.last), lasts, known.map(stored), id, stored(self.stretch.first())];
+        run.conn().run(sql, values)?;
+        Ok(id)
+    }
+}
+
+impl StretchRow {
+    /// Deletes the row. With `superseded`, its facts stay as a revision up to that entry, or up to the next revision.
+    fn remove(self, run: &Run<'_>, superseded: Option<Index>) -> Sqlite<()> {
+        // Retention may have removed the row, and SQLite reuses IDs.
+        let sql = "DELETE FROM event WHERE id = ? AND idx = ? AND until_idx NOT NULL";
+        run.conn().run(sql, [self.id, stored(self.stretch.first())])?;
+        let Some((known, superseded)) = self.stretch.known.zip(superseded) else { return Ok(()) };
+        let act = self.stretch.summary.act;
+        let sql = "SELECT min(known_idx) FROM event_revision WHERE until_idx > ? AND +namespace = ? AND +job = ?";
+        let job = job_key(&act);
+        let next = run.conn().find_index(sql, params![stored(known), &*job.namespace, &*job.id])?;
+        let superseded = next.map_or(superseded, |next| next.min(superseded));
+        if known < superseded {
+            insert_revision(run, &SummaryRevision { act, known, superseded })?;
         }
         Ok(())
     }
+}
 
-    fn earlier_stretches(run: &Run<'_>) -> Sqlite<Vec<StretchRow>> {
-        let sql = "SELECT id, idx, until_idx - 1, kind, coalesce(namespace, ''), coalesce(job, ''), lasts
-                     FROM event WHERE until_idx > ?";
-        run.conn().rows(sql, [stored(run.ranges.base)], |row| {
-            let (id, first, last, kind, namespace, job, lasts) = row.try_into()?;
-            Ok(StretchRow { id, first: index(first), last: index(last), kind, namespace, job, lasts })
-        })
-    }
+fn job_key(act: &Act) -> JobKey {
+    let target = act.target();
+    JobKey::new(&*target.namespace, &*target.job)
+}
 
-    /// Retention may have removed the row, and SQLite reuses IDs.
-    fn delete_stretch(run: &Run<'_>, id: i64, first: Index) -> Sqlite<()> {
-        run.conn()
-            .run("DELETE FROM event WHERE id = ? AND idx = ? AND until_idx NOT NULL", [id, stored(first)])
-            .map(drop)
+fn insert_revision(run: &Run<'_>, revision: &SummaryRevision) -> Sqlite<()> {
+    let id = act_row::insert(run.conn(), ActTable::Revisions, &revision.act)?;
+    let sql = "UPDATE event_revision SET known_idx = ?, until_idx = ? WHERE rowid = ?";
+    run.conn().run(sql, [stored(revision.known), stored(revision.superseded), id]).map(drop)
+}
+
+/// Reads the stretches that reach past the run's base, and the earlier restarts that have not ended for good.
+fn read_stored(run: &Run<'_>) -> Sqlite<StretchesByJob> {
+    let mut jobs = StretchesByJob::new();
+    if run.ranges.ledger_last.is_none() {
+        return Ok(jobs);
     }
+    let columns = act_row::COLUMNS;
+    let sql = format!(
+        "SELECT {columns}, lasts FROM event WHERE until_idx > ?1
+          UNION ALL
+         SELECT {columns}, lasts FROM event WHERE verb = 'restarted' AND +until_idx <= ?1
+            AND coalesce(facts ->> '$.details.status', '') NOT IN ('complete', 'cancelled')"
+    );
+    let rows = run.conn().rows(&sql, indexes([run.ranges.base]), |row| {
+        Ok((act_row::read(row)?, row.get::<_, Option<bool>>("lasts")?))
+    })?;
+    for (ActRow { id, act, until, known }, lasts) in rows {
+        let Some((id, until)) = id.zip(until) else { continue };
+        let job = jobs.entry(job_key(&act)).or_default();
+        let stretch = Stretch { summary: SummedUp { act, last: until.prev() }, known, lasts: lasts == Some(true) };
+        job.parts.push(stretch.clone());
+        job.rows.push(StretchRow { id, stretch });
+    }
+    Ok(jobs)
 }

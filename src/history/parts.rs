@@ -1,0 +1,166 @@
+//! Joins the parts of a job restart or a shortfall that different replays have seen.
+
+use super::SummedUp;
+use crate::acts::{
+    Act, ActSummary, Action, RecordWrites, RestartSummary, RunningCount, ShortfallCause, ShortfallCourse,
+    ShortfallSummary,
+};
+use crate::restarts::{PATIENCE, RestartStatus};
+use crate::types::Index;
+use crate::words::Event;
+
+impl SummedUp {
+    pub fn restart(&self) -> Option<&RestartSummary> {
+        match &self.act.action {
+            Action::Summary(_, ActSummary::Restarted(restart)) => Some(restart),
+            _ => None,
+        }
+    }
+
+    pub fn restart_mut(&mut self) -> Option<&mut RestartSummary> {
+        match &mut self.act.action {
+            Action::Summary(_, ActSummary::Restarted(restart)) => Some(restart),
+            _ => None,
+        }
+    }
+
+    /// A stretch that begins with the entry that ends another does not overlap it.
+    pub fn overlaps(&self, other: &SummedUp) -> bool {
+        let (first, other_first) = (self.act.index(), other.act.index());
+        first == other_first || (first < other.last && other_first < self.last)
+    }
+
+    /// Returns true if both are restarts or both are shortfalls, and they overlap.
+    pub fn repeats(&self, other: &SummedUp) -> bool {
+        self.overlaps(other) && Event::from(&self.act).kind == Event::from(&other.act).kind
+    }
+
+    /// Returns true if this is a restart, and the other is a shortfall that began during it.
+    pub fn stands_for(&self, other: &SummedUp) -> bool {
+        self.restart().is_some()
+            && matches!(other.act.action, Action::Summary(_, ActSummary::Shortfall(_)))
+            && (self.act.index()..=self.last).contains(&other.act.index())
+    }
+
+    /// Returns true if two replays have seen parts of one stretch. Both parts must be of the same job.
+    pub fn is_same_stretch(&self, other: &SummedUp) -> bool {
+        let (earlier, later) = in_order(self, other);
+        let Some((first, second)) = earlier.restart().zip(later.restart()) else {
+            return self.repeats(other);
+        };
+        if first.is_driven && second.is_driven && first.last_write() >= second.first_write() {
+            return true;
+        }
+        // A replay that has missed the write before a batch takes the batch for a restart without `nomad-restart`.
+        let goes_on = first.may_go_on()
+            && !second.is_driven
+            && first.replaced.is_some() == second.replaced.is_some()
+            && second.steps.iter().all(|step| !first.has_restarted(&step.object))
+            && nanos_between(&earlier.act, &later.act).is_some_and(|wait| wait <= PATIENCE);
+        goes_on || later.act.index() <= earlier.last
+    }
+
+    /// Takes the start from the part that begins first, and the end from the part that ends last.
+    pub fn joined(&self, other: &SummedUp) -> SummedUp {
+        let (earlier, later) = in_order(self, other);
+        let mut whole = earlier.clone();
+        if later.last <= earlier.last {
+            return whole;
+        }
+        let delay = nanos_between(&earlier.act, &later.act);
+        if let (Action::Summary(_, first), Action::Summary(_, second)) = (&mut whole.act.action, &later.act.action) {
+            whole.last = later.last;
+            match (first, second) {
+                (ActSummary::Restarted(first), ActSummary::Restarted(second)) => first.append(second, delay),
+                (ActSummary::Shortfall(first), ActSummary::Shortfall(second)) => first.append(second, delay),
+                _ => {}
+            }
+        }
+        whole
+    }
+}
+
+fn in_order<'s>(one: &'s SummedUp, other: &'s SummedUp) -> (&'s SummedUp, &'s SummedUp) {
+    let start = |part: &SummedUp| {
+        let is_partial = matches!(&part.act.action, Action::Summary(_, ActSummary::Shortfall(line)) if line.is_partial);
+        (part.act.index(), is_partial)
+    };
+    if start(one) <= start(other) { (one, other) } else { (other, one) }
+}
+
+fn nanos_between(earlier: &Act, later: &Act) -> Option<i64> {
+    later.at.time?.time.duration_since(earlier.at.time?.time).as_nanos().try_into().ok()
+}
+
+impl RestartSummary {
+    pub fn has_status(&self, status: RestartStatus) -> bool {
+        self.status == Some(status.to_string())
+    }
+
+    /// A failed run of `nomad-restart` can be resumed.
+    pub fn may_go_on(&self) -> bool {
+        !self.has_status(RestartStatus::Complete)
+            && !self.has_status(RestartStatus::Cancelled)
+            && (self.is_driven || !self.has_status(RestartStatus::Failed))
+    }
+
+    pub fn has_restarted(&self, alloc: &str) -> bool {
+        self.steps.iter().any(|step| step.object == alloc)
+    }
+
+    pub fn first_write(&self) -> Option<Index> {
+        self.record.as_ref()?.entries.iter().min().copied()
+    }
+
+    fn last_write(&self) -> Option<Index> {
+        self.record.as_ref()?.entries.iter().max().copied()
+    }
+
+    /// `delay` is the time between the starts of the two parts, in nanoseconds.
+    fn append(&mut self, later: &RestartSummary, delay: Option<i64>) {
+        // Clients send their task events again, so a later replay can find a step twice.
+        let new_steps = Vec::from_iter(later.steps.iter().filter(|step| !self.has_restarted(&step.object)).cloned());
+        self.replaced = self.replaced.map(|count| count + new_steps.len());
+        self.steps.extend(new_steps);
+        if later.least.is_some_and(|least| self.least.is_none_or(|own| is_worse(least, own))) {
+            (self.least, self.group) = (later.least, later.group.clone());
+        }
+        if let Some((RecordWrites { entries, .. }, later)) = self.record.as_mut().zip(later.record.as_ref()) {
+            entries.extend(Vec::from_iter(later.entries.iter().filter(|entry| !entries.contains(entry))));
+        }
+        self.nanos = later.nanos.zip(delay).map(|(nanos, delay)| nanos.saturating_add(delay));
+        // The later replay takes the allocations of the earlier part for ones that are still due, or were left out.
+        let is_whole = self.group.is_none() && self.least.is_some_and(|least| self.steps.len() as i64 >= least.wanted);
+        self.status = match later.nanos {
+            Some(_) if is_whole && !self.is_driven && !later.has_status(RestartStatus::Failed) => {
+                Some(RestartStatus::Complete.to_string())
+            }
+            _ => later.status.clone(),
+        };
+    }
+}
+
+impl ShortfallSummary {
+    /// `delay` is the time between the starts of the two parts, in nanoseconds.
+    fn append(&mut self, later: &ShortfallSummary, delay: Option<i64>) {
+        self.has_varied |= later.has_varied || later.least != self.least;
+        if is_worse(later.least, self.least) {
+            (self.least, self.group) = (later.least, later.group.clone());
+            (self.unknown, self.counts_working) = (later.unknown, later.counts_working);
+        }
+        self.times = self.times.max(later.times);
+        self.course = later.course;
+        if let ShortfallCourse::Lasted { nanos: Some(nanos) } = &mut self.course {
+            // The delay belongs to the shortfall only if it had no pause. A drain's line begins with the drain.
+            let is_unbroken = self.times == 1 && !matches!(self.cause, Some(ShortfallCause::Drain(_)));
+            match delay {
+                Some(delay) if is_unbroken => *nanos = nanos.saturating_add(delay),
+                _ => self.is_partial = true,
+            }
+        }
+    }
+}
+
+fn is_worse(count: RunningCount, other: RunningCount) -> bool {
+    count.running.saturating_mul(other.wanted) < other.running.saturating_mul(count.wanted)
+}

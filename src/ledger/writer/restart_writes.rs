@@ -1,0 +1,75 @@
+//! Keeps the labels that `nomad-restart` puts on the writes of its record. They give the course of a restart that no
+//! single copy of the log has whole.
+
+use rusqlite::{Connection, Result as Sqlite};
+
+use super::run::Run;
+use crate::acts::senders::Sender;
+use crate::acts::{RestartSummary, RunVerb, released};
+use crate::ledger::reader::problems::mark;
+use crate::ledger::sql::{CachedQueries, index, indexes, insert, stored};
+use crate::restarts::runs::RunCourse;
+use crate::restarts::{RestartStatus, SILENCE, WriteLabel};
+use crate::types::Index;
+
+/// Finds all writes of the run that wrote the entry `?1`. If an entry was not replayed, its write has won unless an
+/// earlier one expected the same version of the record.
+const WRITES_OF_RUN: &str = "
+    SELECT idx, status, coalesce(done_by, ''), coalesce(accessor, ''),
+           outcome = 'applied' OR outcome = 'unknown' AND idx = min(idx) OVER (PARTITION BY expected_idx)
+      FROM restart_write JOIN entry USING (idx)
+      LEFT JOIN (SELECT idx, done_by, accessor FROM event WHERE until_idx IS NULL) USING (idx)
+     WHERE (run, job) = (SELECT run, job FROM restart_write WHERE idx = ?1)
+     GROUP BY idx ORDER BY idx";
+
+struct StoredWrite {
+    index: Index,
+    status: RestartStatus,
+    sender: Sender,
+    has_won: bool,
+}
+
+pub(super) fn write(conn: &Connection, entry: Index, label: &WriteLabel) -> Sqlite<()> {
+    insert!(conn, "INSERT OR IGNORE INTO restart_write", {
+        idx: stored(entry),
+        job: label.job,
+        run: label.run,
+        status: label.status.to_string(),
+        expected_idx: stored(label.expected),
+    })?;
+    Ok(())
+}
+
+/// Gives a restart the course that all its stored writes show. Returns the last of them, or `None` without labels.
+pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Option<Index>> {
+    let conn = run.conn();
+    let Some(first_seen) = restart.first_write() else { return Ok(None) };
+    let writes = conn.rows(WRITES_OF_RUN, indexes([first_seen]), |row| {
+        let (idx, status, by, accessor, has_won): (_, String, String, String, _) = row.try_into()?;
+        let sender = released::sender(&by, &accessor);
+        Ok(StoredWrite { index: index(idx), status: RestartStatus::of(&status), sender, has_won })
+    })?;
+    let (won, lost): (Vec<_>, Vec<_>) = writes.iter().partition(|write| write.has_won);
+    let last = won.iter().find(|write| write.status.is_final()).or(won.last());
+    let (Some(first), Some(last), Some(record)) = (won.first(), last, &mut restart.record) else { return Ok(None) };
+    record.entries = won.iter().chain(&lost).map(|write| write.index).collect();
+
+    let (started, written) = (mark(conn, first.index)?, mark(conn, last.index)?);
+    let has_start = restart.changes.first().is_some_and(|change| change.verb == RunVerb::Started)
+        || is_first_write(conn, first.index)?;
+    let mut course = RunCourse::default();
+    restart.changes = won.iter().filter_map(|write| course.change(&write.status, &write.sender, has_start)).collect();
+
+    let is_running = last.status == RestartStatus::Running;
+    let is_silent = mark(conn, run.ranges.last_known())?.since(written).is_some_and(|age| age >= SILENCE);
+    restart.status = (!is_running || !is_silent).then(|| last.status.to_string());
+    restart.nanos = if is_running { None } else { written.since(started) };
+    Ok(writes.last().map(|write| write.index))
+}
+
+/// Returns true if a write has created the record, or replaced that of another run.
+fn is_first_write(conn: &Connection, entry: Index) -> Sqlite<bool> {
+    let sql = "SELECT 1 FROM restart_write AS own
+                WHERE idx = ? AND (expected_idx = 0 OR run != (SELECT run FROM restart_write WHERE idx = own.expected_idx))";
+    conn.has(sql, indexes([entry]))
+}
