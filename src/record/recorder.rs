@@ -290,7 +290,8 @@ impl<'b> Recorder<'b> {
             self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
         }
         problems.extend_from_slice(&self.wrong_counts);
-        self.writer.write_problems(problems);
+        let forecast = |quiet| self.doctor.problems_after(quiet, state, DescriptionSource::Revisions);
+        self.writer.write_problems(problems, &forecast);
         if self.pacing.is_due() {
             self.write_checkpoint(state);
         }

@@ -5,7 +5,7 @@ use crate::acts::operations::StopMethod;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {
-    method: StopMethod,
+    pub method: StopMethod,
 }
 
 impl Check for StoppedInBulk {

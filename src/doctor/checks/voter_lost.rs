@@ -1,12 +1,19 @@
 //! A voter has left the raft configuration, and those that remain can tolerate fewer failures.
 
 use super::*;
-use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
+use crate::doctor::cluster::tracker::voters::{VoterLoss, WITHOUT_RESERVE};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VoterLost {
     addresses: NameList,
     voters: usize,
+}
+
+impl VoterLost {
+    pub fn loss(&self, since: Mark) -> VoterLoss {
+        let addresses = self.addresses.shown().cloned().collect();
+        VoterLoss { since, addresses, before: self.voters + self.addresses.len() }
+    }
 }
 
 impl Check for VoterLost {

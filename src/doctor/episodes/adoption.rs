@@ -151,7 +151,9 @@ impl Episodes {
         episode.job_collected = episode.job_collected.or(facts.job_collected.filter(|at| at.index <= known_through));
         // A job that is gone, although no entry has stopped or purged it, was collected.
         let acts = cluster.health.acts.on(&ActTarget::Job(key.object.clone()));
-        if cluster.state.job(&key.object).is_none()
+        if problem.object_kind == ProblemObject::Job
+            && key.has_counts()
+            && cluster.state.job(&key.object).is_none()
             && cluster.tracker.heard_after <= known_through
             && acts.iter().all(|act| act.at.index <= known_through)
             && known_through < replayed_from

@@ -1,7 +1,11 @@
 //! Gives the tracker back what a recorded problem shows of the time before the replay.
 
+use crate::acts::operations::StopMethod;
+use crate::acts::released;
 use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::tracker::Tracker;
+use crate::doctor::cluster::tracker::stops::ServiceStop;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
@@ -12,7 +16,18 @@ use crate::types::{Index, JobKey};
 impl Tracker {
     /// The problem was open at the entry `known_through`.
     pub fn recall(&mut self, problem: &Problem, known_through: Index, state: &State) {
-        let Some((job, facts)) = state.job(&problem.object_key()).zip(problem.facts_or_older()) else { return };
+        let Some(facts) = problem.facts_or_older() else { return };
+        match facts.stages.last().map(|stage| &stage.symptom) {
+            Some(Symptom::VoterLost(lost)) => self.voters.recall(lost.loss(problem.since)),
+            Some(Symptom::StoppedInBulk(stopped)) => {
+                self.stops.recall(problem.object_key(), recorded_stop(problem, stopped.method), state);
+            }
+            _ => self.recall_failures(problem, &facts, known_through, state),
+        }
+    }
+
+    fn recall_failures(&mut self, problem: &Problem, facts: &ProblemFacts, known_through: Index, state: &State) {
+        let Some(job) = state.job(&problem.object_key()) else { return };
         if facts.is_outage {
             // A version that came after the last sign of the loop may be the repair.
             let is_looping = |stage: &StageFacts| {
@@ -21,7 +36,7 @@ impl Tracker {
             };
             self.health.recall_outage(job, problem.since, facts.stages.iter().any(is_looping), state);
         } else {
-            self.recall_failed_runs(problem, &facts, known_through, state);
+            self.recall_failed_runs(problem, facts, known_through, state);
         }
     }
 
@@ -45,4 +60,15 @@ impl Tracker {
         let runs = FailedRuns { since, first_launch: since.index, count, last };
         self.health.recall_failed_runs(&parent, runs, known_through, state);
     }
+}
+
+fn recorded_stop(problem: &Problem, method: StopMethod) -> ServiceStop {
+    let cause = problem.cause.as_ref();
+    let by =
+        cause.and_then(|cause| Some(released::sender(cause.by.as_ref()?, cause.accessor.as_deref().unwrap_or(""))));
+    let changes = match cause.and_then(|cause| Some(&cause.act.as_ref()?.change)) {
+        Some(ActChange::Scaled { changes }) => changes.clone(),
+        _ => Vec::new(),
+    };
+    ServiceStop { at: problem.since, by, method, changes, is_in_burst: true }
 }

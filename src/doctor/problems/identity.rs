@@ -14,8 +14,6 @@ use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::causes::handover::CauseHandover;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ActChange;
-use crate::health::Mark;
-use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::health::timeline::OutageMeasure;
 use crate::types::{Index, JobKey};
 
@@ -36,6 +34,22 @@ pub(crate) struct ProblemKey {
 pub(crate) enum ProblemTopic {
     Outage,
     Check(CheckId),
+}
+
+/// Evidence that a problem has ended.
+#[derive(Clone, Copy)]
+pub(crate) enum EndingSign {
+    /// Every state shows the problem, so one that lacks it is enough.
+    AnyState,
+    /// Entries are missing in which the problem can have ended without a trace.
+    Gap,
+    /// The job asks for allocations again.
+    JobStarted,
+    /// Somebody has updated, stopped or purged the job.
+    JobChanged,
+    /// All allocations of the job work, or it has had another run.
+    JobWorks,
+    VoterAdded,
 }
 
 impl Problem {
@@ -104,11 +118,22 @@ impl Problem {
         self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore() && !cause.may_be_older())
     }
 
-    /// Whether garbage collection has removed the problem's job, so that no state at `later` can show the problem,
-    /// although it is still open then.
-    pub(crate) fn outlasts_its_job_at(&self, later: Mark) -> bool {
-        let collected = self.links.facts.as_ref().and_then(|facts| facts.job_collected);
-        self.open && collected.is_some_and(|at| later.is_within(COLLECTED_JOB_MEMORY, at))
+    /// Returns what shows the end of an open problem in the account of a replay that never saw it. Time can end it too.
+    pub(crate) fn ending_signs(&self) -> &'static [EndingSign] {
+        use EndingSign::*;
+        let is_collected = self.links.facts.as_ref().is_some_and(|facts| facts.job_collected.is_some());
+        match CheckId::named(&self.check) {
+            Some(CheckId::VoterLost) => &[VoterAdded, Gap],
+            Some(CheckId::StoppedInBulk) => &[JobStarted],
+            Some(CheckId::FrequentElections | CheckId::NodeFlapping) => &[],
+            Some(_) if is_collected => &[JobStarted],
+            Some(CheckId::RunsFailing) => &[JobWorks, JobChanged, Gap],
+            Some(_) if self.is_outage() => &[JobWorks, JobChanged, Gap],
+            Some(CheckId::DeploymentFailed | CheckId::FrequentRestarts | CheckId::FrequentRollbacks) => {
+                &[JobChanged, Gap]
+            }
+            _ => &[AnyState],
+        }
     }
 
     /// Returns the candidates behind the problem's cause, or only that cause if no stage has them.

@@ -30,9 +30,11 @@ pub(super) struct FoundCheckpoint {
     pub knows_more: bool,
 }
 
-/// Returns the newest checkpoint that is part of the replay's history.
+/// Returns the newest checkpoint that is part of the replay's history. One whose doctor began later than the replay
+/// comes last.
 pub(super) fn choose(conn: &Connection, replay: &Replay) -> Sqlite<Option<FoundCheckpoint>> {
-    let sql = "SELECT idx, base_idx < ?1 AND idx >= ?1 FROM checkpoint WHERE raftscope = ?2 ORDER BY idx DESC";
+    let sql = "SELECT idx, base_idx < ?1 AND idx >= ?1 FROM checkpoint WHERE raftscope = ?2
+                ORDER BY base_idx > ?1, idx DESC";
     let checkpoints = conn.rows(sql, params![stored(replay.base.index()), RELEASE], |row| {
         Ok(FoundCheckpoint { at: index(row.get(0)?), knows_more: row.get(1)? })
     })?;

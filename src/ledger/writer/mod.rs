@@ -24,6 +24,7 @@ mod problems;
 mod reconstructed;
 mod removal;
 mod replay;
+mod restart_writes;
 mod rules;
 mod run;
 mod sources;
@@ -32,6 +33,7 @@ mod states;
 mod stretches;
 mod tokens;
 mod undone;
+mod unseen_problems;
 
 use std::path::PathBuf;
 
@@ -66,6 +68,7 @@ use specs::SpecWriter;
 use states::StateWriter;
 use stretches::StretchWriter;
 use undone::RebuildWriter;
+use unseen_problems::ProblemForecast;
 
 /// Writes what a replay shows and the ledger lacks, or knows less well. [`LedgerWriter::finish`] returns the first error.
 pub struct LedgerWriter<'b> {
@@ -224,8 +227,8 @@ impl<'b> LedgerWriter<'b> {
     }
 
     /// `problems` are the open ones, and at least those that ended since the last call.
-    pub(crate) fn write_problems(&mut self, problems: Vec<Problem>) {
-        self.attempt(|writer| Ok(writer.problems.write(&writer.run, problems)?));
+    pub(crate) fn write_problems(&mut self, problems: Vec<Problem>, forecast: ProblemForecast<'_>) {
+        self.attempt(|writer| Ok(writer.problems.write(&writer.run, problems, forecast)?));
     }
 
     /// Returns the ledger's open problems once the replay has come to the entry from which it knows better, or to the
@@ -259,11 +262,9 @@ impl<'b> LedgerWriter<'b> {
         checkpoints::read(self.run.conn(), at)
     }
 
-    /// Returns true if the ledger has this run's problems at the given entry, and knows no later state.
+    /// Returns true if the ledger has this run's problems at the given entry.
     pub(crate) fn accepts_checkpoint(&self, at: Index) -> bool {
-        self.problems.saved_through().is_some()
-            && self.run.ranges.end == at
-            && self.run.ledger_resumes().is_ok_and(|later| later.is_none())
+        self.problems.saved_through().is_some() && self.run.ranges.end == at
     }
 
     /// Saves a checkpoint of the current entry with the next commit.

@@ -2,9 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use rusqlite::{Connection, Result as Sqlite, params};
+use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::run::{NEVER, Run};
+use super::unseen_problems::{ProblemForecast, UnseenProblems};
 use crate::doctor::{Mark, Problem, final_pass};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
@@ -39,13 +40,18 @@ impl Seam {
     fn joins(self, later: &Problem) -> bool {
         self.gap_after.is_none_or(|last_known| !later.has_cause_after(last_known))
     }
-
-    fn close(self, row: &mut ProblemRow) {
-        (row.problem.open, row.problem.until, row.problem.links.closed) = (false, Some(self.end), None);
-    }
 }
 
 impl ProblemRow {
+    /// Reads the columns `id`, `found_idx` and `json`.
+    fn read(row: &Row<'_>) -> Sqlite<Self> {
+        Ok(ProblemRow { id: row.get(0)?, found: index(row.get(1)?), problem: problem_at(row, 2)? })
+    }
+
+    fn close(&mut self, until: Mark) {
+        (self.problem.open, self.problem.until, self.problem.links.closed) = (false, Some(until), None);
+    }
+
     fn holds_at(&self, idx: Index) -> bool {
         self.found <= idx && outlasts(&self.problem, idx)
     }
@@ -68,7 +74,7 @@ struct Accounts {
 }
 
 impl Accounts {
-    fn merge(&mut self, start: Seam, end: Option<Seam>) {
+    fn join_start(&mut self, start: Seam) {
         let Accounts { kept, new } = self;
         // The doctor has adopted the problems that go on, so they have their IDs. Only a wrong count has none.
         for earlier in kept.iter().filter(|row| row.holds_at(start.idx)) {
@@ -82,28 +88,48 @@ impl Accounts {
                 *row = earlier.continued(&row.problem);
             } else {
                 let mut row = earlier.clone();
-                start.close(&mut row);
+                row.close(start.end);
                 new.insert(0, row);
             }
         }
-        let Some(end) = end else { return };
+    }
+
+    fn join_end(&mut self, start: Seam, end: Seam) {
+        let Accounts { kept, new } = self;
         let mut later_rows = kept.iter().filter(|row| row.holds_at(end.idx));
-        let next = later_rows.next();
+        let Some(mut later) = later_rows.next().cloned() else { return };
         let others = Vec::from_iter(later_rows.filter(|row| new.iter().all(|own| own.id != row.id)).cloned());
         new.splice(..0, others);
-        match (new.last_mut().filter(|row| row.holds_at(end.idx)), next) {
-            (Some(row), Some(later)) if end.joins(&later.problem) => *row = row.continued(&later.problem),
-            (row, later) => {
-                row.into_iter().for_each(|row| end.close(row));
-                let Some(mut later) = later.cloned() else { return };
-                if later.found <= start.idx {
-                    // The ledger took two problems on either side of a gap for one.
-                    (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
-                    later.problem.id.clear();
-                }
-                new.push(later);
+        if let Some(row) = new.last_mut().filter(|row| row.holds_at(end.idx)) {
+            if end.joins(&later.problem) {
+                *row = row.continued(&later.problem);
+                return;
             }
+            row.close(end.end);
         }
+        if later.found <= start.idx {
+            // The ledger took two problems on either side of a gap for one.
+            (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
+            later.problem.id.clear();
+        }
+        new.push(later);
+    }
+
+    /// Decides how a problem went on that the ledger lacks at the run's end. A later run may have noticed it late.
+    fn follow_unseen(&mut self, conn: &Connection, end: Seam, unseen: &mut UnseenProblems<'_>) -> Sqlite<()> {
+        let Some(row) = self.new.last_mut().filter(|row| row.problem.open) else { return Ok(()) };
+        let ended = unseen.ended_by(&row.problem, end.end.index)?;
+        let sql = "SELECT id, found_idx, json FROM problem
+                    WHERE object = ? AND found_idx > ? AND found_idx < ? ORDER BY found_idx";
+        let values = params![row.problem.object, stored(end.idx), stored(ended.unwrap_or(NEVER))];
+        let later = conn.rows(sql, values, ProblemRow::read)?;
+        if let Some(later) = later.into_iter().find(|later| later.problem.key() == row.problem.key()) {
+            *row = row.continued(&later.problem);
+            self.kept.push(later);
+        } else if let Some(ended) = ended {
+            row.close(mark(conn, ended)?.at_the_latest());
+        }
+        Ok(())
     }
 }
 
@@ -141,17 +167,20 @@ impl EndedProblems {
 }
 
 /// With `objects`, the problems of all other objects are left as they are.
-pub(super) fn merge(run: &Run<'_>, problems: &[Problem], from: Index, objects: Option<&HashSet<String>>) -> Sqlite<()> {
+pub(super) fn merge(
+    run: &Run<'_>,
+    problems: &[Problem],
+    from: Index,
+    objects: Option<&HashSet<String>>,
+    forecast: ProblemForecast<'_>,
+) -> Sqlite<()> {
     let is_merged = |object: &str| objects.is_none_or(|objects| objects.contains(object));
     let conn = run.conn();
     let (start, end) = (seam(conn, from)?, run.ledger_resumes()?.map(|idx| seam(conn, idx)).transpose()?);
-    let sql = "SELECT id, found_idx, object, json FROM problem
+    let sql = "SELECT id, found_idx, json, object FROM problem
                 WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
     let kept = conn.rows(sql, indexes([from, end.map_or(NEVER, |end| end.idx)]), |row| {
-        if !is_merged(row.get_ref(2)?.as_str()?) {
-            return Ok(None);
-        }
-        Ok(Some(ProblemRow { id: row.get(0)?, found: index(row.get(1)?), problem: problem_at(row, 3)? }))
+        is_merged(row.get_ref(3)?.as_str()?).then(|| ProblemRow::read(row)).transpose()
     })?;
     let mut accounts: HashMap<_, Accounts> = HashMap::new();
     for row in kept.into_iter().flatten() {
@@ -166,11 +195,14 @@ pub(super) fn merge(run: &Run<'_>, problems: &[Problem], from: Index, objects: O
         let row = ProblemRow { id: None, found: problem.since.index.max(from), problem: problem.clone() };
         accounts.entry(problem.key()).or_default().new.push(row);
     }
-    let mut changed = Vec::new();
+    let (mut changed, mut unseen) = (Vec::new(), UnseenProblems::new(run, forecast));
     for account in accounts.values_mut() {
-        let is_hidden =
-            end.is_some() && account.new.last().map_or(Ok(false), |row| is_hidden_later(run, &row.problem))?;
-        account.merge(start, end.filter(|_| !is_hidden));
+        account.join_start(start);
+        match end {
+            Some(end) if account.kept.iter().any(|row| row.holds_at(end.idx)) => account.join_end(start, end),
+            Some(end) => account.follow_unseen(conn, end, &mut unseen)?,
+            None => {}
+        }
         for row in account.kept.iter().filter(|row| !account.new.contains(row)) {
             conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
         }
@@ -180,14 +212,6 @@ pub(super) fn merge(run: &Run<'_>, problems: &[Problem], from: Index, objects: O
     changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, row.problem.key()));
     changed.into_iter().try_for_each(|row| insert_problem(conn, row))?;
     Unrecorded::Problems.filled(conn, from, run.ranges.end)
-}
-
-/// Whether a problem is open to the ledger's end, although the runs that recorded the later states could not see it.
-fn is_hidden_later(run: &Run<'_>, problem: &Problem) -> Sqlite<bool> {
-    let conn = run.conn();
-    let is_back = "SELECT 1 FROM job_row WHERE idx > ? AND namespace = ? AND job = ? AND status NOT NULL";
-    Ok(problem.outlasts_its_job_at(mark(conn, run.ranges.ledger_last.unwrap_or_default())?)
-        && !conn.has(is_back, params![stored(run.ranges.end), problem.namespace, problem.object])?)
 }
 
 /// Returns the problems that have ended most recently.

@@ -7,6 +7,7 @@ use rusqlite::Result as Sqlite;
 use super::health;
 use super::problem_rows::{self, EndedProblems, outlasts};
 use super::run::Run;
+use super::unseen_problems::ProblemForecast;
 use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::problem_at;
@@ -150,7 +151,7 @@ impl ProblemWriter {
         Ok(())
     }
 
-    pub fn write(&mut self, run: &Run<'_>, mut problems: Vec<Problem>) -> Sqlite<()> {
+    pub fn write(&mut self, run: &Run<'_>, mut problems: Vec<Problem>, forecast: ProblemForecast<'_>) -> Sqlite<()> {
         if !run.ranges.has_base {
             return Ok(());
         }
@@ -169,7 +170,7 @@ impl ProblemWriter {
             _ => None,
         };
         if changed.as_ref().is_none_or(|objects| !objects.is_empty()) {
-            problem_rows::merge(run, &problems, from, changed.as_ref())?;
+            problem_rows::merge(run, &problems, from, changed.as_ref(), forecast)?;
         }
         self.saved = Some(SavedProblems { end: run.ranges.end, problems });
         Ok(())

@@ -40,10 +40,18 @@ pub struct ServiceStop {
     pub method: StopMethod,
     /// The changes of a scaling.
     pub changes: Vec<JobChange>,
-    is_in_burst: bool,
+    pub is_in_burst: bool,
 }
 
 impl TrackedStops {
+    /// Takes a stop that an earlier replay saw, unless the job has been started since.
+    pub fn recall(&mut self, job: JobKey, stop: ServiceStop, state: &State) {
+        let has_later_stop = self.jobs.get(&job).is_some_and(|own| own.at.index > stop.at.index);
+        if !has_later_stop && state.job(&job).is_none_or(|job| wants_nothing(job)) {
+            self.jobs.insert(job, stop);
+        }
+    }
+
     /// The job's stop, if the job has not been started since, and if enough other services were stopped with it.
     pub fn in_burst(&self, job: &JobKey) -> Option<&ServiceStop> {
         self.jobs.get(job).filter(|stop| stop.is_in_burst)

@@ -27,12 +27,26 @@ pub struct VoterLoss {
     pub since: Mark,
     pub addresses: Vec<String>,
     /// How many voters there were before the first of these left.
-    before: usize,
+    pub before: usize,
+}
+
+impl VoterLoss {
+    /// An odd number is what a cluster has after it was made smaller on purpose, or after a server was replaced.
+    fn is_over(&self, voters: usize) -> bool {
+        voters >= self.before || (voters >= 3 && voters % 2 == 1)
+    }
 }
 
 impl TrackedVoters {
     pub fn count(&self) -> usize {
         self.voters.len()
+    }
+
+    /// Takes a loss that an earlier replay saw, unless the cluster has made up for it.
+    pub fn recall(&mut self, loss: VoterLoss) {
+        if self.count() > 0 && !loss.is_over(self.count()) {
+            self.loss.get_or_insert(loss);
+        }
     }
 
     /// Returns whether the entry is a new configuration.
@@ -64,8 +78,7 @@ impl TrackedVoters {
             let gone = old.into_iter().filter(|(id, _)| !self.voters.contains_key(id)).map(|(_, address)| address);
             self.loss.get_or_insert(VoterLoss { since: at, addresses: Vec::new(), before }).addresses.extend(gone);
         }
-        // An odd number is what a cluster has after it was made smaller on purpose, or after a server was replaced.
-        self.loss.take_if(|loss| count >= loss.before || (count >= 3 && count % 2 == 1));
+        self.loss.take_if(|loss| loss.is_over(count));
     }
 }
 
