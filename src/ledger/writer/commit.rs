@@ -150,6 +150,9 @@ fn save_meta(run: &Run<'_>) -> Sqlite<()> {
     if run.ranges.is_past_ledger(run.ranges.end) && run.rules.fit != RulesFit::Vaguer {
         conn.put_meta("rules", &run.rules.name)?;
     }
+    if let Some(rivals) = &run.rules.rivals_of_guess {
+        conn.put_meta("rivals_of_guess", rivals)?;
+    }
     conn.put_meta("raftscope", env!("CARGO_PKG_VERSION"))?;
     let steps = [
         "UPDATE snapshot SET role = iif(role = 'base', 'gap', 'base')

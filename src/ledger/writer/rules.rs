@@ -23,6 +23,8 @@ pub(super) struct RunRules {
     pub fit: RulesFit,
     /// The ledger notes where these rules begin.
     pub has_section: bool,
+    /// If the version is a guess, these versions would answer differently.
+    pub rivals_of_guess: Option<String>,
     kept: Option<Version>,
 }
 
@@ -36,11 +38,12 @@ impl RunRules {
             return Err(std::io::Error::other(text).into());
         }
         let fit = if kept == name { RulesFit::Same } else { RulesFit::Other };
-        Ok(RunRules { name, fit, has_section: false, kept: kept.parse().ok() })
+        Ok(RunRules { name, fit, has_section: false, rivals_of_guess: None, kept: kept.parse().ok() })
     }
 
     /// Two copies of one log rarely narrow the version down alike, so another name alone is no upgrade.
     pub fn allow_for_inference(&mut self, chosen: &Chosen) {
+        self.rivals_of_guess = chosen.rivals_of_guess();
         let (Some(kept), Some(last)) = (self.kept, chosen.stretches.last()) else { return };
         if self.fit == RulesFit::Other && chosen.from != RulesFrom::Flag && last.oldest() <= kept {
             let is_allowed = last.fitting.iter().any(|version| *version >= kept);
