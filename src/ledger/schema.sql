@@ -17,7 +17,7 @@ CREATE TABLE meta (
                                -- no_nodes_through, no_revisions_through, no_health_through: the last entry for which
                                -- an older schema did not record them;
                                -- unreported: JSON, the faults that are still new to --fail-on new;
-                               -- rivals_of_guess if a run guessed the version: those that would answer differently;
+                               -- rivals_of_guess if a run guessed the version: the versions that would answer differently;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number
@@ -354,27 +354,43 @@ CREATE INDEX undone_event_by_idx ON undone_event (idx);
 
 CREATE VIEW count_change AS
 -- Each move of a parent's children counters. It holds until the next one, or until entries that were not replayed.
-WITH unreplayed (first_idx) AS MATERIALIZED (SELECT counted_idx + 1 FROM count_gap)
+WITH unreplayed (snapshot_idx, before_idx, after_idx) AS MATERIALIZED (
+    -- For each snapshot, and for the end: where the unreplayed entries right before it begin, and the next ones after it.
+    SELECT idx, min(first_idx),
+           min(min(first_idx)) OVER (ORDER BY idx DESC NULLS FIRST ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)
+      FROM (SELECT idx, NULL AS first_idx FROM snapshot UNION ALL
+            SELECT (SELECT min(idx) FROM snapshot WHERE idx > counted_idx), counted_idx + 1 FROM count_gap)
+     GROUP BY idx
+)
 SELECT id, idx,
-       coalesce((SELECT min(first_idx) FROM unreplayed WHERE first_idx BETWEEN idx + 1 AND coalesce(next_idx, first_idx)),
-                next_idx) AS until_idx,
+       CASE WHEN before_idx > idx THEN min(before_idx, coalesce(next_idx, before_idx))
+            ELSE coalesce(min(after_idx, next_idx), after_idx, next_idx) END AS until_idx,
        namespace, parent, child, old_status, new_status, pending, running, dead
-  FROM (SELECT *, lead(idx) OVER (PARTITION BY namespace, parent ORDER BY id) AS next_idx FROM count_row);
+  FROM (SELECT *, lead(idx) OVER (PARTITION BY namespace, parent ORDER BY id) AS next_idx FROM count_row) AS own
+  LEFT JOIN unreplayed ON snapshot_idx IS (SELECT min(idx) FROM snapshot WHERE idx > own.idx);
 
 CREATE VIEW job_change AS
 -- Each change of a job. It holds until the next one, or until entries that were not replayed. A deletion ends where it
 -- begins. in_timeline is 1 if status, children or groups changed.
-WITH unreplayed (first_idx) AS MATERIALIZED (SELECT counted_idx + 1 FROM count_gap)
+WITH unreplayed (snapshot_idx, before_idx, after_idx) AS MATERIALIZED (
+    -- For each snapshot, and for the end: where the unreplayed entries right before it begin, and the next ones after it.
+    SELECT idx, min(first_idx),
+           min(min(first_idx)) OVER (ORDER BY idx DESC NULLS FIRST ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)
+      FROM (SELECT idx, NULL AS first_idx FROM snapshot UNION ALL
+            SELECT (SELECT min(idx) FROM snapshot WHERE idx > counted_idx), counted_idx + 1 FROM count_gap)
+     GROUP BY idx
+)
 SELECT id, idx,
-       coalesce((SELECT min(first_idx) FROM unreplayed WHERE first_idx BETWEEN idx + 1 AND coalesce(next_idx, first_idx)),
-                next_idx) AS until_idx,
+       CASE WHEN before_idx > idx THEN min(before_idx, coalesce(next_idx, before_idx))
+            ELSE coalesce(min(after_idx, next_idx), after_idx, next_idx) END AS until_idx,
        namespace, job, parent, type, version, stop, old_status, status, pending, running, dead, groups,
        old_status IS NOT status OR regrouped OR recounted AS in_timeline, from_snapshot, regrouped
   FROM (SELECT *, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history END AS next_idx,
                lag(status) OVER history AS old_status, lag(groups) OVER history IS NOT groups AS regrouped,
                lag(pending) OVER history IS NOT pending OR lag(running) OVER history IS NOT running
                    OR lag(dead) OVER history IS NOT dead AS recounted
-          FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id));
+          FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id)) AS own
+  LEFT JOIN unreplayed ON snapshot_idx IS (SELECT min(idx) FROM snapshot WHERE idx > own.idx);
 
 CREATE VIEW group_change AS
 -- The numbers of a job's task groups after each entry that changed any of them.
