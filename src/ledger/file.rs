@@ -87,13 +87,16 @@ pub(super) fn begin_writing(path: &Path) -> Result<Connection, LedgerProblem> {
 }
 
 /// Returns true if a reader's open transaction would keep a commit waiting. Opening the ledger reports any error.
-pub(crate) fn has_blocking_reader(path: &Path) -> bool {
+///
+/// A few of the attempts hold back new readers for a moment, because overlapping queries would never leave an opening.
+pub(crate) fn has_blocking_reader(path: &Path, attempt: usize) -> bool {
     if !exists(path).unwrap_or(false) {
         return false;
     }
     let _files = LedgerFiles::reserve(path);
     let Ok(conn) = begin_writing(path) else { return false };
-    let locked = conn.busy_timeout(Duration::ZERO).and_then(|()| conn.execute_batch("ROLLBACK; BEGIN EXCLUSIVE"));
+    let wait = if attempt.is_multiple_of(50) { SHORT_WAIT } else { Duration::ZERO };
+    let locked = conn.busy_timeout(wait).and_then(|()| conn.execute_batch("ROLLBACK; BEGIN EXCLUSIVE"));
     locked.is_err_and(|error| error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy))
 }
 

@@ -188,10 +188,9 @@ impl ContinuousAudit<'_> {
 /// A recorder needs the file to itself once, to give it a write-ahead log. Returns false if it is time to stop.
 fn wait_for_readers(path: &Path, log: &mut impl GrowingLog, mut notes: impl Notes) -> bool {
     let mut attempts = 0;
-    while ledger::has_blocking_reader(path) {
+    while ledger::has_blocking_reader(path, attempts) {
         attempts += 1;
-        // A short query is not worth a warning.
-        if attempts == 2 {
+        if attempts == 1 {
             notes.warn(format!(
                 "{}: a reader has a transaction open; the recorder is waiting until it ends",
                 path.display()
