@@ -36,7 +36,7 @@ impl SummedUp {
     }
 
     /// Returns true if this is a restart, and the other is a shortfall that began during it.
-    pub fn stands_for(&self, other: &SummedUp) -> bool {
+    pub fn covers_shortfall(&self, other: &SummedUp) -> bool {
         self.restart().is_some()
             && matches!(other.act.action, Action::Summary(_, ActSummary::Shortfall(_)))
             && (self.act.index()..=self.last).contains(&other.act.index())
@@ -48,7 +48,7 @@ impl SummedUp {
         let Some((first, second)) = earlier.restart().zip(later.restart()) else {
             return self.repeats(other);
         };
-        if first.is_driven && second.is_driven && first.last_write() >= second.first_write() {
+        if second.first_write().is_some_and(|write| first.has_write(write)) {
             return true;
         }
         // A replay that has missed the write before a batch takes the batch for a restart without `nomad-restart`.
@@ -56,7 +56,7 @@ impl SummedUp {
             && !second.is_driven
             && first.replaced.is_some() == second.replaced.is_some()
             && second.steps.iter().all(|step| !first.has_restarted(&step.object))
-            && nanos_between(&earlier.act, &later.act).is_some_and(|wait| wait <= PATIENCE);
+            && nanos_between(&earlier.act, &later.act).is_some_and(|time| time / PATIENCE < first.steps.len() as i64);
         goes_on || later.act.index() <= earlier.last
     }
 
@@ -64,18 +64,21 @@ impl SummedUp {
     pub fn joined(&self, other: &SummedUp) -> SummedUp {
         let (earlier, later) = in_order(self, other);
         let mut whole = earlier.clone();
-        if later.last <= earlier.last {
+        let (Action::Summary(_, first), Action::Summary(_, second)) = (&mut whole.act.action, &later.act.action) else {
             return whole;
-        }
-        let delay = nanos_between(&earlier.act, &later.act);
-        if let (Action::Summary(_, first), Action::Summary(_, second)) = (&mut whole.act.action, &later.act.action) {
-            whole.last = later.last;
-            match (first, second) {
-                (ActSummary::Restarted(first), ActSummary::Restarted(second)) => first.append(second, delay),
-                (ActSummary::Shortfall(first), ActSummary::Shortfall(second)) => first.append(second, delay),
-                _ => {}
+        };
+        let (delay, ends_later) = (nanos_between(&earlier.act, &later.act), later.last > earlier.last);
+        match (first, second) {
+            (ActSummary::Restarted(first), ActSummary::Restarted(second)) => {
+                first.add_steps(second);
+                if ends_later {
+                    first.take_ending(second, delay);
+                }
             }
+            (ActSummary::Shortfall(first), ActSummary::Shortfall(second)) if ends_later => first.append(second, delay),
+            _ => {}
         }
+        whole.last = earlier.last.max(later.last);
         whole
     }
 }
@@ -104,7 +107,7 @@ impl RestartSummary {
             && (self.is_driven || !self.has_status(RestartStatus::Failed))
     }
 
-    pub fn has_restarted(&self, alloc: &str) -> bool {
+    fn has_restarted(&self, alloc: &str) -> bool {
         self.steps.iter().any(|step| step.object == alloc)
     }
 
@@ -112,19 +115,26 @@ impl RestartSummary {
         self.record.as_ref()?.entries.iter().min().copied()
     }
 
-    fn last_write(&self) -> Option<Index> {
-        self.record.as_ref()?.entries.iter().max().copied()
+    fn has_write(&self, entry: Index) -> bool {
+        self.record.as_ref().is_some_and(|record| record.entries.contains(&entry))
     }
 
-    /// `delay` is the time between the starts of the two parts, in nanoseconds.
-    fn append(&mut self, later: &RestartSummary, delay: Option<i64>) {
+    fn add_steps(&mut self, later: &RestartSummary) {
         // Clients send their task events again, so a later replay can find a step twice.
         let new_steps = Vec::from_iter(later.steps.iter().filter(|step| !self.has_restarted(&step.object)).cloned());
+        if new_steps.is_empty() {
+            return;
+        }
         self.replaced = self.replaced.map(|count| count + new_steps.len());
         self.steps.extend(new_steps);
+        self.steps.sort_by_key(|step| step.index);
         if later.least.is_some_and(|least| self.least.is_none_or(|own| is_worse(least, own))) {
             (self.least, self.group) = (later.least, later.group.clone());
         }
+    }
+
+    /// `delay` is the time between the starts of the two parts, in nanoseconds.
+    fn take_ending(&mut self, later: &RestartSummary, delay: Option<i64>) {
         if let Some((RecordWrites { entries, .. }, later)) = self.record.as_mut().zip(later.record.as_ref()) {
             entries.extend(Vec::from_iter(later.entries.iter().filter(|entry| !entries.contains(entry))));
         }

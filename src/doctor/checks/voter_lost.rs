@@ -10,6 +10,10 @@ pub struct VoterLost {
 }
 
 impl VoterLost {
+    pub fn ends_with(&self, change: isize) -> bool {
+        self.loss(Mark::default()).is_over(self.voters.saturating_add_signed(change))
+    }
+
     pub fn loss(&self, since: Mark) -> VoterLoss {
         let addresses = self.addresses.shown().cloned().collect();
         VoterLoss { since, addresses, before: self.voters + self.addresses.len() }

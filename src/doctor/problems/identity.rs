@@ -12,7 +12,7 @@ use super::problem::Problem;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::causes::handover::CauseHandover;
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::acts::ActChange;
 use crate::health::timeline::OutageMeasure;
 use crate::types::{Index, JobKey};
@@ -37,7 +37,7 @@ pub(crate) enum ProblemTopic {
 }
 
 /// Evidence that a problem has ended.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EndingSign {
     /// Every state shows the problem, so one that lacks it is enough.
     AnyState,
@@ -49,7 +49,8 @@ pub(crate) enum EndingSign {
     JobChanged,
     /// All allocations of the job work, or it has had another run.
     JobWorks,
-    VoterAdded,
+    /// The servers have enough voters again.
+    VotersRestored,
 }
 
 impl Problem {
@@ -123,7 +124,7 @@ impl Problem {
         use EndingSign::*;
         let is_collected = self.links.facts.as_ref().is_some_and(|facts| facts.job_collected.is_some());
         match CheckId::named(&self.check) {
-            Some(CheckId::VoterLost) => &[VoterAdded, Gap],
+            Some(CheckId::VoterLost) => &[VotersRestored, Gap],
             Some(CheckId::StoppedInBulk) => &[JobStarted],
             Some(CheckId::FrequentElections | CheckId::NodeFlapping) => &[],
             Some(_) if is_collected => &[JobStarted],
@@ -134,6 +135,17 @@ impl Problem {
             }
             _ => &[AnyState],
         }
+    }
+
+    /// Returns true if the problem is a loss of voters that this change in their number ends.
+    pub(crate) fn ends_with_voters(&self, change: isize) -> bool {
+        self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::VoterLost(lost) if lost.ends_with(change)))
+    }
+
+    /// Returns true if the problem says that allocations are missing, but not why.
+    pub(crate) fn lacks_reason(&self) -> bool {
+        self.cause.is_none()
+            && CheckId::named(&self.check).is_some_and(|check| check.info().role == CheckRole::LastResort)
     }
 
     /// Returns the candidates behind the problem's cause, or only that cause if no stage has them.

@@ -53,7 +53,8 @@ pub(super) fn read(conn: &Connection, at: Index) -> Option<String> {
 }
 
 /// Saves a checkpoint of the run's last entry. A new leader can overwrite that entry, so the newest checkpoint at a
-/// committed entry stays too, and so does the one that is to take its place.
+/// committed entry stays too, and so does the one that is to take its place. The checkpoint of a copy that ends
+/// before the ledger does is for the next copy that fills the same gap, and lasts until another is saved.
 pub(super) fn write(run: &Run<'_>, base: Index, checkpoint: &impl Serialize) -> Sqlite<()> {
     let block = compressed_json(checkpoint).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
     let remove = "WITH proven (idx) AS (SELECT coalesce(max(proven_idx), 0) FROM source)

@@ -64,7 +64,7 @@ impl LedgerWriter<'_> {
             _ if self.error.is_some() || self.run.has_changes() => None,
             Some(stale) => Some(format!("the cluster has overwritten this log from entry {stale} on")),
             None if copy.is_damaged => Some("this log has lost entries that the ledger has".into()),
-            None if !ranges.is_past_ledger(ranges.end.next()) => {
+            None if !ranges.reaches_ledger_end(ranges.end) => {
                 Some(format!("it already has this log, which ends at entry {}", ranges.end))
             }
             None if rules.fit == RulesFit::Other => Some("it has these entries under other rules".into()),
@@ -150,7 +150,9 @@ fn save_meta(run: &Run<'_>) -> Sqlite<()> {
     if run.ranges.is_past_ledger(run.ranges.end) && run.rules.fit != RulesFit::Vaguer {
         conn.put_meta("rules", &run.rules.name)?;
     }
-    if let Some(rivals) = &run.rules.rivals_of_guess {
+    if let Some(rivals) = &run.rules.rivals_of_guess
+        && run.ranges.first_state.is_some()
+    {
         conn.put_meta("rivals_of_guess", rivals)?;
     }
     conn.put_meta("raftscope", env!("CARGO_PKG_VERSION"))?;

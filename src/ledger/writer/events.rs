@@ -73,7 +73,7 @@ impl ActWriter<'_> {
 }
 
 /// Notes that this run supplies the acts of an entry, and deletes those that the ledger has.
-pub(super) fn make_room(run: &mut Run<'_>, entry: Index) -> Sqlite<()> {
+pub(super) fn take_over_acts(run: &mut Run<'_>, entry: Index) -> Sqlite<()> {
     run.ranges.supplied.add(entry..=entry);
     if !run.ranges.is_past_ledger(entry) {
         run.conn().run("DELETE FROM event WHERE idx = ? AND until_idx IS NULL", indexes([entry]))?;

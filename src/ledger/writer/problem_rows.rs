@@ -6,7 +6,7 @@ use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::run::{NEVER, Run};
 use super::unseen_problems::{ProblemForecast, UnseenProblems};
-use crate::doctor::{Mark, Problem, final_pass};
+use crate::doctor::{EndingSign, Mark, Problem, final_pass};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, indexes, stored, time_text};
@@ -27,7 +27,7 @@ struct ProblemRow {
 
 /// Where this run's account meets the ledger's.
 #[derive(Clone, Copy)]
-struct Seam {
+struct MergeBoundary {
     idx: Index,
     /// The last known state before it, if the states in between are unknown.
     gap_after: Option<Index>,
@@ -35,7 +35,7 @@ struct Seam {
     end: Mark,
 }
 
-impl Seam {
+impl MergeBoundary {
     /// In a gap, a problem can have ended and come back for another reason.
     fn joins(self, later: &Problem) -> bool {
         self.gap_after.is_none_or(|last_known| !later.has_cause_after(last_known))
@@ -57,7 +57,14 @@ impl ProblemRow {
     }
 
     fn continued(&self, later: &Problem) -> Self {
-        ProblemRow { problem: self.problem.continued(later), ..*self }
+        let mut problem = self.problem.continued(later);
+        // Garbage collection can leave a later replay nothing but the shortfall itself.
+        if later.lacks_reason() && !self.problem.lacks_reason() {
+            problem =
+                Problem { open: later.open, until: later.until, severity: later.severity, ..self.problem.clone() };
+            problem.links.closed = later.links.closed;
+        }
+        ProblemRow { problem, ..*self }
     }
 }
 
@@ -74,7 +81,7 @@ struct Accounts {
 }
 
 impl Accounts {
-    fn join_start(&mut self, start: Seam) {
+    fn join_start(&mut self, start: MergeBoundary) {
         let Accounts { kept, new } = self;
         // The doctor has adopted the problems that go on, so they have their IDs. Only a wrong count has none.
         for earlier in kept.iter().filter(|row| row.holds_at(start.idx)) {
@@ -94,7 +101,7 @@ impl Accounts {
         }
     }
 
-    fn join_end(&mut self, start: Seam, end: Seam) {
+    fn join_end(&mut self, start: MergeBoundary, end: MergeBoundary) {
         let Accounts { kept, new } = self;
         let mut later_rows = kept.iter().filter(|row| row.holds_at(end.idx));
         let Some(mut later) = later_rows.next().cloned() else { return };
@@ -108,6 +115,10 @@ impl Accounts {
             row.close(end.end);
         }
         if later.found <= start.idx {
+            // No later state has shown it. The ledger only assumed that it went on, and this run has seen it end.
+            if later.problem.ending_signs() == [EndingSign::JobStarted] {
+                return;
+            }
             // The ledger took two problems on either side of a gap for one.
             (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
             later.problem.id.clear();
@@ -116,7 +127,7 @@ impl Accounts {
     }
 
     /// Decides how a problem went on that the ledger lacks at the run's end. A later run may have noticed it late.
-    fn follow_unseen(&mut self, conn: &Connection, end: Seam, unseen: &mut UnseenProblems<'_>) -> Sqlite<()> {
+    fn follow_unseen(&mut self, conn: &Connection, end: MergeBoundary, unseen: &mut UnseenProblems<'_>) -> Sqlite<()> {
         let Some(row) = self.new.last_mut().filter(|row| row.problem.open) else { return Ok(()) };
         let ended = unseen.ended_by(&row.problem, end.end.index)?;
         let sql = "SELECT id, found_idx, json FROM problem
@@ -176,7 +187,7 @@ pub(super) fn merge(
 ) -> Sqlite<()> {
     let is_merged = |object: &str| objects.is_none_or(|objects| objects.contains(object));
     let conn = run.conn();
-    let (start, end) = (seam(conn, from)?, run.ledger_resumes()?.map(|idx| seam(conn, idx)).transpose()?);
+    let (start, end) = (boundary(conn, from)?, run.ledger_resumes()?.map(|idx| boundary(conn, idx)).transpose()?);
     let sql = "SELECT id, found_idx, json, object FROM problem
                 WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
     let kept = conn.rows(sql, indexes([from, end.map_or(NEVER, |end| end.idx)]), |row| {
@@ -195,7 +206,7 @@ pub(super) fn merge(
         let row = ProblemRow { id: None, found: problem.since.index.max(from), problem: problem.clone() };
         accounts.entry(problem.key()).or_default().new.push(row);
     }
-    let (mut changed, mut unseen) = (Vec::new(), UnseenProblems::new(run, forecast));
+    let (mut changed, mut unseen) = (Vec::new(), UnseenProblems::new(run, forecast)?);
     for account in accounts.values_mut() {
         account.join_start(start);
         match end {
@@ -220,11 +231,11 @@ pub(super) fn recently_ended(conn: &Connection) -> Sqlite<Vec<Problem>> {
     conn.rows(sql, [], |row| problem_at(row, 0))
 }
 
-fn seam(conn: &Connection, idx: Index) -> Sqlite<Seam> {
+fn boundary(conn: &Connection, idx: Index) -> Sqlite<MergeBoundary> {
     let is_after_gap = !conn.has("SELECT 1 FROM entry WHERE idx = ? AND outcome != 'unknown'", indexes([idx]))?;
     let end = if is_after_gap || !conn.knows_state(idx.next())? { idx } else { idx.next() };
     let gap_after = is_after_gap.then(|| state_before(conn, idx)).transpose()?;
-    Ok(Seam { idx, gap_after, end: Mark { or_earlier: true, ..mark(conn, end)? } })
+    Ok(MergeBoundary { idx, gap_after, end: Mark { or_earlier: true, ..mark(conn, end)? } })
 }
 
 fn insert_problem(conn: &Connection, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {

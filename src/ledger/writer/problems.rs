@@ -108,7 +108,7 @@ impl ProblemWriter {
         let handed_over = match self.replaced_after(run) {
             _ if !ranges.has_base => return Ok(None),
             Some(kept) => kept,
-            None if ranges.is_past_ledger(ranges.end.next()) => ranges.end,
+            None if ranges.reaches_ledger_end(ranges.end) => ranges.end,
             None => return Ok(None),
         };
         let sql = "SELECT json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?1) AND found_idx <= ?1";

@@ -106,7 +106,7 @@ fn remove(run: &mut Run<'_>, first: Index, last: Index) -> Sqlite<()> {
         conn.execute(sql, indexes([first, last]))?;
     }
     revisions::remove(conn, first, last)?;
-    if run.ranges.is_past_ledger(last.next()) {
+    if run.ranges.reaches_ledger_end(last) {
         run.ranges.ledger_last = Some(first.prev());
     }
     Ok(())

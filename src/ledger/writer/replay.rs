@@ -208,7 +208,7 @@ impl LedgerWriter<'_> {
         self.sources.prove(row.proves);
         if actions.acts != RowAction::Keep {
             self.sources.contribute();
-            events::make_room(&mut self.run, row.index)?;
+            events::take_over_acts(&mut self.run, row.index)?;
         }
         if actions.entries != RowAction::Keep {
             row.insert(&self.run, outcome, detail)?;

@@ -12,9 +12,9 @@ use crate::restarts::runs::RunCourse;
 use crate::restarts::{RestartStatus, SILENCE, WriteLabel};
 use crate::types::Index;
 
-/// Finds all writes of the run that wrote the entry `?1`. If an entry was not replayed, its write has won unless an
+/// Finds all writes of the restart that wrote the entry `?1`. If an entry was not replayed, its write has won unless an
 /// earlier one expected the same version of the record.
-const WRITES_OF_RUN: &str = "
+const WRITES_OF_RESTART: &str = "
     SELECT idx, status, coalesce(done_by, ''), coalesce(accessor, ''),
            outcome = 'applied' OR outcome = 'unknown' AND idx = min(idx) OVER (PARTITION BY expected_idx)
       FROM restart_write JOIN entry USING (idx)
@@ -40,11 +40,15 @@ pub(super) fn write(conn: &Connection, entry: Index, label: &WriteLabel) -> Sqli
     Ok(())
 }
 
+pub(super) fn last_write(conn: &Connection) -> Sqlite<Option<Index>> {
+    conn.find_index("SELECT max(idx) FROM restart_write", [])
+}
+
 /// Gives a restart the course that all its stored writes show. Returns the last of them, or `None` without labels.
 pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Option<Index>> {
     let conn = run.conn();
     let Some(first_seen) = restart.first_write() else { return Ok(None) };
-    let writes = conn.rows(WRITES_OF_RUN, indexes([first_seen]), |row| {
+    let writes = conn.rows(WRITES_OF_RESTART, indexes([first_seen]), |row| {
         let (idx, status, by, accessor, has_won): (_, String, String, String, _) = row.try_into()?;
         let sender = released::sender(&by, &accessor);
         Ok(StoredWrite { index: index(idx), status: RestartStatus::of(&status), sender, has_won })
@@ -52,6 +56,10 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     let (won, lost): (Vec<_>, Vec<_>) = writes.iter().partition(|write| write.has_won);
     let last = won.iter().find(|write| write.status.is_final()).or(won.last());
     let (Some(first), Some(last), Some(record)) = (won.first(), last, &mut restart.record) else { return Ok(None) };
+    // An older schema kept no labels, so the summary can know of writes that the table lacks.
+    if record.entries.iter().any(|entry| writes.binary_search_by_key(entry, |write| write.index).is_err()) {
+        return Ok(None);
+    }
     record.entries = won.iter().chain(&lost).map(|write| write.index).collect();
 
     let (started, written) = (mark(conn, first.index)?, mark(conn, last.index)?);
@@ -67,7 +75,7 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     Ok(writes.last().map(|write| write.index))
 }
 
-/// Returns true if a write has created the record, or replaced that of another run.
+/// Returns true if a write has created the record, or replaced that of another restart.
 fn is_first_write(conn: &Connection, entry: Index) -> Sqlite<bool> {
     let sql = "SELECT 1 FROM restart_write AS own
                 WHERE idx = ? AND (expected_idx = 0 OR run != (SELECT run FROM restart_write WHERE idx = own.expected_idx))";

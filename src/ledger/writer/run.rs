@@ -72,6 +72,11 @@ impl RunRanges {
         self.ledger_last.is_none_or(|last| index > last)
     }
 
+    /// Returns true if the ledger had no row after this index.
+    pub fn reaches_ledger_end(&self, index: Index) -> bool {
+        self.is_past_ledger(index.next())
+    }
+
     /// Returns the last index that this run or the ledger knows.
     pub fn last_known(&self) -> Index {
         self.ledger_last.unwrap_or_default().max(self.end)

@@ -24,6 +24,8 @@ pub(super) struct StretchWriter {
     jobs: Option<StretchesByJob>,
     /// The stretches that have become final since the last commit.
     settled: Vec<Stretch>,
+    /// The last write of `nomad-restart` at the last commit.
+    last_write: Option<Index>,
 }
 
 type StretchesByJob = BTreeMap<JobKey, JobStretches>;
@@ -36,6 +38,8 @@ struct JobStretches {
     found: Vec<Stretch>,
     /// The rows that the next commit can change.
     rows: Vec<StretchRow>,
+    /// True if the rows change only when this run finds a stretch, or `nomad-restart` writes.
+    is_idle: bool,
 }
 
 #[derive(Clone, PartialEq)]
@@ -55,7 +59,7 @@ struct StretchRow {
 /// A row that the ledger is to have after the commit.
 struct DueRow {
     /// The row that has the same act, if there is one.
-    stored: Option<StretchRow>,
+    existing: Option<StretchRow>,
     stretch: Stretch,
     can_change: bool,
 }
@@ -103,7 +107,9 @@ impl StretchWriter {
             jobs.entry(job_key(&stretch.summary.act)).or_default().found.push(stretch);
         }
         let mut due = Vec::new();
-        for job in jobs.values_mut() {
+        let last_write = restart_writes::last_write(run.conn())?;
+        let has_new_write = std::mem::replace(&mut self.last_write, last_write) != last_write;
+        for job in jobs.values_mut().filter(|job| !job.is_idle || !job.found.is_empty() || has_new_write) {
             due.extend(job.take_due_rows(run)?);
         }
         // The IDs of the rows must not depend on when each stretch was settled.
@@ -131,26 +137,30 @@ impl JobStretches {
         found.retain(|own| !self.parts.iter().any(|part| part.is_within(run) && part.summary.repeats(&own.summary)));
         let ranges = &run.ranges;
         for part in self.parts.iter_mut().filter(|part| !part.is_within(run)) {
-            part.add_unseen_course(run, ranges.is_past_ledger(ranges.end))?;
+            part.apply_stored_writes(run, ranges.is_past_ledger(ranges.end))?;
         }
         for own in &mut found {
-            own.add_unseen_course(run, ranges.end < ranges.last_known())?;
+            own.apply_stored_writes(run, !ranges.reaches_ledger_end(ranges.end))?;
         }
+        let mut restarts = self.parts.iter().filter_map(|part| part.summary.restart());
+        self.is_idle = found.is_empty()
+            && ranges.is_past_ledger(ranges.end)
+            && !restarts.any(|restart| restart.has_status(RestartStatus::Running));
         // A settled stretch comes only once, so its part keeps it. An open one comes again with every commit.
         join_to_parts(run, &mut self.parts, &mut found, |found| !found.lasts)?;
         let mut joined = self.parts.clone();
         join_to_parts(run, &mut joined, &mut found, |found| found.lasts)?;
 
-        let due_row = |stretch, can_change| DueRow { stored: None, stretch, can_change };
+        let due_row = |stretch, can_change| DueRow { existing: None, stretch, can_change };
         let mut due = Vec::from_iter(joined.into_iter().map(|stretch| due_row(stretch, parts_can_change)));
-        due.extend(found.into_iter().map(|stretch| DueRow { can_change: stretch.lasts, stored: None, stretch }));
+        due.extend(found.into_iter().map(|stretch| DueRow { can_change: stretch.lasts, existing: None, stretch }));
         if !self.parts.is_empty() {
             let summaries = due.iter().map(|row| &row.stretch.summary);
             let restarts = Vec::from_iter(summaries.filter(|summary| summary.restart().is_some()).cloned());
-            due.retain(|row| !restarts.iter().any(|restart| restart.stands_for(&row.stretch.summary)));
+            due.retain(|row| !restarts.iter().any(|restart| restart.covers_shortfall(&row.stretch.summary)));
         }
         for row in &mut due {
-            row.stored = self.rows.extract_if(.., |old| old.stretch.summary.act == row.stretch.summary.act).next();
+            row.existing = self.rows.extract_if(.., |old| old.stretch.summary.act == row.stretch.summary.act).next();
         }
         for old in std::mem::take(&mut self.rows) {
             let is_part = self.parts.iter().any(|part| part.first() == old.stretch.first());
@@ -180,7 +190,7 @@ fn join_to_parts(
             continue;
         }
         let mut whole = same.iter().fold(own, |whole, part| part.joined(&whole));
-        whole.add_unseen_course(run, false)?;
+        whole.apply_stored_writes(run, false)?;
         parts.push(whole);
     }
     Ok(())
@@ -195,7 +205,10 @@ impl Stretch {
         let summary = self.summary.joined(&other.summary);
         match [self, other].into_iter().find(|part| part.summary.act == summary.act) {
             Some(part) => Stretch { summary, ..*part },
-            None => Stretch { summary, known: self.known.max(other.known), lasts: true },
+            None => {
+                let lasts = if self.summary.last > other.summary.last { self.lasts } else { other.lasts };
+                Stretch { summary, known: self.known.max(other.known), lasts }
+            }
         }
     }
 
@@ -218,11 +231,13 @@ impl Stretch {
     }
 
     fn can_grow(&self, run: &Run<'_>) -> bool {
-        self.summary.last >= run.ranges.end || self.summary.restart().is_some_and(RestartSummary::may_go_on)
+        self.known.max(Some(self.summary.last)) >= Some(run.ranges.end)
+            || self.summary.restart().is_some_and(RestartSummary::may_go_on)
     }
 
-    /// Corrects a restart by what other runs have seen. `is_cut_off` says that the ledger goes on after its account.
-    fn add_unseen_course(&mut self, run: &Run<'_>, is_cut_off: bool) -> Sqlite<()> {
+    /// Corrects a restart by what other runs have seen. `is_cut_off` is true if entries are known after the last one
+    /// that the restart's own replay saw.
+    fn apply_stored_writes(&mut self, run: &Run<'_>, is_cut_off: bool) -> Sqlite<()> {
         let (Some(restart), Some(_)) = (self.summary.restart_mut(), run.ranges.ledger_last) else { return Ok(()) };
         let mut completed = restart.clone();
         match restart_writes::complete(run, &mut completed)? {
@@ -244,7 +259,7 @@ impl DueRow {
     /// Returns the ID of the row.
     fn save(&self, run: &Run<'_>) -> Sqlite<i64> {
         let Stretch { summary, known, lasts } = &self.stretch;
-        let id = match &self.stored {
+        let id = match &self.existing {
             Some(row) if row.stretch == self.stretch => return Ok(row.id),
             Some(row) => row.id,
             None => insert_act(run, &summary.act)?,
@@ -286,7 +301,7 @@ fn insert_revision(run: &Run<'_>, revision: &SummaryRevision) -> Sqlite<()> {
     run.conn().run(sql, [stored(revision.known), stored(revision.superseded), id]).map(drop)
 }
 
-/// Reads the stretches that reach past the run's base, and the earlier restarts that have not ended for good.
+/// Reads the stretches that reach past the run's base, and the earlier restarts that had not ended for good by then.
 fn read_stored(run: &Run<'_>) -> Sqlite<StretchesByJob> {
     let mut jobs = StretchesByJob::new();
     if run.ranges.ledger_last.is_none() {
@@ -297,7 +312,7 @@ fn read_stored(run: &Run<'_>) -> Sqlite<StretchesByJob> {
         "SELECT {columns}, lasts FROM event WHERE until_idx > ?1
           UNION ALL
          SELECT {columns}, lasts FROM event WHERE verb = 'restarted' AND +until_idx <= ?1
-            AND coalesce(facts ->> '$.details.status', '') NOT IN ('complete', 'cancelled')"
+            AND (known_idx > ?1 OR coalesce(facts ->> '$.details.status', '') NOT IN ('complete', 'cancelled'))"
     );
     let rows = run.conn().rows(&sql, indexes([run.ranges.base]), |row| {
         Ok((act_row::read(row)?, row.get::<_, Option<bool>>("lasts")?))

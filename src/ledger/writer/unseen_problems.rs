@@ -10,9 +10,8 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::run::Run;
 use crate::doctor::{EndingSign, Problem};
-use crate::ledger::CountGap;
 use crate::ledger::reader::problems::mark;
-use crate::ledger::sql::{CachedQueries, indexes, stored};
+use crate::ledger::sql::{CachedQueries, index, indexes, stored};
 use crate::types::Index;
 
 /// Returns the run's problems as they would be if this much time passed without an entry.
@@ -31,21 +30,29 @@ const JOB_WORKS: &str = "
      WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
        AND condition IN ('working', 'succeeded', 'parent')";
 
-/// A new server gets its vote in an entry that adds no address. Before raft protocol 3, it had the vote at once.
-const VOTER_ADDED: &str = "
-    SELECT coalesce(min(idx) FILTER (WHERE facts -> '$.details.added' = '[]'), min(idx)) FROM event
-     WHERE idx > ?1 AND verb IN ('servers', 'servers_changed') AND facts -> '$.details.removed[0]' IS NULL";
+/// Finds each change of the servers, with the sum of the changes in voters so far. A new server gets its vote in an
+/// entry that adds no address. Before Nomad 1.3, whose entries have no times, it had the vote at once.
+const VOTER_CHANGES: &str = "
+    SELECT idx, sum(CASE WHEN removed THEN -removed WHEN added THEN appended_at IS NULL ELSE 1 END) OVER (ORDER BY idx)
+      FROM (SELECT idx, json_array_length(facts, '$.details.added') AS added,
+                   json_array_length(facts, '$.details.removed') AS removed
+              FROM event WHERE idx > ?1 AND verb IN ('servers', 'servers_changed'))
+      JOIN entry USING (idx) ORDER BY idx";
 
 pub(super) struct UnseenProblems<'r> {
     run: &'r Run<'r>,
     forecast: ProblemForecast<'r>,
+    /// The first later state that no replayed entry leads to.
+    after_next_gap: Option<Index>,
     /// The forecast for the time of each entry that was asked about.
     forecasts: HashMap<Index, Vec<Problem>>,
 }
 
 impl<'r> UnseenProblems<'r> {
-    pub fn new(run: &'r Run<'r>, forecast: ProblemForecast<'r>) -> Self {
-        UnseenProblems { run, forecast, forecasts: HashMap::new() }
+    pub fn new(run: &'r Run<'r>, forecast: ProblemForecast<'r>) -> Sqlite<Self> {
+        let sql = "SELECT min(idx) FROM snapshot WHERE idx > ? AND role IN ('base', 'gap', 'restored')";
+        let after_next_gap = run.conn().find_index(sql, indexes([run.ranges.end]))?;
+        Ok(UnseenProblems { run, forecast, after_next_gap, forecasts: HashMap::new() })
     }
 
     /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end.
@@ -57,24 +64,20 @@ impl<'r> UnseenProblems<'r> {
         for sign in problem.ending_signs() {
             signs.extend(match sign {
                 EndingSign::AnyState => return Ok(Some(next_state)),
-                EndingSign::Gap => self.next_unfollowed_state()?,
+                EndingSign::Gap => self.after_next_gap,
                 EndingSign::JobStarted => of_job(JOB_STARTED)?,
                 EndingSign::JobChanged => of_job(JOB_CHANGED)?,
                 EndingSign::JobWorks => of_job(JOB_WORKS)?,
-                EndingSign::VoterAdded => conn.find_index(VOTER_ADDED, indexes([end]))?,
+                EndingSign::VotersRestored => {
+                    let changes =
+                        conn.rows(VOTER_CHANGES, indexes([end]), |row| Ok((index(row.get(0)?), row.get(1)?)))?;
+                    changes.into_iter().find_map(|(entry, change)| problem.ends_with_voters(change).then_some(entry))
+                }
             });
         }
         let first_sign = signs.into_iter().min();
         let expired = self.expired_by(problem, first_sign.unwrap_or(self.run.ranges.last_known()))?;
         Ok(expired.or(first_sign).map(|ended| ended.max(next_state)))
-    }
-
-    /// Returns the first later state that no replayed entry leads to.
-    fn next_unfollowed_state(&self) -> Sqlite<Option<Index>> {
-        let (conn, end) = (self.run.conn(), self.run.ranges.end);
-        let after_gap = CountGap::read_all(conn)?.into_iter().map(|gap| gap.last_index).find(|last| *last > end);
-        let sql = "SELECT min(idx) FROM snapshot WHERE idx >= ?1 OR idx > ?2 AND role = 'restored'";
-        conn.find_index(sql, [after_gap.map(stored), Some(stored(end))])
     }
 
     /// Bisects the entries up to `last` for the first one whose time alone ends the problem.

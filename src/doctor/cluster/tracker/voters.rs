@@ -32,7 +32,7 @@ pub struct VoterLoss {
 
 impl VoterLoss {
     /// An odd number is what a cluster has after it was made smaller on purpose, or after a server was replaced.
-    fn is_over(&self, voters: usize) -> bool {
+    pub fn is_over(&self, voters: usize) -> bool {
         voters >= self.before || (voters >= 3 && voters % 2 == 1)
     }
 }
