@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use raftscope::evidence::configuration::Server;
+use raftscope::evidence::snapshot::SnapshotInfo;
 use raftscope::evidence::{Evidence, Record};
 use raftscope::follow::{FollowPlan, FollowStep, Follower};
 use raftscope::history::{Event, EventId, History, Scope};
 use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
 use raftscope::rows::{Bodies, LogBodies};
 use raftscope::types::{Index, Version};
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::{BACKENDS, server};
@@ -24,6 +27,22 @@ pub struct RecordedSnapshot {
     pub id: String,
     pub term: u64,
     pub state: Vec<u8>,
+    servers: Vec<Server>,
+    configuration_index: Index,
+}
+
+impl RecordedSnapshot {
+    /// Adds the raft configuration to this snapshot's metadata in a raft directory.
+    pub fn write_servers(&self, raft: &Path) {
+        let path = raft.join("snapshots").join(&self.id).join("meta.json");
+        let mut meta: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        let servers = self.servers.iter().map(|server| {
+            json!({"Suffrage": u8::from(server.suffrage != "Voter"), "ID": server.id, "Address": server.address})
+        });
+        meta["Configuration"] = json!({"Servers": Value::from_iter(servers)});
+        meta["ConfigurationIndex"] = self.configuration_index.0.into();
+        std::fs::write(path, meta.to_string()).unwrap();
+    }
 }
 
 /// What is still to be played, by index.
@@ -53,10 +72,9 @@ impl Playback {
                 ControlFlow::Continue(())
             });
             assert_eq!(read.unwrap(), None);
-            self.snapshots.insert(
-                snapshot.info().index.0,
-                RecordedSnapshot { id: snapshot.info().id.clone().unwrap(), term: snapshot.info().term.0, state },
-            );
+            let SnapshotInfo { index, id, term, servers, configuration_index, .. } = snapshot.info().clone();
+            let recorded = RecordedSnapshot { id: id.unwrap(), term: term.0, state, servers, configuration_index };
+            self.snapshots.insert(index.0, recorded);
         }
     }
 
@@ -78,7 +96,7 @@ impl Playback {
 
     /// Adds the same snapshot and entries to a server. If that server is behind, its log gets a gap.
     pub fn install(&self, server: &mut StandInServer, base: u64, trailing: u64, last: u64) {
-        if let Some(RecordedSnapshot { id, term, state }) = self.snapshots.get(&base) {
+        if let Some(RecordedSnapshot { id, term, state, .. }) = self.snapshots.get(&base) {
             server.snapshot_with_id(id.clone(), base, *term, state);
         }
         let kept = self.entries.range((base + 1).saturating_sub(trailing)..=last);

@@ -32,7 +32,7 @@ fn ask(db: &str, sql: &str) -> String {
 }
 
 /// Migrates a ledger without adding anything to it.
-fn migrate(db: &str) {
+pub fn migrate(db: &str) {
     Ledger::open(db.as_ref()).unwrap().connection().execute_batch("COMMIT").unwrap();
 }
 

@@ -1,6 +1,7 @@
 //! Tests how raftscope writes the SQLite ledger, merges copies into it, answers from it, migrates it and exports it.
 
 mod command;
+mod count_gaps;
 mod counts;
 mod damage;
 mod export;

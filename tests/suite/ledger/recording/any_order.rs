@@ -1,4 +1,5 @@
-//! However a real log is cut into copies, and in whatever order they are added, the ledger is the same.
+//! The order of copies does not matter even if some of their entries cannot be replayed. `copies.rs` has the law for
+//! copies whose replays cover a history.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -78,11 +79,14 @@ fn between(dice: &mut Dice, low: u64, high: u64) -> u64 {
     low + dice.below((high - low + 1) as usize) as u64
 }
 
-/// Cuts a log in a few places. `next` makes the copy from the end of the one before it and its own.
-fn cut_up(dice: &mut Dice, last: u64, next: impl Fn(&mut Dice, u64, u64) -> Cut) -> Vec<Cut> {
+/// Cuts a log into a few copies whose entries overlap.
+fn cut_up(dice: &mut Dice, last: u64) -> Vec<Cut> {
     // The first copy reaches the cluster's ID.
     let ends = Vec::from_iter((0..4).map(|_| between(dice, 20, last)).chain([last]).collect::<BTreeSet<_>>());
-    let later = ends.windows(2).map(|ends| next(dice, ends[0], ends[1]));
+    let later = ends.windows(2).map(|ends| {
+        let first = between(dice, ends[0].saturating_sub(40).max(2), ends[0]);
+        Cut { first, base: between(dice, first - 1, ends[1]), last: ends[1] }
+    });
     [Cut { first: 1, base: 0, last: ends[0] }].into_iter().chain(later).collect()
 }
 
@@ -92,51 +96,20 @@ fn shuffled(dice: &mut Dice, cuts: &[Cut]) -> Vec<Cut> {
     cuts
 }
 
-fn for_each_log(usual_seed: u64, check: impl Fn(&mut Dice, &str, u64, &TestLedger)) {
-    let mut dice = Dice(seed(usual_seed));
-    for (log, last) in LOGS {
-        let whole = ledger_of(log, &[Cut { first: 1, base: 0, last }]);
-        assert!(whole.ask(DEEDS).lines().count() > 30);
-        (0..if crate::support::full() { 20 } else { 2 }).for_each(|_| check(&mut dice, log, last, &whole));
-    }
-}
-
 #[test]
 #[ignore = "slow"]
 fn overlapping_copies_give_the_same_acts_in_any_order() {
-    for_each_log(0x1ed6_e001, |dice, log, last, whole| {
-        let cuts = cut_up(dice, last, |dice, before, last| {
-            let first = between(dice, before.saturating_sub(40).max(2), before);
-            Cut { first, base: between(dice, first - 1, last), last }
-        });
-        let mixed = ledger_of(log, &shuffled(dice, &cuts));
-        mixed.assert_like(&ledger_of(log, &cuts), &[ACTS, TIMELINE, CHILDREN, FAULTS, "SELECT * FROM entry"]);
-        mixed.assert_like(whole, &[DEEDS, GAPS]);
-    });
-}
-
-#[test]
-#[ignore = "slow"]
-fn copies_whose_states_overlap_give_the_ledger_of_the_whole_log() {
-    for_each_log(0x1ed6_e002, |dice, log, last, whole| {
-        let cuts = cut_up(dice, last, |dice, before, last| {
-            // One copy must have both a fault and its cause, which are six entries apart here.
-            let base = between(dice, before.saturating_sub(40).max(2), before - 6);
-            Cut { first: between(dice, 2, base + 1), base, last }
-        });
-        let findings = "SELECT kind, job, counter, idx, until_idx, cause_idx FROM finding ORDER BY 1, 2, 3, 4";
-        let queries = [
-            DEEDS,
-            GAPS,
-            TIMELINE,
-            CHILDREN,
-            FAULTS,
-            findings,
-            "SELECT * FROM entry",
-            "SELECT idx, role FROM snapshot",
-        ];
-        ledger_of(log, &shuffled(dice, &cuts)).assert_like(whole, &queries);
-    });
+    let dice = &mut Dice(seed(0x1ed6_e001));
+    for (log, last) in LOGS {
+        let whole = ledger_of(log, &[Cut { first: 1, base: 0, last }]);
+        assert!(whole.ask(DEEDS).lines().count() > 30);
+        for _ in 0..if crate::support::full() { 20 } else { 2 } {
+            let cuts = cut_up(dice, last);
+            let mixed = ledger_of(log, &shuffled(dice, &cuts));
+            mixed.assert_like(&ledger_of(log, &cuts), &[ACTS, TIMELINE, CHILDREN, FAULTS, "SELECT * FROM entry"]);
+            mixed.assert_like(&whole, &[DEEDS, GAPS]);
+        }
+    }
 }
 
 #[test]
@@ -147,18 +120,4 @@ fn the_copy_that_saw_a_cause_supplies_it_in_either_order() {
     for cuts in [[early, late], [late, early]] {
         assert_eq!(ledger_of("oracles/real-2.0.5/s1", &cuts).ask(causes), "156\n");
     }
-}
-
-#[test]
-#[ignore = "slow"]
-fn without_overlap_the_gaps_are_exactly_the_missing_entries() {
-    for_each_log(0x1ed6_e003, |dice, log, last, _| {
-        let cuts = cut_up(dice, last, |dice, before, last| {
-            let first = between(dice, before + 1, last.min(before + 12));
-            Cut { first, base: between(dice, first - 1, last), last }
-        });
-        let missing = cuts.windows(2).map(|pair| (pair[0].last + 1, pair[1].first - 1));
-        let missing = missing.filter(|(first, last)| first <= last).map(|(first, last)| format!("{first}|{last}\n"));
-        assert_eq!(ledger_of(log, &shuffled(dice, &cuts)).ask(GAPS), missing.collect::<String>());
-    });
 }

@@ -2,7 +2,7 @@
 #![cfg(unix)]
 
 use std::fs;
-use std::io::Read;
+use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -217,4 +217,61 @@ fn a_file_that_cannot_grow_gets_a_clear_error_and_loses_nothing() {
     assert_eq!(scene.ledger.ask(ACTS), before);
     scene.ledger.add(&[&scene.log]);
     scene.assert_complete();
+}
+
+/// Closing any descriptor of a file drops the process's locks on it. A reader then takes itself for the last user of
+/// the ledger, and removes the write-ahead log.
+#[test]
+fn a_ledger_in_a_searched_folder_loses_nothing_to_a_query_and_a_kill() {
+    let mut scene = Scene::new();
+    let folder = scene.ledger.dir.path().to_owned();
+    scene.ledger.add(&["--until", "20", &scene.log]);
+    fs::hard_link(&scene.ledger.path, folder.join("hard-link")).unwrap();
+    std::os::unix::fs::symlink(folder.join("ledger.db-shm"), folder.join("soft-link")).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    command.args(["record", &scene.ledger.path]).arg(&folder);
+    let recorder = Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
+    scene.wait_for(300);
+    assert_eq!(scene.ledger.ask("SELECT max(idx) FROM entry"), "300\n");
+    scene.grow(10);
+    scene.wait_for(310);
+    assert_eq!(scene.ledger.ask("SELECT max(idx) FROM entry"), "310\n");
+    assert!(folder.join("ledger.db-wal").exists());
+    drop(recorder);
+    assert_eq!(scene.ledger.ask("SELECT count(*) FROM entry"), "310\n");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_recorder_whose_files_are_removed_or_replaced_says_so_and_stops() {
+    for (suffix, fate) in [("-wal", "removed"), ("", "replaced")] {
+        let mut scene = Scene::new();
+        let recorder = scene.record();
+        scene.wait_for(300);
+        scene.grow(1);
+        scene.wait_for(301);
+        let (path, other) = (format!("{}{suffix}", scene.ledger.path), scene.ledger.dir.path().join("other"));
+        fs::write(&other, "").unwrap();
+        if fate == "removed" { fs::remove_file(&path) } else { fs::rename(other, &path) }.unwrap();
+        let messages = recorder.ends_with(2);
+        assert!(messages.contains(&format!("ledger.db{suffix} was {fate}")), "{messages}");
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn an_open_transaction_delays_the_start() {
+    let mut scene = Scene::new();
+    scene.ledger.add(&[&scene.log]);
+    scene.grow(10);
+    let reader = Connection::open(&scene.ledger.path).unwrap();
+    reader.execute_batch("BEGIN; CREATE TEMP TABLE seen AS SELECT idx FROM entry").unwrap();
+    let mut recorder = scene.record();
+    let mut messages = BufReader::new(recorder.0.stderr.as_mut().unwrap()).lines();
+    assert!(messages.any(|line| line.unwrap().contains("a reader has a transaction open")));
+    // Other readers get their answers meanwhile.
+    scene.wait_for(300);
+    drop(reader);
+    scene.wait_for(310);
+    recorder.terminate();
 }

@@ -146,3 +146,15 @@ fn the_log_with_the_later_leader_wins_in_either_order() {
         }
     }
 }
+
+#[test]
+fn a_trigger_that_fails_is_named_and_loses_nothing() {
+    let (ledger, log) = (TestLedger::new(), fixture("oracles/real-2.0.5/s1"));
+    ledger.add(&["--until", "10", &log]);
+    ledger.ask("CREATE TRIGGER harmless AFTER INSERT ON entry BEGIN SELECT 1; END");
+    ledger.ask("CREATE TRIGGER keep_index AFTER INSERT ON event BEGIN INSERT INTO lost VALUES (new.text); END");
+    let before = fs::read(&ledger.path).unwrap();
+    let message = run_to(2, &["audit", "--until", "40", "--db", &ledger.path, &log]).stderr;
+    assert!(message.contains("keep_index") && !message.contains("harmless"), "{message}");
+    assert!(fs::read(&ledger.path).unwrap() == before);
+}

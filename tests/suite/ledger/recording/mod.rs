@@ -2,6 +2,7 @@
 //! while the log grows.
 
 mod any_order;
+mod copies;
 mod cuts;
 mod following;
 mod gaps;

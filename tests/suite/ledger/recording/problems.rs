@@ -7,9 +7,7 @@ use super::{PROBLEMS, TestLedger};
 use crate::history::command::history;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run, run_to};
-use crate::support::run::stamps;
 use crate::support::story::Story;
-use crate::support::synth::bolt::{Db, Transaction};
 
 const NIGHT: &str = "night-1/server.tar.gz";
 
@@ -50,23 +48,6 @@ fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
     assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
     for runs in [[early, late], [late, early]] {
         ledger_of(&runs).assert_like(&whole, &[PROBLEMS]);
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn open_problems_continue_in_a_compacted_copy() {
-    let (log, dir) = (fixture("incidents/night-2/server.tar.gz"), tempfile::tempdir().unwrap());
-    tar::Archive::new(flate2::read::GzDecoder::new(std::fs::File::open(&log).unwrap())).unpack(dir.path()).unwrap();
-    let store = stamps(dir.path()).into_keys().find(|path| path.ends_with("raft.db")).unwrap();
-    let store = dir.path().join(store);
-    let mut compaction = Transaction::default();
-    (1..1090_u64).for_each(|index| compaction.delete("logs", &index.to_be_bytes()));
-    Db::open(&store).unwrap().commit(compaction).unwrap();
-    let [early, late] = [&["--until", "1200", &log][..], &[store.parent().unwrap().to_str().unwrap()]];
-    let (whole, open) = (TestLedger::of_fixture(&log), PROBLEMS.replace("ORDER", "WHERE lasts ORDER"));
-    for runs in [[early, late], [late, early]] {
-        assert_eq!(ledger_of(&runs).ask(&open), whole.ask(&open));
     }
 }
 

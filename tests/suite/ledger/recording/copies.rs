@@ -1,0 +1,239 @@
+//! The law of the copies: add copies whose replayed ranges cover a history, in any order. The acts, the known counts,
+//! the lasting faults and the open problems are then those of a recorder that never stopped.
+//!
+//! Problems that have ended, and details that only an earlier copy knew, may say less, but never contradict it.
+
+use std::collections::BTreeSet;
+
+use rusqlite::Connection;
+
+use super::{CHILDREN, GAPS, TestLedger};
+use crate::follow::recordings::Playback;
+use crate::ledger::queries;
+use crate::support::dice::{Dice, seed};
+
+/// Three servers with a snapshot every few dozen entries. Problems, faults and job restarts span several snapshots.
+const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
+
+/// These queries must give the same rows on both ledgers.
+const SAME: [&str; 10] = [
+    GAPS,
+    CHILDREN,
+    "SELECT * FROM count_gap",
+    // Each server writes its own first entry.
+    "SELECT * FROM entry WHERE idx > 1",
+    // After a reconcile, only a snapshot shows Queued, so the recorder does not know it.
+    "SELECT idx, job, facts FROM (
+         SELECT *, lag(facts) OVER (PARTITION BY job ORDER BY idx) AS earlier FROM (
+             SELECT idx, job, json_array(status, (SELECT json_group_array(json_remove(value, '$.Queued'))
+                                                    FROM json_each(groups))) AS facts
+               FROM v_timeline))
+      WHERE facts IS NOT earlier",
+    "SELECT idx, time, kind, done_by, accessor, namespace, job, object FROM event
+      WHERE until_idx IS NULL AND scope = 'cluster'",
+    "SELECT idx, job, done_by, details ->> 'status', details ->> 'replaced', details -> 'changes', details -> 'steps'
+       FROM (SELECT *, facts -> 'details' AS details FROM event WHERE until_idx NOT NULL AND verb = 'restarted')
+      WHERE details ->> 'is_driven'",
+    "SELECT namespace, job, idx, cause_rule, cause_idx FROM fault WHERE lasts",
+    "SELECT kind, job, counter, idx, final_value FROM finding WHERE until_idx IS NULL AND kind IN ('drift', 'negative')",
+    "SELECT check_name, severity, object, idx FROM problem WHERE lasts",
+];
+
+/// Each row that these queries give on the copies' ledger must also be a row on the recorder's.
+const NO_MORE: [&str; 3] = [
+    "SELECT DISTINCT object, cause_idx, cause_by FROM problem WHERE cause_basis = 'proven' AND cause_by NOT NULL",
+    "SELECT namespace, job, idx, until_idx FROM fault",
+    "SELECT job, facts ->> '$.details.status' AS status FROM event
+      WHERE until_idx NOT NULL AND verb = 'restarted' AND status NOT NULL",
+];
+
+/// A server's log when it had compacted all but `trailing` entries before its snapshot at `base`.
+#[derive(Clone, Copy, Debug)]
+struct LogCopy {
+    server: usize,
+    base: u64,
+    trailing: u64,
+    last: u64,
+}
+
+struct Cluster {
+    servers: Vec<Playback>,
+    last: u64,
+}
+
+impl Cluster {
+    fn recorded() -> Self {
+        let servers = Vec::from(SERVERS.map(|name| Playback::of(&[name])));
+        Cluster { last: servers.iter().map(Playback::last_index).min().unwrap(), servers }
+    }
+
+    /// Each copy replays from where an earlier one has come. Shuffling them makes gaps that are filled later.
+    fn draw_copies(&self, dice: &mut Dice) -> Vec<LogCopy> {
+        let (mut copies, mut covered) = (Vec::new(), 0);
+        while covered < self.last {
+            let server = dice.below(self.servers.len());
+            let base = self.servers[server].snapshot_indexes().into_iter().rfind(|at| *at <= covered).unwrap_or(0);
+            covered = self.last.min(covered + 30 + dice.below(170) as u64);
+            let copy = LogCopy { server, base, trailing: dice.below(60) as u64, last: covered };
+            copies.insert(dice.below(copies.len() + 1), copy);
+        }
+        copies
+    }
+
+    fn add(&self, ledger: &TestLedger, copy: LogCopy) {
+        let log = self.servers[copy.server].compacted(copy.base, copy.trailing, copy.last);
+        if let Some(snapshot) = self.servers[copy.server].snapshots.get(&copy.base) {
+            snapshot.write_servers(log.path());
+        }
+        ledger.add(&[log.path().to_str().unwrap()]);
+    }
+
+    fn unbroken_ledger(&self) -> TestLedger {
+        let whole = LogCopy { server: 0, base: 0, trailing: 0, last: self.last };
+        TestLedger::recorded_once(SERVERS[0], |ledger| self.add(ledger, whole))
+    }
+
+    /// Returns a line for each row that breaks the law.
+    fn violations(&self, copies: &[LogCopy]) -> Vec<String> {
+        let (ledger, unbroken) = (TestLedger::new(), self.unbroken_ledger());
+        let true_counts = rows(&unbroken, COUNTS_BY_ENTRY);
+        let mut found = Vec::new();
+        for (added, &copy) in copies.iter().enumerate() {
+            self.add(&ledger, copy);
+            let counts = rows(&ledger, COUNTS_BY_ENTRY);
+            found.extend(counts.difference(&true_counts).take(1).map(|row| format!("after copy {added}: {row:?}")));
+            assert_eq!(ledger.ask(GAPS), missing_entries(&copies[..=added]), "{copies:?}");
+        }
+        for sql in SAME.iter().chain(&NO_MORE) {
+            let (ours, theirs) = (rows(&ledger, sql), rows(&unbroken, sql));
+            found.extend(ours.difference(&theirs).map(|row| format!("extra: {}", row.text)));
+            if SAME.contains(sql) {
+                found.extend(theirs.difference(&ours).map(|row| format!("missing: {}", row.text)));
+            }
+        }
+        let conn = Connection::open(&ledger.path).unwrap();
+        conn.execute("ATTACH ? AS unbroken", [&unbroken.path]).unwrap();
+        found.extend(queries::rows(&conn, CONTRADICTIONS).lines().map(|row| format!("contradicts: {row}")));
+        found
+    }
+}
+
+/// Finds the problems that the recorder lacks, or that end before the recorder's do.
+const CONTRADICTIONS: &str = "
+    SELECT check_name, object, idx, until_idx FROM main.problem AS own WHERE NOT lasts AND NOT EXISTS (
+        SELECT 1 FROM unbroken.problem
+         WHERE object = own.object AND idx <= own.idx AND until_idx BETWEEN own.idx AND own.until_idx)";
+
+/// The counts that `v_children` gives for each index up to the ledger's end.
+const COUNTS_BY_ENTRY: &str = "
+    WITH RECURSIVE every (at) AS (SELECT 1 UNION ALL SELECT at + 1 FROM every WHERE at < (SELECT max(idx) FROM entry))
+    SELECT at, parent, pending, running, dead
+      FROM v_children CROSS JOIN every ON at >= from_idx AND (until_idx IS NULL OR at < until_idx)";
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Row {
+    text: String,
+    /// Equal rows are numbered, so that a doubled row is a difference.
+    occurrence: usize,
+}
+
+fn rows(ledger: &TestLedger, sql: &str) -> BTreeSet<Row> {
+    let mut rows = BTreeSet::new();
+    for text in ledger.ask(sql).lines() {
+        let mut numbered = (0..).map(|occurrence| Row { text: text.to_owned(), occurrence });
+        rows.extend(numbered.find(|row| !rows.contains(row)));
+    }
+    rows
+}
+
+/// Returns the ranges between the copies, as [`GAPS`] prints them.
+fn missing_entries(copies: &[LogCopy]) -> String {
+    let held = copies.iter().flat_map(|copy| (copy.base + 1).saturating_sub(copy.trailing)..=copy.last);
+    let held = Vec::from_iter(BTreeSet::from_iter(held));
+    let gaps = held.windows(2).filter(|pair| pair[0] + 1 < pair[1]);
+    gaps.map(|pair| format!("{}|{}\n", pair[0] + 1, pair[1] - 1)).collect()
+}
+
+fn check_seeds(first: u64, count: u64) {
+    let cluster = Cluster::recorded();
+    let mut broken = Vec::new();
+    for seed in (0..count).map(|offset| first.wrapping_add(offset)) {
+        let copies = cluster.draw_copies(&mut Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+        let violations = cluster.violations(&copies);
+        if !violations.is_empty() {
+            println!("seed {seed}: {copies:?}\n  {}", violations.join("\n  "));
+            broken.push(seed);
+        }
+    }
+    assert!(broken.is_empty(), "{} of {count} seeds break the law: {broken:?}", broken.len());
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn the_recording_has_rows_for_every_comparison() {
+    let unbroken = Cluster::recorded().unbroken_ledger();
+    for sql in SAME.iter().chain(&NO_MORE).filter(|sql| !sql.contains("gap")) {
+        assert!(rows(&unbroken, sql).len() > 1, "{sql}");
+    }
+}
+
+/// Returns the answers to a query after two short copies were added, in either order. They meet at a snapshot.
+fn answers_across(first: u64, middle: u64, last: u64, sql: &str) -> [String; 2] {
+    let cluster = Cluster { servers: vec![Playback::of(&[SERVERS[0]])], last };
+    let snapshots = cluster.servers[0].snapshot_indexes();
+    let [first, middle] = [first, middle].map(|at| *snapshots.iter().rfind(|base| **base <= at).unwrap());
+    let copy = |base, last| LogCopy { server: 0, base, trailing: 1, last };
+    let (earlier, later) = (copy(first, middle), copy(middle, last));
+    [[earlier, later], [later, earlier]].map(|copies| {
+        let ledger = TestLedger::new();
+        for copy in copies {
+            cluster.add(&ledger, copy);
+        }
+        ledger.ask(sql)
+    })
+}
+
+#[test]
+fn a_restart_that_spans_two_copies_is_listed_once() {
+    let sql = "SELECT idx, facts ->> '$.details.status' FROM event WHERE job = 'web' AND until_idx NOT NULL";
+    assert_eq!(answers_across(90, 160, 185, sql), ["100|complete\n"; 2]);
+}
+
+#[test]
+fn problems_that_no_snapshot_shows_go_on_in_the_next_copy() {
+    let sql = "SELECT object, idx, until_idx FROM problem WHERE object IN ('shop', 'cart', 'servers') ORDER BY idx";
+    assert_eq!(answers_across(206, 310, 340, sql), ["shop|207|335\ncart|215|\nservers|261|\n"; 2]);
+}
+
+#[test]
+fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
+    let (cluster, ledger) = (Cluster { servers: vec![Playback::of(&[SERVERS[0]])], last: 185 }, TestLedger::new());
+    cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 185 });
+    ledger.ask("DELETE FROM restart_write");
+    cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 130 });
+    assert!(ledger.ask("SELECT text FROM event WHERE job = 'web' AND until_idx NOT NULL").ends_with("; complete\n"));
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn an_older_copy_supplies_the_reason_that_garbage_collection_has_removed() {
+    let cluster = Cluster { servers: vec![Playback::of(&["incidents/collections/raft.tar.xz"])], last: 900 };
+    let ledger = TestLedger::new();
+    let open = || ledger.ask("SELECT check_name, idx, cause_idx FROM problem WHERE object = 'sync' AND lasts");
+    cluster.add(&ledger, LogCopy { server: 0, base: 883, trailing: 1, last: 1100 });
+    assert_eq!(open(), "too_few_running|883|\n");
+    cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 883 });
+    assert_eq!(open(), "deployment_failed|368|359\n");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn holds_for_a_few_seeds() {
+    check_seeds(seed(0xc091_0000), 3);
+}
+
+#[test]
+#[ignore = "slow"]
+fn holds_for_many_seeds() {
+    check_seeds(seed(0xc091_1000), if crate::support::full() { 200 } else { 25 });
+}
