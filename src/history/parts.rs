@@ -30,9 +30,19 @@ impl SummedUp {
         first == other_first || (first < other.last && other_first < self.last)
     }
 
-    /// Returns true if both are restarts or both are shortfalls, and they overlap.
+    /// Returns true if both are of one kind, and they overlap.
     pub fn repeats(&self, other: &SummedUp) -> bool {
-        self.overlaps(other) && Event::from(&self.act).kind == Event::from(&other.act).kind
+        self.overlaps(other) && self.is_same_kind(other)
+    }
+
+    /// Two restarts of a job can run at once, one in place and one by replacement. Only `nomad-restart` mixes the two.
+    fn is_same_kind(&self, other: &SummedUp) -> bool {
+        match self.restart().zip(other.restart()) {
+            Some((own, other)) => {
+                own.replaced.is_some() == other.replaced.is_some() || (own.is_driven && other.is_driven)
+            }
+            None => Event::from(&self.act).kind == Event::from(&other.act).kind,
+        }
     }
 
     /// Returns true if this is a restart, and the other is a shortfall that began during it.
@@ -54,10 +64,9 @@ impl SummedUp {
         // A replay that has missed the write before a batch takes the batch for a restart without `nomad-restart`.
         let goes_on = first.may_go_on()
             && !second.is_driven
-            && first.replaced.is_some() == second.replaced.is_some()
             && second.steps.iter().all(|step| !first.has_restarted(&step.object))
             && nanos_between(&earlier.act, &later.act).is_some_and(|time| time / PATIENCE < first.steps.len() as i64);
-        goes_on || later.act.index() <= earlier.last
+        self.is_same_kind(other) && (goes_on || later.act.index() <= earlier.last)
     }
 
     /// Takes the start from the part that begins first, and the end from the part that ends last.

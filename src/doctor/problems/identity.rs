@@ -137,6 +137,13 @@ impl Problem {
         }
     }
 
+    /// Returns false if the problem was only remembered after this entry, or its job was only recovering.
+    pub(crate) fn has_symptom_after(&self, entry: Index) -> bool {
+        let mut stages = self.stage_facts().peekable();
+        self.ending_signs() != [EndingSign::JobStarted]
+            && (stages.peek().is_none() || stages.any(|stage| stage.until.is_none_or(|until| until.index > entry)))
+    }
+
     /// Returns true if the problem is a loss of voters that this change in their number ends.
     pub(crate) fn ends_with_voters(&self, change: isize) -> bool {
         self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::VoterLost(lost) if lost.ends_with(change)))

@@ -6,7 +6,7 @@ use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::run::{NEVER, Run};
 use super::unseen_problems::{ProblemForecast, UnseenProblems};
-use crate::doctor::{EndingSign, Mark, Problem, final_pass};
+use crate::doctor::{Mark, Problem, final_pass};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, indexes, stored, time_text};
@@ -101,29 +101,31 @@ impl Accounts {
         }
     }
 
-    fn join_end(&mut self, start: MergeBoundary, end: MergeBoundary) {
+    fn join_end(&mut self, conn: &Connection, start: MergeBoundary, end: MergeBoundary) -> Sqlite<()> {
         let Accounts { kept, new } = self;
         let mut later_rows = kept.iter().filter(|row| row.holds_at(end.idx));
-        let Some(mut later) = later_rows.next().cloned() else { return };
+        let Some(mut later) = later_rows.next().cloned() else { return Ok(()) };
         let others = Vec::from_iter(later_rows.filter(|row| new.iter().all(|own| own.id != row.id)).cloned());
         new.splice(..0, others);
         if let Some(row) = new.last_mut().filter(|row| row.holds_at(end.idx)) {
             if end.joins(&later.problem) {
                 *row = row.continued(&later.problem);
-                return;
+                return Ok(());
             }
             row.close(end.end);
         }
         if later.found <= start.idx {
-            // No later state has shown it. The ledger only assumed that it went on, and this run has seen it end.
-            if later.problem.ending_signs() == [EndingSign::JobStarted] {
-                return;
+            // The ledger assumed that the problem went on through a gap, and this run has seen it end there. A later
+            // checkpoint would bring it back.
+            conn.run("DELETE FROM checkpoint WHERE idx >= ?", indexes([end.idx]))?;
+            if !later.problem.has_symptom_after(end.idx) {
+                return Ok(());
             }
-            // The ledger took two problems on either side of a gap for one.
             (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
             later.problem.id.clear();
         }
         new.push(later);
+        Ok(())
     }
 
     /// Decides how a problem went on that the ledger lacks at the run's end. A later run may have noticed it late.
@@ -210,7 +212,7 @@ pub(super) fn merge(
     for account in accounts.values_mut() {
         account.join_start(start);
         match end {
-            Some(end) if account.kept.iter().any(|row| row.holds_at(end.idx)) => account.join_end(start, end),
+            Some(end) if account.kept.iter().any(|row| row.holds_at(end.idx)) => account.join_end(conn, start, end)?,
             Some(end) => account.follow_unseen(conn, end, &mut unseen)?,
             None => {}
         }

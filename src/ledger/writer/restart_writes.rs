@@ -15,7 +15,7 @@ use crate::types::Index;
 /// Finds all writes of the restart that wrote the entry `?1`. If an entry was not replayed, its write has won unless an
 /// earlier one expected the same version of the record.
 const WRITES_OF_RESTART: &str = "
-    SELECT idx, status, coalesce(done_by, ''), coalesce(accessor, ''),
+    SELECT idx, expected_idx, status, coalesce(done_by, ''), coalesce(accessor, ''),
            outcome = 'applied' OR outcome = 'unknown' AND idx = min(idx) OVER (PARTITION BY expected_idx)
       FROM restart_write JOIN entry USING (idx)
       LEFT JOIN (SELECT idx, done_by, accessor FROM event WHERE until_idx IS NULL) USING (idx)
@@ -24,6 +24,7 @@ const WRITES_OF_RESTART: &str = "
 
 struct StoredWrite {
     index: Index,
+    expected: Index,
     status: RestartStatus,
     sender: Sender,
     has_won: bool,
@@ -49,15 +50,22 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     let conn = run.conn();
     let Some(first_seen) = restart.first_write() else { return Ok(None) };
     let writes = conn.rows(WRITES_OF_RESTART, indexes([first_seen]), |row| {
-        let (idx, status, by, accessor, has_won): (_, String, String, String, _) = row.try_into()?;
+        let (idx, expected, status, by, accessor, has_won): (_, _, String, String, String, _) = row.try_into()?;
         let sender = released::sender(&by, &accessor);
-        Ok(StoredWrite { index: index(idx), status: RestartStatus::of(&status), sender, has_won })
+        Ok(StoredWrite {
+            index: index(idx),
+            expected: index(expected),
+            status: RestartStatus::of(&status),
+            sender,
+            has_won,
+        })
     })?;
     let (won, lost): (Vec<_>, Vec<_>) = writes.iter().partition(|write| write.has_won);
     let last = won.iter().find(|write| write.status.is_final()).or(won.last());
     let (Some(first), Some(last), Some(record)) = (won.first(), last, &mut restart.record) else { return Ok(None) };
+    let is_stored = |entry: &Index| writes.binary_search_by_key(entry, |write| write.index).is_ok();
     // An older schema kept no labels, so the summary can know of writes that the table lacks.
-    if record.entries.iter().any(|entry| writes.binary_search_by_key(entry, |write| write.index).is_err()) {
+    if !record.entries.iter().all(is_stored) {
         return Ok(None);
     }
     record.entries = won.iter().chain(&lost).map(|write| write.index).collect();
@@ -66,7 +74,12 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     let has_start = restart.changes.first().is_some_and(|change| change.verb == RunVerb::Started)
         || is_first_write(conn, first.index)?;
     let mut course = RunCourse::default();
-    restart.changes = won.iter().filter_map(|write| course.change(&write.status, &write.sender, has_start)).collect();
+    let changes = won.iter().filter_map(|write| {
+        let change = course.change(&write.status, &write.sender, has_start)?;
+        // If writes are missing, another sender may also have resumed it after a pause.
+        (change.verb != RunVerb::TakenOver || is_stored(&write.expected)).then_some(change)
+    });
+    restart.changes = changes.collect();
 
     let is_running = last.status == RestartStatus::Running;
     let is_silent = mark(conn, run.ranges.last_known())?.since(written).is_some_and(|age| age >= SILENCE);

@@ -215,13 +215,14 @@ impl Stretch {
     /// Returns true if this run has seen all of a stored stretch, and knows it better.
     fn is_replaced(&self, run: &Run<'_>, found: &[Stretch]) -> bool {
         let ranges = &run.ranges;
-        let is_newer = |found: &Stretch| {
-            let has_changed = self.lasts && (!found.lasts || found.summary.last != self.summary.last);
-            self.summary.overlaps(&found.summary)
-                && !ranges.is_past_ledger(found.first())
-                && (has_changed || found.known.is_some_and(|known| ranges.is_past_ledger(known)))
-        };
-        self.is_within(run) && (ranges.supplied.contains(self.first()) || found.iter().any(is_newer))
+        let first_supplied = ranges.supplied.first_after(self.first());
+        let overlapping =
+            || found.iter().filter(|own| self.summary.overlaps(&own.summary) && !ranges.is_past_ledger(own.first()));
+        let is_unchanged =
+            |own: &Stretch| own.lasts && own.summary.last == self.summary.last && own.summary.repeats(&self.summary);
+        let is_outdated = || self.lasts && overlapping().next().is_some() && !overlapping().any(is_unchanged);
+        let has_new_entries = || first_supplied.is_some() && overlapping().any(|own| first_supplied <= own.known);
+        self.is_within(run) && (ranges.supplied.contains(self.first()) || is_outdated() || has_new_entries())
     }
 
     /// Returns true if the run has replayed all entries of a stored stretch.

@@ -21,6 +21,7 @@ fn each_answer_whose_range_has_an_unknown_entry_is_unsure() {
     for line in [
         "",
         "history",
+        "history --since 46",
         "doctor edge",
         "doctor edge --since 46",
         "why edge",
@@ -37,7 +38,7 @@ fn each_answer_whose_range_has_an_unknown_entry_is_unsure() {
     for line in ["info", "history --allow-incomplete"] {
         assert!(ask(0, line).stderr.contains(WARNING), "{line}");
     }
-    for line in ["history --until 44", "history --since 46", "doctor edge --until 44", "why 44"] {
+    for line in ["history --until 44", "doctor edge --until 44", "why 44"] {
         assert!(!ask(0, line).stderr.contains(WARNING), "{line}");
     }
     ask(2, "history no-such-job");

@@ -62,8 +62,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn recorded() -> Self {
-        let servers = Vec::from(SERVERS.map(|name| Playback::of(&[name])));
+    fn recorded(logs: &[&str]) -> Self {
+        let servers = Vec::from_iter(logs.iter().map(|name| Playback::of(&[name])));
         Cluster { last: servers.iter().map(Playback::last_index).min().unwrap(), servers }
     }
 
@@ -155,7 +155,7 @@ fn missing_entries(copies: &[LogCopy]) -> String {
 }
 
 fn check_seeds(first: u64, count: u64) {
-    let cluster = Cluster::recorded();
+    let cluster = Cluster::recorded(&SERVERS);
     let mut broken = Vec::new();
     for seed in (0..count).map(|offset| first.wrapping_add(offset)) {
         let copies = cluster.draw_copies(&mut Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
@@ -171,7 +171,7 @@ fn check_seeds(first: u64, count: u64) {
 #[test]
 #[ignore = "runs in CI"]
 fn the_recording_has_rows_for_every_comparison() {
-    let unbroken = Cluster::recorded().unbroken_ledger();
+    let unbroken = Cluster::recorded(&SERVERS).unbroken_ledger();
     for sql in SAME.iter().chain(&NO_MORE).filter(|sql| !sql.contains("gap")) {
         assert!(rows(&unbroken, sql).len() > 1, "{sql}");
     }
@@ -179,7 +179,7 @@ fn the_recording_has_rows_for_every_comparison() {
 
 /// Returns the answers to a query after two short copies were added, in either order. They meet at a snapshot.
 fn answers_across(first: u64, middle: u64, last: u64, sql: &str) -> [String; 2] {
-    let cluster = Cluster { servers: vec![Playback::of(&[SERVERS[0]])], last };
+    let cluster = Cluster::recorded(&SERVERS[..1]);
     let snapshots = cluster.servers[0].snapshot_indexes();
     let [first, middle] = [first, middle].map(|at| *snapshots.iter().rfind(|base| **base <= at).unwrap());
     let copy = |base, last| LogCopy { server: 0, base, trailing: 1, last };
@@ -206,8 +206,29 @@ fn problems_that_no_snapshot_shows_go_on_in_the_next_copy() {
 }
 
 #[test]
+fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
+    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    let add = |base, last| {
+        cluster.add(&ledger, LogCopy { server: 0, base, trailing: 1, last });
+        ledger.ask("SELECT text FROM event WHERE job = 'api' AND until_idx NOT NULL")
+    };
+    add(182, 200);
+    assert!(add(329, 365).ends_with("serving); complete\n"), "nobody is known to have taken it over");
+    assert!(add(182, 345).ends_with("; paused by alice; resumed by bob; complete\n"));
+}
+
+#[test]
+fn a_problem_that_ended_in_a_gap_is_closed_by_the_copy_that_fills_it() {
+    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
+    for (base, last) in [(306, 370), (433, 450), (329, 440), (433, 460)] {
+        cluster.add(&ledger, LogCopy { server: 0, base, trailing: 1, last });
+    }
+    assert_eq!(ledger.ask("SELECT until_idx FROM problem WHERE object = 'flaky'"), "371\n");
+}
+
+#[test]
 fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
-    let (cluster, ledger) = (Cluster { servers: vec![Playback::of(&[SERVERS[0]])], last: 185 }, TestLedger::new());
+    let (cluster, ledger) = (Cluster::recorded(&SERVERS[..1]), TestLedger::new());
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 185 });
     ledger.ask("DELETE FROM restart_write");
     cluster.add(&ledger, LogCopy { server: 0, base: 0, trailing: 0, last: 130 });
@@ -217,7 +238,7 @@ fn an_older_copy_leaves_a_restart_alone_whose_labels_the_ledger_lacks() {
 #[test]
 #[ignore = "runs in CI"]
 fn an_older_copy_supplies_the_reason_that_garbage_collection_has_removed() {
-    let cluster = Cluster { servers: vec![Playback::of(&["incidents/collections/raft.tar.xz"])], last: 900 };
+    let cluster = Cluster::recorded(&["incidents/collections/raft.tar.xz"]);
     let ledger = TestLedger::new();
     let open = || ledger.ask("SELECT check_name, idx, cause_idx FROM problem WHERE object = 'sync' AND lasts");
     cluster.add(&ledger, LogCopy { server: 0, base: 883, trailing: 1, last: 1100 });
