@@ -139,7 +139,7 @@ impl<'r> SourceRequest<'r> {
 enum Content {
     /// The files of a log or a state are read when the command asks for them, because `--follow` can wait for them.
     Files,
-    Ledger(LedgerFile),
+    Ledger(Box<LedgerFile>),
     Cluster(Box<LiveAnswer>),
 }
 
@@ -190,7 +190,7 @@ impl EvidenceSource {
                         path.display()
                     )));
                 }
-                Ok(Some(ledger)) => content = Content::Ledger(ledger),
+                Ok(Some(ledger)) => content = Content::Ledger(Box::new(ledger)),
                 // The reader of logs gives better advice about a file that cannot be opened at all.
                 Err(error) if takes_ledger && File::open(path).is_ok() => return Err(error.into()),
                 Ok(None) | Err(_) => {}
@@ -225,7 +225,7 @@ impl EvidenceSource {
     /// Moves the ledger out of the source, for an export, which consumes it.
     pub fn take_ledger(&mut self) -> Option<LedgerFile> {
         match std::mem::replace(&mut self.content, Content::Files) {
-            Content::Ledger(ledger) => Some(ledger),
+            Content::Ledger(ledger) => Some(*ledger),
             other => {
                 self.content = other;
                 None
