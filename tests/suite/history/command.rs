@@ -215,7 +215,7 @@ fn anything_at_hand_names_what_is_asked_for() {
     assert_eq!(token[0], "8 | ACL token Bootstrap Token created");
     assert_eq!(token[1..], lines(&["--by", "Bootstrap Token", &path]));
     assert_eq!(lines(&["ci", &path]), ["22 | ACL token ci created | Bootstrap Token"]);
-    refused(&["history", "render_report", &path], &["default/render_report", "prod/render_report"]);
+    refused(&["history", "render_report", &path], &["render_report@default", "render_report@prod"]);
     refused(&["history", "scan_host5", &path], &["did you mean `scan_hosts`"]);
     refused(&["history", "--by", "web", &path], &["web"]);
 }
