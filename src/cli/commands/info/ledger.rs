@@ -47,7 +47,8 @@ fn summary(info: &LedgerInfo) -> String {
         line("Expired", &format!("entries up to {last}"));
     }
     if info.gaps.is_empty() {
-        line("Gaps", "none");
+        let partly = "no entry is missing, but the entries without a state lack some counts";
+        line("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
     }
     for (at, gap) in info.gaps.iter().enumerate() {
         line(if at == 0 { "Gaps" } else { "" }, &gap.to_string());

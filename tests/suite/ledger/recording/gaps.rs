@@ -56,7 +56,7 @@ fn older_copies_fill_a_gap() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
     assert!(ledger.add(&[&copy("run-2-missed")]).stderr.contains("lacks entries 924 to 942"));
     assert!(ledger.add(&[&copy("run-3")]).stderr.contains("filled the ledger's gap, entries 924 to 942"));
-    assert!(ledger.run(0, &["info"]).stdout.contains("Gaps       none\nNo counts  entries"));
+    assert!(ledger.run(0, &["info"]).stdout.contains("Gaps       no entry is missing"));
     let before = fs::read(&ledger.path).unwrap();
     assert!(ledger.add(&[&copy("run-3")]).stderr.contains("nothing was saved"));
     assert!(fs::read(&ledger.path).unwrap() == before);
