@@ -108,7 +108,7 @@ impl Run<'_> {
         self.ledger.is_migrating || self.conn().total_changes() != self.committed_changes
     }
 
-    /// Returns true if the replay comes to the same states as the ledger's earlier runs did.
+    /// Returns true if this run replays an undamaged log under the same rules as the ledger's earlier runs.
     pub fn replays_alike(&self) -> bool {
         self.rules.fit == RulesFit::Same && !self.copy.is_damaged
     }
