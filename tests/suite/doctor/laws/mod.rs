@@ -4,6 +4,7 @@
 //! Only `predictions` and `running_allocations` use the library instead of the program, because they ask thousands of times.
 
 mod current_numbers;
+mod ended_problems;
 mod hindsight;
 mod innocent_acts;
 mod less_evidence;

@@ -48,6 +48,22 @@ pub struct Problem {
     pub incident: String,
     pub shortfall: Option<Shortfall>,
     pub availability: Option<Availability>,
+    pub ending: Option<Ending>,
+    #[serde(default)]
+    pub evidence: CitedRows,
+}
+
+#[derive(Deserialize)]
+pub struct Ending {
+    pub recovered: bool,
+    pub act: Option<Moment>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct CitedRows {
+    pub allocations: Vec<String>,
+    pub deployments: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
