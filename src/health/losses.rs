@@ -38,6 +38,13 @@ pub enum LossKind {
     FailedChecks,
 }
 
+impl LossKind {
+    /// Returns true if the allocation was stopped on purpose, so that another could take its place.
+    pub fn is_planned(self) -> bool {
+        matches!(self, LossKind::Drain | LossKind::Request | LossKind::Update)
+    }
+}
+
 impl Loss {
     /// Says why an allocation no longer works.
     pub fn of(alloc: &Alloc, tracked: &TrackedAlloc) -> Self {

@@ -33,7 +33,9 @@ impl HealthRecord {
         let (loss, corrections) = (allocs.loss.take(), take(&mut allocs.corrections));
         let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
         let (groups, is_by_node) = (allocs.group_counts(job), job.job_type() == JobType::System);
-        let mut step = Step { at: now, groups, is_by_node, loss, is_repeat, probation: SignedDuration::ZERO };
+        let is_registration = job.indexes.create == now.index;
+        let mut step =
+            Step { at: now, groups, is_by_node, is_registration, loss, is_repeat, probation: SignedDuration::ZERO };
         let has_restarted = take(&mut allocs.has_restarted);
         if step.state() == ServiceState::Whole {
             let whole_since = allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now);

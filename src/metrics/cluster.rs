@@ -93,6 +93,7 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         let mut view = incident.view(ViewClock { today: None, ..report.clock() });
         // A label that grows with time would begin a new series at every scrape.
         view.headline.lasted = None;
+        view.headline.time_of_count = None;
         // Without an explanation, the rules would take the series for one of 0.3.0.
         let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
         let explanation = Vec::from_iter(attributions.iter().map(|one| one.words(None).sentence)).join(". ");

@@ -47,8 +47,8 @@ impl ReportBasis {
                 .to_owned();
         }
         format!(
-            "An allocation counts while its main tasks and sidecars run, unless Nomad has called it unhealthy. The {} \
-             has no results of health checks.",
+            "An allocation counts while its main tasks and sidecars run, unless Nomad finds that it never became \
+             healthy. The {} has no results of health checks.",
             self.noun()
         )
     }

@@ -7,7 +7,8 @@ use super::basis::ReportBasis;
 use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, numbers};
-use crate::doctor::{JobStop, Mark, Problem, ProblemObject, ProblemSeverity, check_words};
+use crate::doctor::{JobStop, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity, check_words};
+use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::health::timeline::{Capacity, OutageMeasure, ServiceState};
 use crate::words::counted;
 
@@ -16,6 +17,8 @@ const ROWS: usize = 80;
 /// The minor incidents count as one.
 const FEW_JOBS: usize = 50;
 const WORST_JOBS: usize = 2;
+/// The row of a job has the counts of at most this many groups.
+const WORST_GROUPS: usize = 3;
 
 /// The cells are not escaped.
 pub(super) struct ImpactTable {
@@ -65,9 +68,9 @@ impl<'p> JobImpact<'p> {
         }
         let (mut jobs, now) = (Vec::from_iter(by_name), clock.today);
         jobs.sort_by_cached_key(|(_, job)| {
-            let lowest = job.lowest();
-            let nanos = lowest.map_or_else(|| job.length(now), |lowest| job.length_at(lowest, now)).nanos;
-            (job.incidents.first().copied(), !job.was_down(), lowest.is_none(), Reverse(nanos))
+            let count = job.lowest_counts(now).into_iter().map(|count| count.least.nanos).max();
+            let nanos = count.unwrap_or_else(|| job.length(now).nanos);
+            (job.incidents.first().copied(), !job.was_down(), count.is_none(), Reverse(nanos))
         });
         JobImpact { jobs, stops, clock, basis, last_listed_incident: incidents.len() }
     }
@@ -85,9 +88,11 @@ impl<'p> JobImpact<'p> {
     /// The sentence for the summary, after a space. It is empty if no job was affected.
     pub fn totals(&self) -> String {
         let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
-        let is_of_groups = self.jobs.iter().any(|(_, job)| job.hidden_group().is_some());
+        let is_of_groups = self.jobs.iter().any(|(_, job)| job.had_only_groups_down());
         let place = if is_of_groups { " in some group" } else { "" };
-        let adjective = self.basis.adjective();
+        let mut counts = self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.supply());
+        let ran_without_working = counts.any(|supply| supply.running == 0 && supply.counts_working);
+        let adjective = if ran_without_working { "working" } else { self.basis.adjective() };
         let is_bound = self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
@@ -120,6 +125,17 @@ impl<'p> JobImpact<'p> {
         rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
         let mut notes = self.basis.definition_of_count();
+        if listed.iter().flat_map(|(_, job)| job.lowest_counts(self.clock.today)).any(|count| count.is_range()) {
+            notes += " A range includes the time in which it is unknown whether a lost or unhealthy allocation worked.";
+        }
+        if listed
+            .iter()
+            .flat_map(|(_, job)| &job.problems)
+            .flat_map(|own| own.all_causes())
+            .any(ProblemCause::is_missed_heartbeat)
+        {
+            notes += " The allocations of a failed node count until Nomad missed its heartbeat, so those times are lower bounds.";
+        }
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
         }
@@ -133,7 +149,9 @@ impl<'p> JobImpact<'p> {
 
     fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 8] {
         let fewest = match jobs.iter().filter(|job| job.was_down()).count() {
-            0 if jobs.iter().all(|job| job.lowest().is_some() && !job.may_have_been_lower()) => "1 or more".to_owned(),
+            0 if jobs.iter().all(|job| job.lowest(None).is_some() && !job.may_have_been_lower()) => {
+                "1 or more".to_owned()
+            }
             0 => String::new(),
             down if jobs.iter().any(|job| job.may_have_been_lower()) => format!("0 in at least {down} of them"),
             down => format!("0 in {down} of them"),
@@ -164,13 +182,49 @@ impl<'p> JobImpact<'p> {
     }
 }
 
+/// The lowest count of a job or of one of its groups, with the time at that count.
+struct LowestCount<'g> {
+    group: Option<&'g str>,
+    capacity: Capacity,
+    least: ReportLength,
+    /// The time at that count if no allocation of unknown health has worked.
+    most: ReportLength,
+}
+
+impl LowestCount<'_> {
+    /// Returns true if this group had nothing working at a time that the count of its job does not cover.
+    fn is_hidden_by(&self, job: &Self) -> bool {
+        let is_longer = (self.most.nanos - job.most.nanos) / SECOND > FIRST_ATTEMPT.as_secs();
+        self.capacity.working == 0 && (self.capacity.state() > job.capacity.state() || is_longer)
+    }
+
+    fn words(&self, may_have_been_lower: bool) -> String {
+        let Capacity { working, wanted, unknown } = self.capacity;
+        let group = self.group.map(|name| format!(" in group {name}")).unwrap_or_default();
+        match unknown {
+            1.. => format!("{working} of {wanted}{group}, and {unknown} unknown"),
+            _ if may_have_been_lower => format!("at most {working} of {wanted}{group}"),
+            _ => format!("{working} of {wanted}{group}"),
+        }
+    }
+
+    fn is_range(&self) -> bool {
+        !self.most.is_partial && self.least.words() != self.most.words()
+    }
+
+    fn time(&self) -> String {
+        if self.is_range() { format!("{} to {}", self.least.words(), self.most.words()) } else { self.least.words() }
+    }
+}
+
 impl AffectedJob<'_> {
-    fn lowest(&self) -> Option<OutageMeasure> {
-        self.problems.iter().filter_map(|problem| problem.links.lowest).min_by_key(|lowest| lowest.capacity.level())
+    /// Returns the lowest measure of one group, or of the whole job for `None`.
+    fn lowest(&self, group: Option<&str>) -> Option<OutageMeasure> {
+        self.problems.iter().filter_map(|problem| problem.lowest(group)).min_by_key(|lowest| lowest.capacity.level())
     }
 
     fn worst_state(&self) -> ServiceState {
-        let measures = self.problems.iter().filter_map(|problem| problem.links.lowest);
+        let measures = self.problems.iter().filter_map(|problem| problem.lowest(None));
         measures.map(OutageMeasure::worst_state).max().unwrap_or_default()
     }
 
@@ -178,19 +232,42 @@ impl AffectedJob<'_> {
         self.worst_state() == ServiceState::Down
     }
 
-    /// Names the group that was down, if the sum of the groups would hide that. An open problem has only its present count.
-    fn hidden_group(&self) -> Option<String> {
-        if !self.was_down() || self.lowest()?.capacity.state() == ServiceState::Down {
-            return None;
+    fn had_only_groups_down(&self) -> bool {
+        self.was_down() && self.lowest(None).is_some_and(|lowest| lowest.capacity.state() != ServiceState::Down)
+    }
+
+    fn lowest_count<'g>(&self, group: Option<&'g str>, now: Mark) -> Option<LowestCount<'g>> {
+        let capacity = self.lowest(group)?.capacity;
+        let least = self.sum_of(group, now, |own| own.capacity.level() == capacity.level(), OutageMeasure::nanos_by);
+        let most =
+            self.sum_of(group, now, |own| own.capacity.working <= capacity.working, OutageMeasure::most_nanos_by);
+        Some(LowestCount { group, capacity, least, most })
+    }
+
+    /// Returns the job's lowest count, and those of the groups whose downtime it would hide, the longest first. The
+    /// job's count is left out if those groups are worse off.
+    fn lowest_counts(&self, now: Mark) -> Vec<LowestCount<'_>> {
+        let Some(job) = self.lowest_count(None, now) else { return Vec::new() };
+        let measures = self.problems.iter().filter_map(|problem| problem.links.lowest.as_ref());
+        let names = BTreeSet::from_iter(measures.flat_map(|measure| measure.groups.keys()));
+        let mut counts = Vec::from_iter(names.into_iter().filter_map(|name| self.lowest_count(Some(name), now)));
+        counts.retain(|group| group.is_hidden_by(&job));
+        counts.sort_by_key(|group| Reverse(group.most.nanos));
+        counts.truncate(WORST_GROUPS);
+        if job.capacity.working == 0 || counts.is_empty() {
+            counts.insert(0, job);
         }
-        let mut counts = self.problems.iter().filter_map(|problem| problem.links.facts.as_ref()?.supply.as_ref());
-        let down = counts.find(|supply| supply.capacity().state() == ServiceState::Down);
-        Some(down.and_then(|supply| supply.group.as_ref()).map_or("one group".into(), |name| format!("group {name}")))
+        counts
+    }
+
+    /// Returns the time in which any group was down.
+    fn downtime(&self, now: Mark) -> ReportLength {
+        self.sum_of(None, now, |_| true, OutageMeasure::downtime_by)
     }
 
     /// Returns true if fewer allocations may have worked at a time that the evidence does not show.
     fn may_have_been_lower(&self) -> bool {
-        let mut counts = self.problems.iter().filter_map(|problem| problem.links.lowest);
+        let mut counts = self.problems.iter().filter_map(|problem| problem.lowest(None));
         !self.was_down() && counts.any(|lowest| lowest.is_partial || lowest.worst_state() == ServiceState::Unknown)
     }
 
@@ -225,7 +302,7 @@ impl AffectedJob<'_> {
     /// `was down for 3 min 11 s`. It returns `None` if the job has no counts, if a gap hides the end of an outage, or
     /// if another incident of the job may matter more.
     fn past_outages(&self, now: Mark) -> Option<String> {
-        self.lowest().filter(|lowest| lowest.capacity.is_short())?;
+        self.lowest(None).filter(|lowest| lowest.capacity.is_short())?;
         if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
             return None;
         }
@@ -237,46 +314,46 @@ impl AffectedJob<'_> {
             return None;
         }
         let outages = AffectedJob { problems: outages, ..AffectedJob::default() };
-        let (whole, down) = (outages.length(now), outages.sum_of(now, |_| true, OutageMeasure::downtime_by));
+        let whole = outages.length(now);
+        let down = outages.downtime(now);
         let count = outages.periods(now, |_| true).len();
-        let is_all_down = whole.nanos - down.nanos < SECOND;
-        let place = self.hidden_group().map(|group| format!(" in {group}")).unwrap_or_default();
-        let is_all_down = is_all_down && place.is_empty();
-        let words = match count {
-            1 if self.worst_state() == ServiceState::Unknown => format!("was of unknown health{}", whole.after("for")),
-            _ if self.worst_state() == ServiceState::Unknown => {
-                format!("was of unknown health {count} times{}", whole.after("for a total of"))
-            }
-            1 if !self.was_down() => format!("was degraded{}", whole.after("for")),
-            1 if is_all_down => format!("was down{}", down.after("for")),
-            1 => format!("had an outage{}, with nothing running{place}{}", whole.after("of"), down.after("for")),
-            _ if !self.was_down() => format!("was degraded {count} times{}", whole.after("for a total of")),
-            _ if is_all_down => format!("was down {count} times{}", down.after("for a total of")),
-            _ => {
-                format!(
-                    "had {count} outages{}, with nothing running{place}{}",
-                    whole.after("that lasted"),
-                    down.after("for")
-                )
+        let place = match Vec::from_iter(self.lowest_counts(now).iter().filter_map(|count| count.group))[..] {
+            [] if !self.had_only_groups_down() => String::new(),
+            [group] => format!(" in group {group}"),
+            _ => " in some group".to_owned(),
+        };
+        let words = if self.was_down() && (whole.nanos - down.nanos >= SECOND || !place.is_empty()) {
+            let outages = match count {
+                1 => format!("an outage{}", whole.after("of")),
+                _ => format!("{count} outages{}", whole.after("that lasted")),
+            };
+            format!("had {outages}, with nothing running{place}{}", down.after("for"))
+        } else {
+            let short = outages.sum_of(None, now, |_| true, OutageMeasure::short_nanos_by);
+            let (state, time) = match self.worst_state() {
+                ServiceState::Down => ("down", down),
+                ServiceState::Unknown => ("of unknown health", short),
+                _ => ("degraded", short),
+            };
+            match count {
+                1 => format!("was {state}{}", time.after("for")),
+                _ => format!("was {state} {count} times{}", time.after("for a total of")),
             }
         };
         let ending = outages.problems.last()?.ending.as_ref();
         Some(if ending.is_some_and(|ending| ending.is_given_up()) { words + ", and did not recover" } else { words })
     }
 
-    fn length_at(&self, lowest: OutageMeasure, now: Mark) -> ReportLength {
-        self.sum_of(now, |own| own.capacity.level() == lowest.capacity.level(), OutageMeasure::nanos_by)
-    }
-
     /// Sums a time of the counted outages. Outages that overlap have seen the same allocations, so the longest counts.
     fn sum_of(
         &self,
+        group: Option<&str>,
         now: Mark,
         is_counted: impl Fn(OutageMeasure) -> bool,
         nanos_by: fn(OutageMeasure, Mark) -> i64,
     ) -> ReportLength {
         let of_problem = |problem: &&Problem| {
-            let own = problem.links.lowest?;
+            let own = problem.lowest(group)?;
             let is_partial = own.is_partial || problem.since.time.is_none();
             // As in `shortfall`, the time before the problem began does not count.
             let end = problem.until.unwrap_or(now);
@@ -285,27 +362,20 @@ impl AffectedJob<'_> {
         };
         let longest =
             |(problems, _): &(Vec<&Problem>, Mark)| problems.iter().filter_map(of_problem).max_by_key(|one| one.nanos);
-        let periods = self.periods(now, |problem| problem.links.lowest.is_some_and(&is_counted));
+        let periods = self.periods(now, |problem| problem.lowest(group).is_some_and(&is_counted));
         periods.iter().filter_map(longest).fold(ReportLength::default(), ReportLength::plus)
     }
 
     fn row(&self, name: &str, clock: ReportClock) -> [String; 8] {
         let now = clock.today;
-        let [fewest, length] = match self.lowest() {
-            Some(lowest) => {
-                let Capacity { working, wanted, unknown } = lowest.capacity;
-                let bound = if self.may_have_been_lower() && unknown == 0 { "at most " } else { "" };
-                let mut count = format!("{bound}{working} of {wanted}");
-                if unknown > 0 {
-                    count += &format!(", and {unknown} unknown");
-                }
-                if let Some(group) = self.hidden_group() {
-                    count += &format!(", none in {group}");
-                }
-                [count, self.length_at(lowest, now).words()]
-            }
-            None => Default::default(),
-        };
+        let counts = self.lowest_counts(now);
+        let mut fewest = Vec::from_iter(counts.iter().map(|count| count.words(self.may_have_been_lower()))).join("; ");
+        let mut length = Vec::from_iter(counts.iter().map(LowestCount::time)).join("; ");
+        // An older ledger does not have the counts of the groups.
+        if self.had_only_groups_down() && counts.iter().all(|count| count.group.is_none()) {
+            fewest = "0 in some group".to_owned();
+            length = self.downtime(now).words();
+        }
         let symptoms =
             Vec::from_iter(BTreeSet::from_iter(self.problems.iter().map(|problem| check_words(&problem.check))));
         let from = self.problems.first().map(|problem| clock.time(problem.since)).unwrap_or_default();

@@ -46,6 +46,8 @@ pub(crate) struct Episode {
     /// The children of a job share an episode, and so do the instances of a service. There can be thousands, so copies
     /// of an episode share the set.
     pub targets: Rc<BTreeSet<CheckTarget>>,
+    /// The most targets that have shared the episode at one time. It is 0 until the episode is examined again.
+    pub most_targets: usize,
     /// The target that the stages describe; `None` if that target has recovered.
     pub example: Option<CheckTarget>,
     first_subject: String,
@@ -78,9 +80,10 @@ impl Stage {
         if self.until.is_some() { &self.worst } else { &self.latest }
     }
 
-    /// Whether a deployment failed after the tasks had begun the run that ended the outage.
+    /// Whether a deployment failed, or a wait began, after the tasks had begun the run that ended the outage.
     fn is_after(&self, recovered: Option<Mark>) -> bool {
-        self.check().info().role == CheckRole::Deployment && recovered.is_some_and(|at| at.index < self.since.index)
+        matches!(self.check().info().role, CheckRole::Deployment | CheckRole::LastResort)
+            && recovered.is_some_and(|at| at.index < self.since.index)
     }
 
     /// The stage that says most about a problem as a whole sorts first.
@@ -332,12 +335,26 @@ impl Episode {
         for stage in &mut ended.stages {
             stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
         }
-        let mut problem = ended.problem(&lead.worst, described, self.fewest_running.clone());
-        (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
+        // A job that has only just started did not have its final count during the problem.
+        let is_new = self.outage.as_ref().is_some_and(OutageReading::omits_first_start);
+        let fewest = self.fewest_running.clone().filter(|supply| supply.is_short() || !is_new);
+        let mut problem = ended.problem(&lead.worst, described, fewest);
+        problem.open = false;
+        problem.until = Some(until);
+        problem.outage = self.was_down && !self.outage.as_ref().is_some_and(OutageReading::rules_out_downtime);
         problem.severity = severity::of_problem(problem.severity, self.course(lead.check(), true));
         problem.links.is_in_past_tense = !matches!(lead.worst.finding.symptom, Symptom::Older(_));
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
-        problem.links.lowest = problem.links.lowest.map(|lowest| lowest.ended(until));
+        if let Some(lowest) = &mut problem.links.lowest {
+            lowest.end(until);
+        }
+        if self.most_targets > 1
+            && !problem.evidence.jobs.is_empty()
+            && let Some(facts) = &mut problem.links.facts
+        {
+            Arc::make_mut(facts).others =
+                Some(OtherTargets { count: self.most_targets - 1, are_runs: true, own_start: None });
+        }
         Some(problem)
     }
 
@@ -357,7 +374,10 @@ impl Episode {
         let mut wants_counts = lead.finding.wants_counts;
         for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(Stage::shown) {
             problem.evidence.add(other.finding.evidence.clone());
-            problem.links.clues.needs = problem.links.clues.needs.or_else(|| other.finding.clues.needs.clone());
+            // A job that was already failing does not belong to the incident of a node that it lost afterwards.
+            if lead.finding.symptom.failure().is_none() || !other.finding.since.is_after(lead.finding.since) {
+                problem.links.clues.needs = problem.links.clues.needs.or_else(|| other.finding.clues.needs.clone());
+            }
             wants_counts |= other.finding.wants_counts;
         }
         let stages = self.stages.iter().map(|stage| StageFacts {

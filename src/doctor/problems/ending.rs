@@ -7,7 +7,7 @@ use crate::health::Mark;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ProblemEnding {
     pub kind: EndingKind,
-    /// The job had everything working again, or a run of it had succeeded.
+    /// What had failed was working again, or a run of the job had succeeded.
     pub recovered: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub act: Option<EndingAct>,
@@ -20,7 +20,7 @@ pub(crate) enum EndingKind {
     Repaired,
     /// A new version took the place of the one that had the problem, and had yet to show that it works.
     Superseded,
-    /// The act may have helped, but nothing links it to the end.
+    /// The act reached the allocation that ended the problem, but nothing shows that it removed the fault.
     AfterAct,
     /// The act stopped or removed the object, or made the job ask for no more than it had.
     GivenUp,

@@ -18,6 +18,7 @@ use crate::doctor::cluster::errors::ClientError;
 use crate::doctor::settings::DecidingSetting;
 use crate::health::Mark;
 use crate::health::runs::FailedTaskFacts;
+use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::health::timeline::Supply;
 use crate::types::Index;
 use crate::words::{Tense, counted};
@@ -192,10 +193,13 @@ impl ProblemFacts {
     }
 
     /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
-    pub(crate) fn remarks(&self) -> String {
+    pub(crate) fn remarks(&self, is_open: bool) -> String {
         let mut text = String::new();
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
-            text += &format!("; the same goes for {}", counted(count, if are_runs { "other run" } else { "other" }));
+            let others = counted(count, if are_runs { "other run" } else { "other" });
+            // An ended problem knows only how many had the symptom at one time.
+            let bound = if is_open { "" } else { "at least " };
+            text += &format!("; the same goes for {bound}{others}");
         }
         if self.job_collected.is_some() {
             text += "; garbage collection has removed the job";
@@ -207,7 +211,7 @@ impl ProblemFacts {
     pub(crate) fn predicate(&self, is_open: bool, audience: Audience) -> String {
         let recovery = if self.is_recovering(is_open) { format!(" {}: it", Self::RECOVERING) } else { String::new() };
         let count = self.count(is_open).map(|count| format!("; {count}")).unwrap_or_default();
-        format!("{}{recovery} {}{count}{}", self.own_start(audience), self.symptoms(audience), self.remarks())
+        format!("{}{recovery} {}{count}{}", self.own_start(audience), self.symptoms(audience), self.remarks(is_open))
     }
 }
 
@@ -239,6 +243,18 @@ impl Problem {
             && self.object_key() == other.object_key()
             && other.since.index <= self.since.index
             && end(self) <= end(other)
+    }
+
+    /// Returns true if this is the problem of a run that was retried until its parent's problem took over its failure.
+    pub(crate) fn is_continued_by(&self, parent: &Problem) -> bool {
+        let Some(until) = self.until else { return false };
+        let [own, of_parent] = [self, parent].map(|one| one.stage_facts().find_map(|stage| stage.symptom.failure()));
+        let errors = self.links.clues.error.as_ref().zip(parent.links.clues.error.as_ref());
+        self.check != parent.check
+            && own.is_some()
+            && (own == of_parent || errors.is_some_and(|(own, of_parent)| own.pattern == of_parent.pattern))
+            && (parent.since.index <= self.since.index || parent.since.is_within(FIRST_ATTEMPT, self.since))
+            && parent.until.is_none_or(|end| until.index <= end.index)
     }
 
     fn counts_restarts_of(&self, other: &Problem) -> bool {

@@ -10,7 +10,6 @@ use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::wording::{Audience, Wording};
-use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
 
@@ -31,6 +30,8 @@ pub struct ViewHeadline {
     pub count: Option<String>,
     /// `7 min`: the length of the outage, if the job has had that count throughout.
     pub lasted: Option<String>,
+    /// `since 12:32:31` or `for 12 s`: the time of the count, if the job has had it for only a part of the outage.
+    pub(crate) time_of_count: Option<String>,
     /// Further clauses, each with its separator: `; 3 other jobs are affected`.
     pub harm: String,
 }
@@ -42,7 +43,7 @@ impl ViewHeadline {
 
     /// The words that follow the subject, with the space before them.
     pub fn predicate(&self) -> String {
-        let parts = [(" ", &self.state), (": ", &self.count), (" for ", &self.lasted)];
+        let parts = [(" ", &self.state), (": ", &self.count), (" for ", &self.lasted), (" ", &self.time_of_count)];
         let parts = parts.into_iter().filter_map(|(before, part)| Some(format!("{before}{}", part.as_ref()?)));
         String::from_iter(parts) + &self.harm
     }
@@ -91,20 +92,29 @@ impl Problem {
         let subject = &facts.subject;
         let mut headline = ViewHeadline::of_clause(subject.clone());
         let sentence = format!("{subject}{} {}", facts.own_start(audience), facts.symptoms(audience));
-        let (count, remarks) = (facts.count(self.open), facts.remarks());
-        let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short());
+        let mut count = facts.count(self.open);
+        let remarks = facts.remarks(self.open);
         let is_recovering = facts.is_recovering(self.open);
-        if let Some(supply) = shortfall.filter(|_| !is_recovering) {
-            let state = Some(self.state_of_job(facts, supply));
-            let harm = remarks + &self.unknown_time().unwrap_or_default();
-            let headline = ViewHeadline { state, count, lasted: self.time_at(supply), harm, ..headline };
-            return Account { headline, reason: Some(sentence) };
+        let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short() && !is_recovering);
+        if let Some(supply) = shortfall {
+            let own_time = self.own_time_at(supply, Wording { tense: self.tense(), audience });
+            if self.harm() != JobHarm::Degraded || !self.was_mostly_whole() {
+                let unknown_time = self.unknown_time(supply);
+                headline.state = Some(self.state_of_job(facts, supply));
+                headline.count = count;
+                headline.lasted = self.unbroken_time_at(supply);
+                headline.time_of_count = if unknown_time.is_none() { own_time } else { None };
+                headline.harm =
+                    [Some(remarks), unknown_time, self.longer_downtime(supply)].into_iter().flatten().collect();
+                return Account { headline, reason: Some(sentence) };
+            }
+            count = Some(Vec::from_iter(count.into_iter().chain(own_time)).join(" "));
         }
         let worst = self.worst_count().filter(|_| count.is_none() && !is_recovering).unwrap_or_default();
         let harm = count.map(|count| format!("; {count}")).unwrap_or_default() + &remarks + &worst;
         let whole = facts.predicate(self.open, audience);
         let Some(lead) = facts.described_stages().next() else { return self.account_of_sentence() };
-        if subject.chars().count() + whole.chars().count() <= SHORT_SENTENCE {
+        if shortfall.is_none() && subject.chars().count() + whole.chars().count() <= SHORT_SENTENCE {
             (headline.state, headline.harm) = (Some(whole.trim_start().to_owned()), worst);
             return Account { headline, reason: None };
         }
@@ -125,9 +135,10 @@ impl Problem {
         let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
         let bound = if lowest.partial && lowest.working > 0 { "at times only" } else { "at worst" };
         let state = if lowest.unknown > 0 { "known to work" } else { "working" };
-        let was_down = self.links.lowest.is_some_and(|measure| measure.worst_state() == ServiceState::Down);
+        let was_down = self.lowest(None).is_some_and(|measure| measure.worst_state() == ServiceState::Down);
         let group = if was_down && lowest.working > 0 { ", and none in one group" } else { "" };
-        Some(format!("; {bound} {} of {} {state}{group}", lowest.working, lowest.wanted))
+        let time = self.time_at_lowest(self.lowest(None)?).map(|time| format!(" {time}")).unwrap_or_default();
+        Some(format!("; {bound} {} of {} {state}{time}{group}", lowest.working, lowest.wanted))
     }
 
     fn state_of_job(&self, facts: &ProblemFacts, supply: &Supply) -> String {
@@ -147,29 +158,6 @@ impl Problem {
             JobHarm::Degraded if supply.capacity().missing() == 0 => format!("{may_be} degraded"),
             JobHarm::Degraded => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
         }
-    }
-
-    /// A problem that has ended is known by its worst moment, which must not stand for the time that is unknown.
-    fn unknown_time(&self) -> Option<String> {
-        let times = self.availability.filter(|times| !self.open && self.outage && times.unknown_seconds > 0)?;
-        let [down, unknown] = [times.down_seconds, times.unknown_seconds].map(super::problem::seconds_in_words);
-        Some(format!("; down for {down}, and unknown for {unknown}"))
-    }
-
-    /// Returns the length of an open problem that has had this count from its start. A headline gives no shorter time,
-    /// which would read as a second duration of the outage.
-    fn time_at(&self, supply: &Supply) -> Option<String> {
-        let is_unbroken = self.open && self.links.lowest.is_some_and(|lowest| lowest.is_unbroken());
-        let lowest = self.shortfall.filter(|_| is_unbroken && supply.group.is_none())?;
-        let seconds = self.seconds?;
-        // A lower bound of a few seconds would make a long outage look short.
-        let shortest = if self.since.or_earlier { 60 } else { 1 };
-        if seconds < shortest || seconds - lowest.seconds? > FIRST_ATTEMPT.as_secs() {
-            return None;
-        }
-        let at_least = if self.since.or_earlier { "at least " } else { "" };
-        ((lowest.working, lowest.wanted, lowest.unknown) == (supply.running, supply.wanted, supply.unknown))
-            .then(|| format!("{at_least}{}", super::problem::seconds_in_words(seconds)))
     }
 
     /// A wrong count, and a problem that an older release stored, have only their sentence.

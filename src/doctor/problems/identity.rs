@@ -14,7 +14,7 @@ use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::causes::handover::CauseHandover;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::acts::ActChange;
-use crate::health::timeline::OutageMeasure;
+use crate::health::timeline::JobMeasure;
 use crate::types::{Index, JobKey};
 
 /// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.
@@ -180,7 +180,7 @@ impl Problem {
         let cause = chosen.cause().cloned();
         let outside_log = later.outside_log.filter(|_| cause.is_none());
         let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
-        problem.links.lowest = OutageMeasure::continued(self.links.lowest, later.links.lowest);
+        problem.links.lowest = JobMeasure::continued(self.links.lowest.as_ref(), later.links.lowest.clone());
         // The next handover needs the candidates behind a cause that this replay could not see.
         if problem.cause != later.cause
             && let Some(ProblemFacts { stages, described, .. }) = problem.links.facts.as_mut().map(Arc::make_mut)

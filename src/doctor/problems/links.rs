@@ -13,7 +13,7 @@ use super::output::OutputSource;
 use super::repair::{RepairBasis, RepairProposal};
 use crate::doctor::checks::support::commands::LiveDetail;
 use crate::doctor::checks::support::finding::FindingClues;
-use crate::health::timeline::OutageMeasure;
+use crate::health::timeline::JobMeasure;
 use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub(crate) struct ProblemLinks {
     #[serde(rename = "dependent_repair", skip_serializing_if = "Option::is_none")]
     pub(crate) proposal: Option<Box<RepairProposal>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) lowest: Option<OutageMeasure>,
+    pub(crate) lowest: Option<JobMeasure>,
     /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the
     /// facts, because a long log has many thousands of problems.
     #[serde(skip_serializing_if = "Option::is_none")]

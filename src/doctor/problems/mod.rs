@@ -1,5 +1,6 @@
 //! A problem as a result: its facts, its ID and its sentences, as outputs and ledgers have them.
 
+pub mod count_times;
 pub mod dependencies;
 pub mod ending;
 pub mod facts;

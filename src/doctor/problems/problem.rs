@@ -255,7 +255,7 @@ impl Problem {
     pub(crate) fn measure(&mut self, now: Mark) {
         let end = self.until.unwrap_or(now);
         self.seconds = end.since(self.since).map(|nanos| nanos.max(0) / SECOND);
-        self.shortfall = self.links.lowest.map(|lowest| ProblemShortfall {
+        self.shortfall = self.lowest(None).map(|lowest| ProblemShortfall {
             working: lowest.capacity.working,
             wanted: lowest.capacity.wanted,
             unknown: lowest.capacity.unknown,
@@ -263,7 +263,7 @@ impl Problem {
             seconds: self.seconds.map(|whole| whole.min(lowest.nanos_by(end) / SECOND)),
             partial: lowest.is_partial,
         });
-        let times = self.links.lowest.and_then(|lowest| lowest.times_by(end));
+        let times = self.lowest(None).and_then(|lowest| lowest.times_by(end));
         self.availability = times.zip(self.seconds).map(|(times, whole)| ProblemAvailability {
             down_seconds: whole.min(times.down / SECOND),
             unknown_seconds: whole.min(times.unknown / SECOND),

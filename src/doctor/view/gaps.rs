@@ -68,7 +68,10 @@ impl StateGap {
         problem.ending = None;
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
         problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
-        problem.links.lowest = problem.links.lowest.map(|lowest| lowest.interrupted(self.last_known));
+        if let Some(lowest) = &mut problem.links.lowest {
+            lowest.end(self.last_known);
+            lowest.mark_partial();
+        }
         if !problem.links.is_in_past_tense {
             end_stages(problem);
         }

@@ -14,7 +14,7 @@ use super::supply::Supply;
 use super::{OutageDepth, Step};
 use crate::health::Mark;
 use crate::health::losses::{Loss, LossKind};
-use crate::health::thresholds::SHORTEST_OUTAGE;
+use crate::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_PLACE};
 
 /// What the steps up to some moment show.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -33,6 +33,8 @@ pub struct Outage {
     pub depth: OutageDepth,
     /// `None` while too few allocations work.
     pub recovery: Option<Recovery>,
+    /// The recovery before the current shortfall, if the job has only asked for more since. That is no relapse.
+    pub(super) before_growth: Option<Recovery>,
     /// `None` while the job lacks nothing.
     pub(super) shortfall: Option<Shortfall>,
 }
@@ -88,7 +90,25 @@ impl Outage {
     }
 
     pub(super) fn begin(since: Mark, began_with_loss: bool) -> Box<Self> {
-        Box::new(Outage { since, began_with_loss, depth: OutageDepth::default(), recovery: None, shortfall: None })
+        Box::new(Outage {
+            since,
+            began_with_loss,
+            depth: OutageDepth::default(),
+            recovery: None,
+            before_growth: None,
+            shortfall: None,
+        })
+    }
+
+    /// Takes a step in which the job lacks nothing.
+    fn recover(&mut self, step: &Step, news: &mut Vec<Shortfall>) {
+        let was_brief = self.shortfall.as_ref().is_some_and(|own| step.at.is_within(TIME_TO_PLACE, own.from));
+        self.end_shortfall(step.at, news);
+        self.depth.follow(step);
+        self.recovery = Some(match self.before_growth.take() {
+            Some(earlier) if was_brief => Recovery { probation: earlier.probation.max(step.probation), ..earlier },
+            _ => Recovery { at: self.recovery.map_or(step.at, |recovery| recovery.at), probation: step.probation },
+        });
     }
 
     fn end_shortfall(&mut self, at: Mark, news: &mut Vec<Shortfall>) -> Option<Loss> {
@@ -157,17 +177,16 @@ impl Course {
         self.follow_groups(step);
         let Some(supply) = step.supply().filter(|_| step.is_short()) else {
             if let Some(outage) = self.outage.as_mut().filter(|outage| !outage.is_over(step.at)) {
-                outage.end_shortfall(step.at, news);
-                outage.depth.follow(step);
-                let at = outage.recovery.map_or(step.at, |recovery| recovery.at);
-                outage.recovery = Some(Recovery { at, probation: step.probation });
+                outage.recover(step, news);
             }
             return;
         };
         let is_over = |outage: &mut Box<Outage>| outage.is_over(step.at) && !step.is_repeat;
         self.outage.take_if(is_over);
         let outage = self.outage.get_or_insert_with(|| Outage::begin(step.at, step.loss.is_some()));
-        outage.recovery = None;
+        let recovery = outage.recovery.take().or(outage.before_growth);
+        outage.before_growth =
+            if step.loss.is_none() && step.state() == ServiceState::Degraded { recovery } else { None };
         outage.depth.follow(step);
         outage.follow_shortfall(step, supply, news);
     }

@@ -36,6 +36,13 @@ struct StateClock {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct CountSince {
+    at: Mark,
+    capacity: Capacity,
+}
+
+/// The lowest count of one group, or of the sum of a job's groups, together with the time at that count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageMeasure {
     /// The lowest capacity.
     pub capacity: Capacity,
@@ -43,6 +50,12 @@ pub struct OutageMeasure {
     nanos: i64,
     /// The start of the period at this capacity that goes on.
     since: Option<Mark>,
+    /// The length of the ended periods in which no more were known to work, although more may have worked.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    doubtful_nanos: i64,
+    /// The present count, if it is short but above the lowest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    higher: Option<CountSince>,
     /// The evidence does not show the whole outage, so it may have been worse or longer.
     pub is_partial: bool,
     /// `None` if a ledger of schema 12 or older recorded the outage.
@@ -101,28 +114,50 @@ impl OutageMeasure {
         }
         let states = Some(earlier.and_then(|earlier| earlier.states).unwrap_or_default().followed_by(change));
         let is_partial = at.or_earlier || earlier.is_some_and(|earlier| earlier.is_partial);
-        let lower = OutageMeasure { capacity, nanos: 0, since: Some(at), is_partial, states };
+        let lower =
+            OutageMeasure { capacity, nanos: 0, since: Some(at), doubtful_nanos: 0, higher: None, is_partial, states };
         let Some(earlier) = earlier else { return Some(lower) };
+        if earlier.start_of_count(capacity).is_some() {
+            return Some(OutageMeasure { is_partial, states, ..earlier });
+        }
+        let earlier = OutageMeasure { is_partial, states, ..earlier.ended(at) };
         Some(match capacity.level().cmp(&earlier.capacity.level()) {
-            Ordering::Greater => OutageMeasure { is_partial, states, ..earlier.ended(at) },
-            Ordering::Equal => OutageMeasure { since: earlier.since.or(Some(at)), is_partial, states, ..earlier },
-            Ordering::Less => lower,
+            Ordering::Greater => OutageMeasure { higher: Some(CountSince { at, capacity }), ..earlier },
+            Ordering::Equal => OutageMeasure { since: Some(at), ..earlier },
+            Ordering::Less if capacity.working < earlier.capacity.working => lower,
+            Ordering::Less => OutageMeasure { doubtful_nanos: earlier.most_nanos_by(at), ..lower },
         })
     }
 
     pub fn ended(self, at: Mark) -> Self {
         let states = self.states.map(|states| states.followed_by(StateSince { at, state: ServiceState::Whole }));
-        OutageMeasure { nanos: self.nanos_by(at), since: None, states, ..self }
+        let doubtful_nanos = self.doubtful_nanos_by(at);
+        OutageMeasure { nanos: self.nanos_by(at), since: None, doubtful_nanos, higher: None, states, ..self }
     }
 
-    /// Leaves out the time after a gap that began `at`.
-    pub fn interrupted(self, at: Mark) -> Self {
-        OutageMeasure { is_partial: true, ..self.ended(at) }
+    /// Returns since when this count has held without a break, or `None` if it is not the present one.
+    pub fn start_of_count(self, count: Capacity) -> Option<Mark> {
+        match self.higher {
+            Some(higher) if higher.capacity.level() == count.level() => Some(higher.at),
+            None if self.capacity.level() == count.level() => self.since,
+            _ => None,
+        }
     }
 
-    /// True if the job is at its lowest capacity now, and has not been above it since it fell this low.
-    pub fn is_unbroken(self) -> bool {
-        self.since.is_some() && self.nanos == 0
+    fn doubtful_nanos_by(self, end: Mark) -> i64 {
+        let current = self.higher.filter(|higher| higher.capacity.working <= self.capacity.working);
+        self.doubtful_nanos.saturating_add(current.map_or(0, |current| nanos_between(current.at, end)))
+    }
+
+    /// Returns the time at the lowest count by then, supposing that no allocation of unknown health has worked.
+    pub fn most_nanos_by(self, end: Mark) -> i64 {
+        self.nanos_by(end).saturating_add(self.doubtful_nanos_by(end))
+    }
+
+    /// Returns how long any allocation had been lacking by then. An older ledger has only the time at the lowest count.
+    pub fn short_nanos_by(self, end: Mark) -> i64 {
+        let Some(times) = self.times_by(end) else { return self.nanos_by(end) };
+        times.down.saturating_add(times.unknown).saturating_add(times.degraded)
     }
 
     /// How long the job had been at its lowest capacity by then.
@@ -152,7 +187,11 @@ impl OutageMeasure {
     pub fn and_then(self, later: Self) -> Self {
         let lowest = match later.capacity.level().cmp(&self.capacity.level()) {
             Ordering::Greater => self,
-            Ordering::Equal => OutageMeasure { nanos: self.nanos.saturating_add(later.nanos), ..later },
+            Ordering::Equal => OutageMeasure {
+                nanos: self.nanos.saturating_add(later.nanos),
+                doubtful_nanos: self.doubtful_nanos.saturating_add(later.doubtful_nanos),
+                ..later
+            },
             Ordering::Less => later,
         };
         let states = self.states.zip(later.states).map(|(earlier, later)| earlier.and_then(later));
@@ -160,14 +199,11 @@ impl OutageMeasure {
     }
 
     /// Joins what two replays have seen of one problem.
-    pub fn continued(earlier: Option<Self>, later: Option<Self>) -> Option<Self> {
-        match (earlier, later) {
-            (Some(earlier), Some(later)) if later.capacity.level() <= earlier.capacity.level() => Some(later),
-            (Some(earlier), _) => {
-                let states = earlier.states.map(|states| StateClock { current: None, ..states });
-                Some(OutageMeasure { since: None, is_partial: true, states, ..earlier })
-            }
-            (None, later) => later,
+    pub(super) fn continued(self, later: Option<Self>) -> Self {
+        if let Some(later) = later.filter(|later| later.capacity.level() <= self.capacity.level()) {
+            return later;
         }
+        let states = self.states.map(|states| StateClock { current: None, ..states });
+        OutageMeasure { since: None, higher: None, is_partial: true, states, ..self }
     }
 }

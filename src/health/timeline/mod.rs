@@ -4,13 +4,15 @@
 //! lowest count and all durations from it.
 //!
 //! - `counts.rs` has the numbers of one moment, and the state that follows from them. `supply.rs` words them.
-//! - `course.rs` finds the outages and shortfalls in a sequence of steps, and `measure.rs` says how bad they were.
+//! - `course.rs` finds the outages and shortfalls in a sequence of steps.
+//! - `measure.rs` says how bad they were for one group or for the job, and `depth.rs` keeps all those measures.
 //!
 //! A later report can correct the recent steps, which are then read again. Older steps are settled: only what they
 //! have shown is kept, so that memory stays bounded.
 
 mod counts;
 mod course;
+mod depth;
 mod measure;
 mod supply;
 #[cfg(test)]
@@ -27,6 +29,7 @@ use crate::types::Index;
 pub use counts::{AllocStanding, Capacity, GroupAllocs, ServiceState};
 use course::{Course, GroupCourse};
 pub use course::{GroupOutage, Outage, Recovery, Shortfall};
+pub use depth::{JobMeasure, OutageDepth};
 pub use measure::{OutageMeasure, StateSince, StateTimes};
 pub use supply::Supply;
 
@@ -41,6 +44,8 @@ pub struct Step {
     pub groups: Box<[GroupAllocs]>,
     /// The counts are of nodes, as for a system job.
     pub is_by_node: bool,
+    /// The job is new at this moment.
+    pub is_registration: bool,
     /// What took a working allocation away at this moment.
     pub loss: Option<Loss>,
     /// The loss repeats the one that began the last outage, so that outage had not ended after all.
@@ -67,15 +72,6 @@ pub struct Correction {
 pub struct JobAvailability {
     pub capacity: Capacity,
     pub state: ServiceState,
-}
-
-/// The worst of some steps.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct OutageDepth {
-    /// `None` unless the job was short.
-    pub measure: Option<OutageMeasure>,
-    /// The worst count, which can be that of a single group.
-    pub fewest: Option<Supply>,
 }
 
 /// What a new step has changed for somebody who lists shortfalls.
@@ -135,24 +131,6 @@ impl JobAvailability {
     /// `None` for a job that has no number to keep up.
     pub fn of(timeline: &Timeline) -> Option<Self> {
         Some(JobAvailability { capacity: timeline.capacity()?, state: timeline.state() })
-    }
-}
-
-impl OutageDepth {
-    /// Adds a later stretch to one that has ended.
-    pub fn and_then(self, later: &Self) -> Self {
-        let measure = self.measure.into_iter().chain(later.measure).reduce(OutageMeasure::and_then);
-        OutageDepth { measure, fewest: Supply::worse(self.fewest, later.fewest.clone()) }
-    }
-
-    fn follow(&mut self, step: &Step) {
-        self.measure = OutageMeasure::follow(self.measure, Capacity::of(&step.groups), step.change());
-        if step.is_short() {
-            self.fewest = Supply::worse(self.fewest.take(), step.supply());
-        }
-        if let Some((fewest, loss)) = self.fewest.as_mut().zip(step.loss.as_ref()) {
-            fewest.counts_working |= loss.kind == LossKind::FailedChecks;
-        }
     }
 }
 
@@ -246,8 +224,9 @@ impl Timeline {
             .take_while(|step| step.at.index <= until)
             .for_each(|step| depth.follow(step));
         // Of the settled outages, only the last is kept.
-        let lacks_earlier = self.forgotten_until.is_some_and(|until| until > from);
-        depth.measure.iter_mut().for_each(|measure| measure.is_partial |= lacks_earlier);
+        if self.forgotten_until.is_some_and(|until| until > from) {
+            depth.mark_partial();
+        }
         depth
     }
 
@@ -330,7 +309,10 @@ impl Timeline {
         }
         // A client dates an event by its clock, and the entry that reports it can be later than the next step.
         let index = self.steps.get(next).map_or(at.index, |next| at.index.min(next.at.index)).max(before.at.index);
-        self.steps.insert(next, Step { at: Mark { index, ..at }, loss: None, is_repeat: false, ..before.clone() });
+        self.steps.insert(
+            next,
+            Step { at: Mark { index, ..at }, loss: None, is_repeat: false, is_registration: false, ..before.clone() },
+        );
         Some(next)
     }
 
@@ -374,7 +356,7 @@ impl Timeline {
             let Some(outage) = &mut course.outage else { return };
             (outage.since, outage.began_with_loss, outage.depth) = (since, false, OutageDepth::default());
             outage.depth.follow(&Step { at: counts_since, ..last.clone() });
-            outage.depth.measure.iter_mut().for_each(|measure| measure.is_partial = true);
+            outage.depth.mark_partial();
         });
     }
 
@@ -408,7 +390,7 @@ impl Timeline {
                 other => other.insert(Box::new(Outage { recovery: doubted, ..*Outage::begin(since, false) })),
             };
             outage.since = since;
-            outage.depth.measure.iter_mut().for_each(|measure| measure.is_partial = true);
+            outage.depth.mark_partial();
         });
     }
 }

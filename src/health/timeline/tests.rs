@@ -41,9 +41,31 @@ fn correction(from: u32, was: AllocStanding, is: AllocStanding) -> Correction {
 
 /// Returns the seconds in which the job was down, unknown and degraded between two moments.
 fn times(timeline: &Timeline, from: u32, until: u32) -> [i64; 3] {
-    let measure = timeline.depth(at(from).index, at(until).index).measure.unwrap();
+    let measure = timeline.depth(at(from).index, at(until).index).measure.unwrap().job;
     let StateTimes { down, unknown, degraded } = measure.times_by(at(until)).unwrap();
     [down, unknown, degraded].map(|nanos| nanos / SECOND)
+}
+
+/// Returns the lowest count of a group or of the job, and the seconds at that count by the second 1000.
+fn lowest(depth: &OutageDepth, group: Option<&str>) -> (i64, i64) {
+    let measure = depth.measure.as_ref().unwrap().part(group).unwrap();
+    (measure.capacity.working, measure.nanos_by(at(1000)) / SECOND)
+}
+
+#[test]
+fn a_node_that_arrives_after_a_recovery_does_not_move_it() {
+    let recovery = Step { probation: SignedDuration::from_secs(30), ..step(20, &[[2, 2, 0]]) };
+    let timeline = timeline([step(10, &[[2, 1, 0]]), recovery, step(30, &[[3, 2, 0]]), step(32, &[[3, 3, 0]])]);
+    assert_eq!(timeline.outage().unwrap().recovery.unwrap().at, at(20));
+}
+
+#[test]
+fn only_a_long_first_start_counts_as_downtime() {
+    let started_at = |second| {
+        let registration = Step { is_registration: true, ..step(1, &[[3, 0, 0]]) };
+        lowest(&timeline([registration, step(second, &[[3, 2, 0]])]).depth(Index(1), Index(1000)), None)
+    };
+    assert_eq!([started_at(10), started_at(201)], [(2, 990), (0, 200)]);
 }
 
 #[test]
@@ -72,7 +94,8 @@ fn a_group_that_goes_down_while_another_is_short_is_the_worst_moment() {
     assert_eq!(times(&timeline, 10, 60), [30, 0, 15]);
     let depth = &timeline.outage().unwrap().depth;
     assert_eq!(depth.fewest.as_ref().unwrap().group.as_deref(), Some("a"));
-    assert_eq!(depth.measure.map(|lowest| (lowest.capacity.working, lowest.nanos_by(at(60)))), Some((1, 30 * SECOND)));
+    assert_eq!(lowest(depth, None), (1, 30));
+    assert_eq!([lowest(depth, Some("a")), lowest(depth, Some("b"))], [(0, 30), (1, 45)]);
 }
 
 #[test]
@@ -118,7 +141,7 @@ fn a_reader_adds_new_steps_until_the_past_changes() {
     let (mut depth, seen) = (timeline.depth(Index(10), Index(10)), timeline.position());
     timeline.advance(step(20, &[[1, 1, 0]]), &[]);
     assert!(timeline.deepen(&mut depth, seen));
-    assert_eq!(depth.measure.unwrap().downtime_by(at(99)), 10 * SECOND);
+    assert_eq!(depth.measure.as_ref().unwrap().job.downtime_by(at(99)), 10 * SECOND);
     let seen = timeline.position();
     timeline.advance(step(30, &[[1, 0, 0]]), &[correction(20, Working, NotWorking)]);
     assert!(!timeline.deepen(&mut depth, seen));
@@ -142,6 +165,6 @@ fn settled_steps_still_count_but_cannot_be_corrected() {
 fn a_measure_that_reaches_back_to_a_forgotten_outage_is_partial() {
     let mut timeline = single(&[(0, 1), (10, 0), (20, 1), (100, 0), (110, 1), (200, 0)]);
     timeline.settle_before(at(300));
-    let is_partial = |from| timeline.depth(Index(from), Index(300)).measure.unwrap().is_partial;
+    let is_partial = |from| timeline.depth(Index(from), Index(300)).measure.unwrap().job.is_partial;
     assert!(is_partial(10) && !is_partial(200));
 }

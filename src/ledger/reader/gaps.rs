@@ -60,7 +60,7 @@ impl StateGaps {
         self.0.iter().for_each(|gap| gap.correct_times(problem));
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
         let before = revisions::of(conn, problem, gap.last_known.index)?;
-        problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest);
+        problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest.take());
         let recovered = recovery(conn, problem, gap.last_known.index)?;
         gap.bound_end(problem, recovered);
         let next_gap = self.0.iter().find(|next| next.snapshot.index > gap.snapshot.index);

@@ -79,9 +79,9 @@ impl Tracker {
     /// A job that is only up between two crashes does not work.
     fn was_working(&self, job: &Job, now: Mark) -> bool {
         let timeline = &self.health.job(&job.key).timeline;
-        let lowest = timeline.ongoing_outage(now).and_then(|outage| outage.depth.measure);
+        let lowest = timeline.ongoing_outage(now).and_then(|outage| outage.depth.measure.as_ref());
         timeline.capacity().is_some_and(|capacity| capacity.working > 0)
-            && lowest.is_none_or(|lowest| lowest.capacity.working > 0)
+            && lowest.is_none_or(|lowest| lowest.job.capacity.working > 0)
     }
 
     /// Takes an act of the current entry, after the finder of operations has.

@@ -1,12 +1,14 @@
 //! What the timeline of a job says of the problem that is its outage.
 
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::Episode;
 use crate::doctor::checks::{CheckRole, Symptom};
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
-use crate::health::timeline::{OutageDepth, OutageMeasure, ServiceState, Supply, TimelinePosition};
+use crate::health::thresholds::{SHORTEST_OUTAGE, TIME_TO_START};
+use crate::health::timeline::{JobMeasure, OutageDepth, ServiceState, Supply, TimelinePosition};
 use crate::types::{Index, JobKey};
 
 /// A problem covers several outages of the timeline if a crash loop has long runs.
@@ -18,24 +20,50 @@ pub(super) struct OutageReading {
     earlier: OutageDepth,
     depth: OutageDepth,
     /// It replaces the measure of `depth` while a run has yet to outlast the check that stopped the run before it.
-    with_trials: Option<Box<OutageMeasure>>,
+    with_trials: Option<Box<JobMeasure>>,
     /// How far `depth` reaches. If it is `None`, the next reading begins at the start of the problem.
     pub seen: Option<TimelinePosition>,
     /// When everything last began to work, unless a symptom has outlasted that outage.
     pub recovered: Option<Mark>,
     /// The start of the last outage that a symptom has outlasted.
     outlasted: Option<Index>,
+    /// True if `depth` has only brief, planned replacements, which began and ended while the problem went on.
+    is_incidental: bool,
 }
 
 impl OutageReading {
-    pub fn measure(&self) -> Option<OutageMeasure> {
-        let current = self.with_trials.as_deref().copied().or(self.depth.measure);
-        let own = self.earlier.measure.into_iter().chain(current).reduce(OutageMeasure::and_then);
-        OutageMeasure::continued(self.recorded.measure, own)
+    /// Returns the part of the current timeline that belongs to the problem.
+    fn own_depth(&self) -> Option<&OutageDepth> {
+        (!self.is_incidental).then_some(&self.depth)
+    }
+
+    pub fn measure(&self) -> Option<JobMeasure> {
+        let current = self.with_trials.as_deref().or_else(|| self.own_depth()?.measure.as_ref());
+        let own = self.earlier.measure.iter().chain(current).cloned().reduce(JobMeasure::and_then);
+        JobMeasure::continued(self.recorded.measure.as_ref(), own)
     }
 
     fn fewest(&self) -> Option<Supply> {
-        Supply::worse(self.recorded.fewest.clone(), self.earlier.clone().and_then(&self.depth).fewest)
+        let depths = [&self.recorded, &self.earlier].into_iter().chain(self.own_depth());
+        depths.map(|depth| depth.fewest.clone()).fold(None, Supply::worse)
+    }
+
+    pub fn omits_first_start(&self) -> bool {
+        self.depth.omits_first_start
+    }
+
+    /// Returns true if the job was down at most during a time that does not belong to the problem.
+    pub fn rules_out_downtime(&self) -> bool {
+        (self.is_incidental || self.depth.omits_first_start)
+            && self.measure().is_none_or(|measure| measure.job.worst_state() != ServiceState::Down)
+    }
+
+    /// Returns true if all shortfalls were planned, began after `since`, and were too brief to be problems themselves.
+    fn has_only_routine_shortfalls(&self, since: Mark, now: Mark) -> bool {
+        let Some((measure, start)) = self.depth.measure.as_ref().zip(self.depth.planned_since) else { return false };
+        start.is_after(since)
+            && SignedDuration::from_nanos(measure.job.short_nanos_by(now)) < TIME_TO_START
+            && SignedDuration::from_nanos(measure.job.downtime_by(now)) < SHORTEST_OUTAGE
     }
 
     fn read(&mut self, job: &JobKey, since: Mark, until: Index, cluster: &ClusterView<'_>) {
@@ -53,12 +81,14 @@ impl OutageReading {
         {
             self.with_trials = depth.measure.map(Box::new);
         }
+        self.is_incidental &= self.has_only_routine_shortfalls(since, cluster.now);
         for measure in self.depth.measure.iter_mut().chain(self.with_trials.as_deref_mut()) {
-            measure.is_partial |= since.index < cluster.health.replayed_from.index;
-        }
-        if self.depth.measure.is_some() || self.with_trials.is_some() {
-            let resumed = timeline.outage().map_or(cluster.now, |outage| outage.since);
-            self.earlier.measure = self.earlier.measure.map(|earlier| earlier.ended(resumed));
+            if since.index < cluster.health.replayed_from.index {
+                measure.mark_partial();
+            }
+            if let Some(earlier) = &mut self.earlier.measure {
+                earlier.end(timeline.outage().map_or(cluster.now, |outage| outage.since));
+            }
         }
     }
 }
@@ -74,14 +104,17 @@ impl Episode {
         let has_symptom = self.checks().any(|check| check.info().role != CheckRole::Deployment);
         if let Some(reading) = &mut self.outage {
             reading.read(job, self.since, cluster.now.index, cluster);
-            self.fewest_running = Supply::worse(reading.fewest(), self.fewest_running.take());
+
             let outage = timeline.outage();
             if let Some(outage) = outage.filter(|one| one.recovery.is_none_or(|end| end.at.index > self.since.index)) {
                 let is_outlasted =
                     outage.is_over(cluster.now) && (has_symptom || reading.outlasted == Some(outage.since.index));
                 reading.recovered = outage.recovery.map(|recovery| recovery.at).filter(|_| !is_outlasted);
                 reading.outlasted = is_outlasted.then_some(outage.since.index);
+                reading.is_incidental = is_outlasted && reading.has_only_routine_shortfalls(self.since, cluster.now);
             }
+            self.fewest_running.take_if(|earlier| earlier.is_short());
+            self.fewest_running = Supply::worse(reading.fewest(), self.fewest_running.take());
         }
         self.fewest_running = Supply::worse(self.fewest_running.take(), self.supply.clone());
     }
@@ -92,7 +125,7 @@ impl Episode {
         reading.read(job, self.since, until, cluster);
         let Some(measure) = reading.measure() else { return };
         self.fewest_running = reading.fewest();
-        self.was_down = measure.worst_state() == ServiceState::Down;
+        self.was_down = measure.job.worst_state() == ServiceState::Down;
         if cluster.health.job(job).timeline.has_allocs_that_ran_on(self.since.index) {
             for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
                 if let Symptom::AllocsLost(lost) = &mut description.finding.symptom {

@@ -169,7 +169,7 @@ impl Episode {
         self.has_paged |= recorded.severity == ProblemSeverity::Error;
         self.fewest_running = Supply::worse(facts.supply.clone(), self.fewest_running.take());
         if let Some(outage) = &mut self.outage {
-            outage.recorded.measure = outage.recorded.measure.or(recorded.links.lowest);
+            outage.recorded.measure = outage.recorded.measure.take().or_else(|| recorded.links.lowest.clone());
             outage.recorded.fewest = Supply::worse(facts.supply.clone(), outage.recorded.fewest.take());
             outage.seen = None;
         }

@@ -1,0 +1,102 @@
+//! For how long a problem has had the count in its headline. Readers take the problem's period for that time, so a
+//! count that has held for less says so.
+
+use super::problem::{Problem, SECOND, seconds_in_words};
+use crate::doctor::checks::support::wording::Wording;
+use crate::health::Mark;
+use crate::health::thresholds::FIRST_ATTEMPT;
+use crate::health::timeline::{OutageMeasure, Supply};
+use crate::words::time_span;
+
+/// A start that fails at once becomes a problem some seconds after the job began to lack the allocation.
+fn is_clearly_shorter(nanos: i64, than: i64) -> bool {
+    than.saturating_sub(nanos) / SECOND > FIRST_ATTEMPT.as_secs()
+}
+
+impl Problem {
+    /// Returns the measure of one group, or that of the whole job for `None`.
+    pub(crate) fn lowest(&self, group: Option<&str>) -> Option<OutageMeasure> {
+        self.links.lowest.as_ref()?.part(group)
+    }
+
+    fn nanos(&self) -> Option<i64> {
+        Some(self.seconds?.saturating_mul(SECOND))
+    }
+
+    /// Returns the end of the problem, or the moment up to which an open one was measured.
+    fn measured_until(&self) -> Option<Mark> {
+        self.until.or_else(|| Some(Mark::at(self.since.index, self.since.nanos()?.saturating_add(self.nanos()?))))
+    }
+
+    /// Returns the length of an open problem that has had this count from its start.
+    pub(super) fn unbroken_time_at(&self, supply: &Supply) -> Option<String> {
+        let start = self.lowest(None)?.start_of_count(supply.capacity())?;
+        let seconds = self.seconds?;
+        // A lower bound of a few seconds would make a long outage look short.
+        let (shortest, bound) = if self.since.or_earlier { (60, "at least ") } else { (1, "") };
+        let is_from_start = !is_clearly_shorter(self.measured_until()?.since(start)?, self.nanos()?);
+        (self.open && supply.group.is_none() && seconds >= shortest && is_from_start)
+            .then(|| format!("{bound}{}", seconds_in_words(seconds)))
+    }
+
+    /// Returns `since 12:32:31` or `for 12 s`, if the count has held for only a part of the problem.
+    pub(super) fn own_time_at(&self, supply: &Supply, wording: Wording) -> Option<String> {
+        let measure = self.lowest(supply.group.as_deref())?;
+        let is_lowest = measure.capacity.level() == supply.capacity().level();
+        if !self.open {
+            return if is_lowest { self.time_at_lowest(measure) } else { None };
+        }
+        let start = measure.start_of_count(supply.capacity())?;
+        let end = self.measured_until()?;
+        let lasted = end.since(start)?;
+        let may_be_older = start.or_earlier || (measure.is_partial && measure.short_nanos_by(start) == 0);
+        // In a crash loop, the start of the latest interval would read as the start of the outage.
+        let keeps_returning = is_lowest && lasted.max(self.nanos()? / 2) < measure.most_nanos_by(end);
+        if may_be_older || keeps_returning || !is_clearly_shorter(lasted, self.nanos()?) {
+            return None;
+        }
+        Some(format!("since {}", wording.time(start.time?)))
+    }
+
+    /// Returns `for 12 s`, if all periods at the lowest count make up only a part of the problem.
+    pub(super) fn time_at_lowest(&self, measure: OutageMeasure) -> Option<String> {
+        let end = self.measured_until()?;
+        let whole = self.nanos()?;
+        let most = measure.most_nanos_by(end);
+        if !is_clearly_shorter(most, whole) || time_span(most) == time_span(whole) {
+            return None;
+        }
+        match measure.nanos_by(end) {
+            ..SECOND if measure.is_partial => None,
+            least if measure.is_partial => Some(format!("for at least {}", time_span(least))),
+            least if time_span(least) == time_span(most) => Some(format!("for {}", time_span(least))),
+            least => Some(format!("for {} to {}", time_span(least), time_span(most))),
+        }
+    }
+
+    /// Returns true if the problem has ended, and the job lacked nothing for most of it.
+    pub(super) fn was_mostly_whole(&self) -> bool {
+        let (Some(measure), Some(end), Some(whole)) = (self.lowest(None), self.until, self.nanos()) else {
+            return false;
+        };
+        !measure.is_partial && measure.times_by(end).is_some() && measure.short_nanos_by(end) < whole / 2
+    }
+
+    /// Returns a clause for the group that was down longest, if the worst count of an ended problem would hide that.
+    pub(super) fn longer_downtime(&self, supply: &Supply) -> Option<String> {
+        let end = self.until?;
+        let groups = &self.links.lowest.as_ref()?.groups;
+        let (name, longest) = groups.iter().max_by_key(|(_, measure)| measure.downtime_by(end))?;
+        let bound = if longest.is_partial { "at least " } else { "" };
+        is_clearly_shorter(self.lowest(supply.group.as_deref())?.nanos_by(end), longest.downtime_by(end))
+            .then(|| format!("; group {name} was down for {bound}{}", time_span(longest.downtime_by(end))))
+    }
+
+    /// A problem that has ended is known by its worst moment, which must not stand for the time that is unknown.
+    pub(super) fn unknown_time(&self, supply: &Supply) -> Option<String> {
+        let times = self.lowest(supply.group.as_deref()).or(self.lowest(None))?.times_by(self.until?)?;
+        let whole = self.nanos()?;
+        let [down, unknown] = [times.down, times.unknown].map(|nanos| time_span(nanos.min(whole)));
+        (self.outage && times.unknown >= SECOND).then(|| format!("; down for {down}, and unknown for {unknown}"))
+    }
+}
