@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::series::EventSeries;
 use super::thresholds::ROLLBACKS;
-use crate::fsm::row::{Deployment, DeploymentGroup, Job};
+use crate::fsm::row::{Deployment, Job};
 use crate::fsm::state::State;
 use crate::model::statuses::{DeploymentStatus, HasStatus};
 use crate::types::Index;
@@ -14,10 +14,8 @@ use crate::types::Index;
 pub struct Rollout {
     /// When the newest deployment began, or was resumed.
     pub started: Mark,
-    /// When an allocation last became healthy, or the waiting for one began. That can be in an earlier deployment.
+    /// When an allocation last became healthy, or the waiting for one began.
     pub progressed: Mark,
-    /// The last deployment ended with allocations that never became healthy, and nothing was rolled back.
-    is_unfinished: bool,
     /// The automatic rollbacks since the last new version that was deployed successfully, or the last resubmission.
     pub rollbacks: Option<Box<Rollbacks>>,
     /// The last entry that submitted the job without a change. After a rollback, that accepts the restored version.
@@ -37,12 +35,9 @@ pub fn rollback_target(deployment: &Deployment) -> Option<u64> {
     version.trim().parse().ok().filter(|_| deployment.status() == DeploymentStatus::Failed)
 }
 
-fn total(deployment: &Deployment, number: fn(&DeploymentGroup) -> i64) -> i64 {
-    deployment.groups.iter().map(|(_, group)| number(group)).fold(0, i64::saturating_add)
-}
-
 fn progress(deployment: &Deployment) -> i64 {
-    total(deployment, |group| group.healthy.saturating_add(group.promoted.into()))
+    let groups = deployment.groups.iter().map(|(_, group)| group.healthy.saturating_add(group.promoted.into()));
+    groups.fold(0, i64::saturating_add)
 }
 
 impl Rollout {
@@ -51,17 +46,12 @@ impl Rollout {
             && before.is_none_or(|before| before.status() != DeploymentStatus::Running)
         {
             self.started = now;
-            if before.is_some() || !self.is_unfinished {
-                self.progressed = now;
-            }
+            self.progressed = now;
         }
         if progress(after) > before.map_or(0, progress) {
             self.progressed = now;
         }
         if after.is_terminal() && before.is_some_and(|before| !before.is_terminal()) {
-            self.is_unfinished = total(after, |group| group.placed) > total(after, |group| group.healthy)
-                && after.status() != DeploymentStatus::Successful
-                && rollback_target(after).is_none();
             self.note_end(after, now);
         }
     }

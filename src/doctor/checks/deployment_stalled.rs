@@ -12,7 +12,8 @@ use crate::model::statuses::{DeploymentStatus, HasStatus};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentStalled {
     version: u64,
-    /// It follows a deployment that stalled too.
+    /// The deployment follows one that stalled too. Only the ledgers of 0.8.0 and earlier say so.
+    #[serde(default)]
     is_retry: bool,
     reason: StallReason,
     healthy: i64,
@@ -50,16 +51,16 @@ impl Check for DeploymentStalled {
         }
         let (healthy, wanted) = Some(progress(deployment, job.cluster)).filter(|(healthy, wanted)| healthy < wanted)?;
         found(move || {
-            let (since, oldest, is_retry) = (stall.since(), stall.oldest, stall.is_retry());
+            let oldest = stall.oldest;
             let is_new = stall.has_just_started();
             let is_queued = oldest.is_none() && job.pending_evals().any(|eval| job.cluster.delay_of(eval).is_none());
             let (allocs, reason) = (stall.waiting.clone(), stall.reason(is_queued));
             let (version, outdated) = (deployment.job_version, job.tracked.allocs.outdated.len());
-            let symptom = DeploymentStalled { version, is_retry, reason, healthy, wanted, outdated };
-            Diagnosis::new(since, symptom)
+            let symptom = DeploymentStalled { version, is_retry: false, reason, healthy, wanted, outdated };
+            Diagnosis::new(stall.since(), symptom)
                 .decided_by(oldest.and_then(|alloc| job.setting_of(alloc, NomadReaction::AwaitsHealth)))
                 .effect_if(
-                    !stall.is_manual && !is_retry && !is_new,
+                    !stall.is_manual && !is_new,
                     SymptomEffect::Delay { since: stall.began, expected: stall.probation },
                 )
                 .extent(usize::from(!is_new))
@@ -145,12 +146,6 @@ impl<'e> Stall<'e> {
             !start.or_earlier && !self.began.is_after(*start) && start.is_within(TIME_TO_PASS_CHECKS, self.began)
         };
         working.map(|alloc| alloc.tracked.changed).filter(is_first).unwrap_or(self.began)
-    }
-
-    /// Whether it is a new deployment after one that stalled.
-    fn is_retry(&self) -> bool {
-        let started = self.job.tracked.rollout.started;
-        started.index > self.began.index && !self.job.cluster.has_passed(WARN_AFTER, started)
     }
 
     /// Whether the time was lost before the allocation that it now waits for.

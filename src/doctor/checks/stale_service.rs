@@ -3,6 +3,7 @@
 use super::*;
 use crate::acts::job_key;
 use crate::entry::body::details::ServiceDetails;
+use crate::fsm::row::Alloc;
 use crate::health::acts::ActTarget;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -21,20 +22,20 @@ impl Check for StaleService {
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let id = &row.service()?.alloc_id;
         let alloc = cluster.state.alloc(id);
-        // A client that returns registers the services of its lost allocations again, until it learns of their end.
-        let returned =
-            alloc.and_then(|alloc| cluster.contact_regained(alloc)).filter(|at| at.index < row.indexes.create);
-        let ended = returned.into_iter().fold(cluster.health.alloc(id).changed, Mark::max_by_entry);
-        if alloc.is_some_and(|alloc| !alloc.is_client_terminal() || !cluster.has_passed(TIME_TO_DEREGISTER, ended)) {
+        if alloc.is_some_and(|alloc| !alloc.is_client_terminal()) {
             return None;
         }
+        let stale_since = match alloc {
+            Some(alloc) => Some(overdue_since(key, row, alloc, cluster)?),
+            None => None,
+        };
         found(move || {
             let value = cluster.stored.value(row.origin);
             let ServiceDetails { name, job_id, address, port, .. } = value.read();
             let job = job_key(&key.namespace, &job_id);
             let acts = cluster.health.acts.on(&ActTarget::Job(job.clone()));
             let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
-            let since = if alloc.is_some() { ended } else { purge.map_or(cluster.by_now(), |act| act.at) };
+            let since = stale_since.or(purge.map(|act| act.at)).unwrap_or(cluster.by_now());
             let status = alloc.map(|alloc| alloc.client_status.to_string());
             let symptom =
                 StaleService { address: format!("{address}:{port}"), alloc: short(id), status, job: Some(job.clone()) };
@@ -52,4 +53,25 @@ impl Check for StaleService {
         let (points, status) = (tense.pick("points", "pointed"), self.status.as_deref().unwrap_or("gone"));
         format!("still {points} to {}, but its allocation {} {} {status}", self.address, self.alloc, tense.is())
     }
+}
+
+/// Returns since when a registration has outlived its allocation, or `None` if the client still has time to remove it.
+///
+/// A client that returns registers the services of its lost allocations again, until it learns of their end.
+fn overdue_since(key: &RowKey, row: &TableRow, alloc: &Alloc, cluster: &ClusterView<'_>) -> Option<Mark> {
+    let ended = cluster.health.alloc(&alloc.id).changed;
+    let since = cluster.tracker.late_registrations.get(key).map_or(ended, |made| made.max_by_entry(ended));
+    if !cluster.has_passed(TIME_TO_DEREGISTER, since) {
+        return None;
+    }
+    if row.indexes.create <= since.index {
+        return Some(since);
+    }
+    // A snapshot does not have the time of a registration, so the return of the node has to stand for it.
+    let seen = cluster.health.replayed_from;
+    let node = cluster.health.nodes.get(&alloc.node_id);
+    let returned = node.and_then(|node| if node.is_down { Some(seen) } else { Some(node.last_arrival()?.at) });
+    returned
+        .is_none_or(|at| cluster.has_passed(TIME_TO_DEREGISTER, at))
+        .then_some(Mark { index: row.indexes.create, ..seen.at_the_latest() })
 }

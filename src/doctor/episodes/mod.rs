@@ -23,13 +23,10 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::causes::candidate::Candidate;
-use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole};
-use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
@@ -54,7 +51,6 @@ use episode::Episode;
 pub(super) use results::CheckGap;
 use results::{CheckResult, run_checks};
 use revisions::Revisions;
-use starts::may_have_begun_unseen;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Episodes {
@@ -319,13 +315,14 @@ impl Episodes {
     }
 
     /// `found` is empty if the target has the symptom, but another target describes it.
-    fn note(&mut self, key: EpisodeKey, target: &CheckTarget, mut found: Vec<Description>, cluster: &ClusterView<'_>) {
+    fn note(&mut self, key: EpisodeKey, target: &CheckTarget, found: Vec<Description>, cluster: &ClusterView<'_>) {
         let is_outage = key.topic == ProblemTopic::Outage;
         if is_outage && !self.open.contains_key(&key) && cluster.occasion != Occasion::Restore {
             self.resume(&key, &found, cluster);
         }
         if let Some(episode) = self.open.get_mut(&key) {
             Rc::make_mut(&mut episode.targets).insert(target.clone());
+            episode.most_targets = episode.most_targets.max(episode.targets.len());
             (episode.collected, episode.job_collected) = (None, None);
             if !found.is_empty() {
                 episode.example = Some(target.clone());
@@ -333,20 +330,7 @@ impl Episodes {
             }
             return;
         }
-        let mut outage = outage_of(target, cluster).filter(|outage| is_outage && !outage.is_over(cluster.now));
-        if cluster.occasion == Occasion::Restore {
-            outage = None;
-            for description in &mut found {
-                description.finding.since = cluster.now;
-                let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
-                description.explanation =
-                    Arc::new(CauseExplanation::of(vec![Candidate::new(restore, CauseEvidence::SetState)]));
-            }
-        }
-        let is_bound = cluster.occasion != Occasion::Restore
-            && found.iter().any(|one| may_have_begun_unseen(target, one, cluster));
-        if let Some(mut episode) = Episode::new(target, found, is_outage, outage) {
-            episode.since.or_earlier |= is_bound;
+        if let Some(episode) = starts::begin(target, found, is_outage, cluster) {
             self.withdraw_ending(&episode);
             self.open.insert(key, episode);
         }

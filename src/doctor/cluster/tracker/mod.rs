@@ -10,7 +10,7 @@ pub mod storage;
 pub mod tokens;
 pub mod voters;
 
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::errors::ParsedErrors;
@@ -25,7 +25,7 @@ use crate::evidence::Record;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
-use crate::fsm::table::TableName;
+use crate::fsm::table::{RowKey, TableName};
 use crate::health::series::EventSeries;
 use crate::health::stored::{StoredValues, read_at};
 use crate::health::thresholds::{ELECTIONS, RECENT_ELECTIONS};
@@ -48,6 +48,9 @@ pub(crate) struct Tracker {
     pub policies: TrackedPolicies,
     #[serde(with = "crate::acts::pairs")]
     pub registrations: TrackedRegistrations,
+    /// When each registration was made whose allocation had already ended. The rows have no times.
+    #[serde(with = "crate::acts::pairs")]
+    pub late_registrations: HashMap<RowKey, Mark>,
     pub stops: TrackedStops,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
@@ -168,6 +171,7 @@ impl Tracker {
                 RowChange::Row { table: TableName::CsiVolumes, key, .. } => self.volume_changed(key, state, now),
                 RowChange::Row { table: TableName::CsiPlugins, key, .. } => self.plugin_changed(key, state, now),
                 RowChange::Row { table: table @ TableName::ServiceRegistrations, key, before } => {
+                    self.date_registration(key, state, now);
                     let row = state.row(*table, key).or(before.as_ref());
                     if let Some(alloc) = row.and_then(|row| state.alloc(&row.service()?.alloc_id)) {
                         let is_deletion = matches!(message, Message::ServiceDeleteById(_));

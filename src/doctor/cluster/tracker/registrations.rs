@@ -1,4 +1,4 @@
-//! The running allocations that lack the registration of a Nomad service. A check need not look at any other.
+//! The running allocations that lack the registration of a Nomad service, and the registrations that came too late.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::entry::body::details::ServiceDetails;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
-use crate::fsm::table::TableName;
+use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::stored::StoredValues;
 use crate::model::dependencies::Facility;
@@ -75,6 +75,18 @@ impl Tracker {
             absent.remove(&alloc.job_key);
         }
         self.touched.push(CheckTarget::Job(alloc.job_key.clone()));
+    }
+
+    /// Takes a registration that the current entry has written or deleted.
+    pub(super) fn date_registration(&mut self, key: &RowKey, state: &State, now: Mark) {
+        let Some(row) = state.row(TableName::ServiceRegistrations, key) else {
+            self.late_registrations.remove(key);
+            return;
+        };
+        let alloc = row.service().and_then(|service| state.alloc(&service.alloc_id));
+        if row.indexes.create == now.index && alloc.is_some_and(|alloc| alloc.is_client_terminal()) {
+            self.late_registrations.insert(key.clone(), now);
+        }
     }
 
     pub(super) fn load_registrations(&mut self, state: &State, stored: &StoredValues<'_>) {
