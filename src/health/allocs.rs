@@ -54,6 +54,8 @@ pub struct TrackedAlloc {
     pub tasks: Vec<TrackedTask>,
     /// How its job counts it; `None` if its job does not.
     pub phase: Option<AllocPhase>,
+    /// The entry at which it last began to work, or 0 if it never has.
+    pub began_working: Index,
     /// When it last stopped working; `None` if it works, or never has.
     pub interrupted: Option<Mark>,
     /// A drain has marked it for migration.

@@ -145,7 +145,10 @@ impl HealthRecord {
         let new = exists.then(|| phase(row, tracked, needs));
         let old = std::mem::replace(&mut tracked.phase, new);
         match new {
-            Some(AllocPhase::Working) => tracked.interrupted = None,
+            Some(AllocPhase::Working) if new != before => {
+                tracked.interrupted = None;
+                tracked.began_working = now.index;
+            }
             _ if new != before && matches!(before, Some(AllocPhase::Working | AllocPhase::Unhealthy)) => {
                 tracked.interrupted = Some(now);
                 note_loss(&mut of_job.allocs, row, tracked, job, now);

@@ -56,7 +56,7 @@ impl EndingCandidate {
         match self.evidence {
             EndingEvidence::Retried if self.trouble_went_on.is_positive() => None,
             evidence if self.trouble_went_on < STEADY_RUN => Some(evidence),
-            EndingEvidence::BearsOnSymptom if self.trouble_went_on >= REPORT_DELAY => None,
+            _ if self.trouble_went_on >= REPORT_DELAY => None,
             _ => Some(EndingEvidence::BearsOnSymptom),
         }
     }

@@ -1,8 +1,11 @@
 //! Proposes the acts that may have ended a problem of a job, and measures how long its trouble outlasted each.
 
+use std::collections::BTreeSet;
+
 use super::decision::{EndingCandidate, EndingEvidence, EndingSituation};
+use super::recovery::JobRecovery;
 use super::{EndedProblem, objects, versions};
-use crate::doctor::checks::CheckId;
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::id::Id;
@@ -15,29 +18,21 @@ use crate::model::JobModel;
 const LAST_PLACEMENTS: usize = 4;
 
 pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSituation {
-    let has_recovered = has_recovered(ended, job);
-    let mut candidates = versions::candidates(ended, job);
+    let recovery = JobRecovery::find(ended, job);
+    let mut candidates = versions::candidates(ended, job, recovery.as_ref());
     // The requests during a mere interruption are its causes.
     if !ended.checks().all(CheckId::is_replacement) {
-        candidates.extend(interventions(ended, job));
+        candidates.extend(interventions(ended, job, recovery.as_ref()));
     }
-    if has_recovered {
-        candidates.extend(on_objects_of_causes(ended, job));
-        candidates.extend(variable_writes(ended, job));
+    if let Some(recovery) = &recovery {
+        candidates.extend(on_objects_of_causes(ended, job, recovery));
+        candidates.extend(variable_writes(ended, job, recovery));
         let setting = objects::last_act(ended, &ChangedObject::SchedulerConfig)
-            .filter(|act| job.was_placed_right_after(act.at()));
+            .filter(|act| recovery.was_placed_right_after(act.at()));
         candidates.extend(setting.map(|act| EndingCandidate::new(act, EndingEvidence::Retried)));
     }
-    let room = placed_after_waiting(ended, job)
-        .into_iter()
-        .rev()
-        .take(LAST_PLACEMENTS)
-        .find_map(|alloc| new_room(ended, job, alloc));
-    candidates.extend(room.map(|act| EndingCandidate::new(act, EndingEvidence::MetNeed)));
+    candidates.extend(room(ended, job, recovery.as_ref()));
     measure_trouble(ended, job, &mut candidates);
-    let was_only_interrupted = ended.checks().all(|check| {
-        check.is_replacement() || matches!(check, CheckId::AllocsLost | CheckId::Preempted | CheckId::TaskFailed)
-    });
     // A version that came while the job had yet to run steadily may be the reason why it did. Room can also come
     // from acts that this search does not follow, such as the end of a batch run.
     let are_all_acts_known = job.cluster.tracker.heard_after < ended.problem.since.index
@@ -46,7 +41,22 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
         && job.row.job_modify_index <= ended.until.index;
     let has_kept_running =
         ended.has_stage(CheckId::AllocsLost) && job.allocs().any(|alloc| is_reconnected(ended, alloc));
-    EndingSituation { candidates, has_recovered, has_kept_running, was_only_interrupted, are_all_acts_known }
+    EndingSituation {
+        candidates,
+        has_recovered: recovery.is_some(),
+        has_kept_running,
+        was_only_interrupted: was_only_interrupted(ended),
+        are_all_acts_known,
+    }
+}
+
+/// Returns true if the job lost allocations, and then only waited for their replacements.
+fn was_only_interrupted(ended: EndedProblem<'_>) -> bool {
+    let is_loss = |check: CheckId| {
+        check.is_replacement() || matches!(check, CheckId::AllocsLost | CheckId::Preempted | CheckId::TaskFailed)
+    };
+    ended.checks().any(is_loss)
+        && ended.checks().all(|check| is_loss(check) || check.info().role == CheckRole::LastResort)
 }
 
 /// Returns true if the problem ended with the news that the allocation had run throughout.
@@ -75,26 +85,28 @@ fn measure_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates
     }
 }
 
-fn has_recovered(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> bool {
-    if ended.has_stage(CheckId::RunsFailing) {
-        return job.tracked.runs().succeeded_at.is_some_and(|at| ended.until.is_within(REPORT_DELAY, at));
-    }
-    let capacity = job.tracked.timeline.capacity();
-    let has_passed_checks = ended.has_stage(CheckId::DeploymentStalled)
-        && job.allocs().any(|alloc| alloc.tracked.healthy.is_some_and(|at| at.index == ended.until.index));
-    (ended.problem.is_outage() || has_passed_checks)
-        && capacity.is_some_and(|capacity| capacity.working > 0 && !capacity.is_short())
-}
-
-/// Returns the live allocations that were placed after the job had found no room, or had lacked one on a node.
-fn placed_after_waiting<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
-    if !ended.has_stage(CheckId::Unplaceable) && !job.is_on_every_node() {
-        return Vec::new();
-    }
-    let mut allocs =
-        Vec::from_iter(job.allocs().filter(|alloc| !alloc.row.is_terminal() && ended.covers(alloc.tracked.placed)));
+/// Proposes the act that gave the job a node, after it had found no room or had lacked an allocation on that node.
+fn room<'e>(
+    ended: EndedProblem<'e>,
+    job: &CheckedJob<'e>,
+    recovery: Option<&JobRecovery<'e>>,
+) -> Option<EndingCandidate> {
+    let mut evidence = EndingEvidence::MetNeed;
+    let mut allocs = if ended.has_stage(CheckId::Unplaceable) {
+        job.allocs().filter(|alloc| !alloc.row.is_terminal()).collect()
+    } else if job.is_on_every_node() {
+        // If its tasks had failed, the job did not lack the node.
+        if ended.problem.stage_facts().any(|stage| stage.symptom.failure().is_some()) {
+            evidence = EndingEvidence::Retried;
+        }
+        recovery?.allocs.clone()
+    } else {
+        return None;
+    };
+    allocs.retain(|alloc| ended.covers(alloc.tracked.placed));
     allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
-    allocs
+    let act = allocs.into_iter().rev().take(LAST_PLACEMENTS).find_map(|alloc| new_room(ended, job, alloc))?;
+    Some(EndingCandidate::new(act, evidence))
 }
 
 /// Returns the last moment at which a task failed, or at which the job still waited for room or for a value.
@@ -110,7 +122,11 @@ fn last_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mar
     moments.into_iter().filter(|at| at.index <= ended.until.index).max_by_key(|at| at.time)
 }
 
-fn interventions(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+fn interventions(
+    ended: EndedProblem<'_>,
+    job: &CheckedJob<'_>,
+    recovery: Option<&JobRecovery<'_>>,
+) -> Vec<EndingCandidate> {
     let mut candidates = Vec::new();
     for act in job.cluster.health.acts.on(&ActTarget::Interventions(job.row.key.clone())) {
         let Some(ActReason::Intervention(how)) = act.reason else { continue };
@@ -119,8 +135,7 @@ fn interventions(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCan
             Intervention::Promotion | Intervention::Resumption if act.at.index == ended.until.index => {
                 EndingEvidence::SetState
             }
-            Intervention::Restart if ended.until.is_within(REPORT_DELAY, act.at) => EndingEvidence::Retried,
-            _ if job.was_placed_right_after(act.at) => EndingEvidence::Retried,
+            _ if recovery.is_some_and(|recovery| has_started(how, act.at, recovery, ended)) => EndingEvidence::Retried,
             _ => continue,
         };
         let object = ChangedObject::Job(job.row.key.clone());
@@ -132,8 +147,20 @@ fn interventions(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCan
     candidates
 }
 
+/// Returns true if a request to try again has started an allocation that ended the problem.
+fn has_started(how: Intervention, at: Mark, recovery: &JobRecovery<'_>, ended: EndedProblem<'_>) -> bool {
+    match how {
+        Intervention::Restart => recovery.was_placed_before(at.index) && ended.until.is_within(REPORT_DELAY, at),
+        _ => recovery.was_placed_right_after(at),
+    }
+}
+
 /// Proposes the last act on each other object that a cause had changed.
-fn on_objects_of_causes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+fn on_objects_of_causes(
+    ended: EndedProblem<'_>,
+    job: &CheckedJob<'_>,
+    recovery: &JobRecovery<'_>,
+) -> Vec<EndingCandidate> {
     let causes = ended.problem.stage_facts().filter_map(|stage| stage.cause());
     let mut candidates = Vec::new();
     for cause in causes.flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten() {
@@ -141,9 +168,7 @@ fn on_objects_of_causes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<En
         let can_help = match object {
             ChangedObject::Job(key) => *key != job.row.key,
             // The return of a node does nothing for a job that has moved elsewhere.
-            ChangedObject::Node { id, .. } if cause.through.is_none() => {
-                job.row.is_parent() || job.rows().any(|alloc| !alloc.is_terminal() && alloc.node_id == Id::new(id))
-            }
+            ChangedObject::Node { id, .. } if cause.through.is_none() => recovery.is_on_node(&Id::new(id)),
             _ => true,
         };
         if can_help && let Some(act) = objects::last_act(ended, object).filter(|act| act.index > cause.index) {
@@ -153,10 +178,11 @@ fn on_objects_of_causes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<En
     candidates
 }
 
-fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>, recovery: &JobRecovery<'_>) -> Vec<EndingCandidate> {
     let Some(spec) = job.spec() else { return Vec::new() };
     let mut candidates = Vec::new();
-    for task in JobModel::of(spec).tasks() {
+    let groups = BTreeSet::from_iter(recovery.allocs.iter().map(|alloc| &*alloc.row.task_group));
+    for task in groups.into_iter().filter_map(|name| JobModel::of(spec).group(name)).flat_map(|group| group.tasks()) {
         let read = task.variables_read(&job.row.key);
         for write in read.into_iter().filter_map(|key| objects::last_act(ended, &ChangedObject::Variable(key))) {
             let was_awaited = ended.has_stage(CheckId::TemplateWaiting) && write.what.change == ActChange::Created;

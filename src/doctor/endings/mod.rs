@@ -1,11 +1,13 @@
 //! How a problem ended: after which act, or by itself.
 //!
-//! The search runs once, when the doctor closes the problem. `jobs.rs`, `versions.rs` and `objects.rs` propose the acts
-//! that came while it was open, each with its evidence, and `decision.rs` chooses among them.
+//! The search runs once, when the doctor closes the problem. `recovery.rs` finds the allocations whose work ended it.
+//! `jobs.rs`, `versions.rs` and `objects.rs` propose the acts that can have led to those, each with its evidence, and
+//! `decision.rs` chooses among them.
 
 mod decision;
 mod jobs;
 mod objects;
+mod recovery;
 mod versions;
 
 use crate::doctor::checks::CheckId;

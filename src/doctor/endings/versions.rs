@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
+use super::recovery::JobRecovery;
 use crate::acts::job_changes::JobChange;
 use crate::doctor::checks::{CheckFamily, CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
@@ -15,7 +16,11 @@ use crate::health::thresholds::TIME_TO_PLACE;
 use crate::model::fields::{FieldClass, JobLevel, differences, is_same};
 use crate::rows::Row;
 
-pub fn candidates(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+pub fn candidates(
+    ended: EndedProblem<'_>,
+    job: &CheckedJob<'_>,
+    recovery: Option<&JobRecovery<'_>>,
+) -> Vec<EndingCandidate> {
     if job.is_child() || job.row.job_modify_index <= ended.problem.since.index {
         return Vec::new();
     }
@@ -23,7 +28,7 @@ pub fn candidates(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCa
     let mut candidates = Vec::new();
     for version in history.until(ended.until.index).filter(|version| ended.covers(version.at())) {
         let act = act_of(version);
-        if let Some(evidence) = evidence_for(version, &act, ended, job) {
+        if let Some(evidence) = evidence_for(version, &act, ended, job, recovery) {
             candidates.push(EndingCandidate::new(in_order_of_cause(act, ended), evidence));
         }
     }
@@ -69,6 +74,7 @@ fn evidence_for(
     act: &KnownAct,
     ended: EndedProblem<'_>,
     job: &CheckedJob<'_>,
+    recovery: Option<&JobRecovery<'_>>,
 ) -> Option<EndingEvidence> {
     let is_outage = ended.problem.is_outage();
     let changes =
@@ -84,7 +90,7 @@ fn evidence_for(
     if !is_outage && is_about_deployment(ended) && ended.until.is_within(TIME_TO_PLACE, act.at()) {
         return Some(EndingEvidence::SetState);
     }
-    if !is_outage && job.has_failed_deployment() {
+    if (!is_outage && job.has_failed_deployment()) || recovery.is_some_and(|own| !own.has_version(version, job)) {
         return None;
     }
     let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(FieldClass::Placement);
@@ -101,7 +107,7 @@ fn evidence_for(
     if is_placement || (changes(FieldClass::Execution) && ended.problem.check != CheckId::Unplaceable.name()) {
         return Some(EndingEvidence::BearsOnSymptom);
     }
-    job.was_placed_right_after(act.at()).then_some(EndingEvidence::Retried)
+    recovery?.was_placed_right_after(act.at()).then_some(EndingEvidence::Retried)
 }
 
 fn is_about_deployment(ended: EndedProblem<'_>) -> bool {

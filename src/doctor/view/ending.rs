@@ -63,16 +63,14 @@ impl<'p> EndingView<'p> {
         let verb = if *recovered { "recovered" } else { "ended" };
         let predicate = match kind {
             EndingKind::Repaired | EndingKind::Superseded => format!("{verb} {act}"),
-            EndingKind::AfterAct => format!("{verb} {act}; the log does not show whether that helped"),
+            EndingKind::AfterAct => format!("{verb} {act}; the log does not show whether that removed the fault"),
             EndingKind::GivenUp => format!("ended without a recovery {act}"),
-            EndingKind::ByItself => "recovered by itself, once Nomad had started its tasks again".to_owned(),
+            EndingKind::ByItself => "recovered once Nomad had started its tasks again".to_owned(),
             EndingKind::Reconnected => {
                 "was back in contact, and its tasks had kept running; whether users could reach them is unknown"
                     .to_owned()
             }
-            EndingKind::NoAct => {
-                "recovered by itself or through a change outside Nomad, as far as the log shows".to_owned()
-            }
+            EndingKind::NoAct => "recovered; the log does not show why".to_owned(),
         };
         match (self.names_object, recovered) {
             (false, _) if *kind == EndingKind::Reconnected => format!("It {predicate}"),
