@@ -328,7 +328,7 @@ impl<'b> Doctor<'b> {
         self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
     }
 
-    fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion, is_restored: bool) {
+    fn load(&mut self, state: &State, index: Index) {
         self.stored.learn_variables(state);
         self.stored.copies.clone_from(&state.job_copies);
         let heard = self.tracker.health.now();
@@ -344,7 +344,9 @@ impl<'b> Doctor<'b> {
         if let Some(snapshot) = snapshot {
             self.tracker.voters.load(snapshot);
         }
-        self.tracker.restored = is_restored.then_some(self.now).or(self.tracker.restored);
+    }
+
+    fn examine_all(&mut self, state: &State, occasion: Occasion) {
         let mut due = targets::all(state, &self.tracker);
         due.extend(self.episodes.targets());
         if let Some(standings) = &self.standings {
@@ -399,20 +401,30 @@ impl Subscriber for Doctor<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.reader.base(state, index, term);
         if !std::mem::replace(&mut self.has_base, true) {
-            self.examine_all(state, index, Occasion::Snapshot, false);
+            self.load(state, index);
+            self.examine_all(state, Occasion::Snapshot);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.reader.rebase(rebased);
-        self.examine_all(rebased.state, rebased.index, Occasion::Snapshot, false);
+        self.load(rebased.state, rebased.index);
+        self.examine_all(rebased.state, Occasion::Snapshot);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
         self.reader.restore(restored);
-        // A cluster without jobs is being rebuilt. Whatever is wrong in its backup was wrong before.
-        let occasion = if restored.before.jobs().next().is_none() { Occasion::Snapshot } else { Occasion::Restore };
-        self.examine_all(restored.state, restored.index, occasion, true);
+        let mut restore = self.tracker.health.compare_with_backup(restored.before, restored.state);
+        self.load(restored.state, restored.index);
+        self.tracker.restored = Some(self.now);
+        if restored.before.jobs().next().is_none() {
+            // A cluster without jobs is being rebuilt. Whatever is wrong in its backup was wrong before.
+            self.examine_all(restored.state, Occasion::Snapshot);
+        } else {
+            restore.at = self.now;
+            self.tracker.health.restore = Some(restore);
+            self.examine_all(restored.state, Occasion::Restore);
+        }
         let brought_back = restored.state.nodes().filter(|node| restored.before.node(&node.id).is_none());
         self.tracker.restored_nodes = brought_back.map(|node| node.id.clone()).collect();
     }

@@ -129,6 +129,13 @@ impl HealthRecord {
                 self.job_mut(&eval.job).note_new_eval(eval, now);
             }
         }
+        for eval in net.evals.iter().filter_map(|row| row.after) {
+            if self.jobs.get(&eval.job).is_some_and(|job| job.needs.is_none() && !job.allocs.is_empty())
+                && state.job(&eval.job).is_some_and(|job| is_live(job))
+            {
+                may_have_ended.push(&eval.job);
+            }
+        }
         for row in &net.deployments {
             if let Some((deployment, job)) = row.after.and_then(|after| Some((after, self.jobs.get_mut(&after.job)?))) {
                 job.rollout.note(row.before.map(|before| &**before), deployment, now);
@@ -177,18 +184,20 @@ impl HealthRecord {
             tracked.evals = None;
             if let Some(runs) = &mut tracked.runs {
                 (runs.live, runs.live_launch, runs.schedules) = Default::default();
+                runs.ended_early.retain(|child| state.job(child).is_some_and(|job| is_live(job)));
                 overlaps.extend(runs.overlap_changed.map(|changed| (key.clone(), changed)));
             }
         }
         let mut jobs = Vec::from_iter(state.jobs().filter(|job| self.covers(&job.key)));
         jobs.sort_by_key(|job| job.indexes.create);
         for job in jobs.iter().copied() {
+            if is_live(job) {
+                self.child_changed(job, true, state);
+            }
             let is_counted = |parent: JobKey| {
                 self.job(&parent).runs().failing.as_ref().is_some_and(|runs| runs.last.launch >= job.indexes.create)
             };
-            if is_live(job) {
-                self.child_changed(job, true, state);
-            } else if !job.parent().is_some_and(is_counted) {
+            if !job.parent().is_some_and(is_counted) {
                 self.note_run_end(job, state);
             }
             // A sysbatch run that finds no node is dead at once.

@@ -9,7 +9,8 @@
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
 //! - `timeline/` keeps the counts over time, and derives outages from them. `outages.rs` gives it its steps, `losses.rs`
 //!   says what took an allocation away, and `hindsight.rs` what a later report corrects.
-//! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail.
+//! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail. `restores.rs` keeps the
+//!   ends that a restore has undone.
 //! - `fit/` compares what a group needs with what a node has.
 //! - `graph.rs` says which jobs provide each service and CSI plugin.
 //!
@@ -37,6 +38,7 @@ pub mod nodes;
 pub mod outages;
 pub mod recount;
 pub mod restart_history;
+pub mod restores;
 pub mod rollouts;
 pub mod run_tally;
 pub mod runs;
@@ -108,6 +110,7 @@ pub struct HealthRecord {
     pub acts: RecentActs,
     /// Every change of the state after this entry was seen.
     pub replayed_from: Mark,
+    pub restore: Option<restores::LastRestore>,
     #[serde(skip)]
     pub changes: HealthChanges,
     #[serde(skip)]

@@ -1,5 +1,6 @@
 //! How the runs of batch jobs ended, and what the runs of a periodic or parameterized job have shown.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::SignedDuration;
@@ -9,6 +10,7 @@ use super::run_tally::RunTally;
 use super::{HealthRecord, Mark};
 use crate::acts::trouble::Trouble;
 use crate::acts::{Act, Action, JobAction, JobTarget, job_name, short};
+use crate::coverage::KnownState;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
@@ -30,11 +32,14 @@ pub struct RunEnd {
     /// The last entry that submitted the job without a change after this end. Only a verdict sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resubmitted: Option<Index>,
+    /// The restore that brought the run back after it had ended before. Only a verdict sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revived: Option<Mark>,
 }
 
 impl RunEnd {
     pub fn new(outcome: RunOutcome, at: Mark, alloc: Id) -> Self {
-        RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None }
+        RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None, revived: None }
     }
 }
 
@@ -98,11 +103,15 @@ pub struct ParentRuns {
     pub last_success: Index,
     /// When a child last succeeded.
     pub succeeded_at: Option<Mark>,
+    /// The child whose success was counted last.
+    pub successful_run: Option<JobKey>,
     pub tally: RunTally,
     /// The longest time that an allocation of a child took to succeed.
     pub longest_success: Option<SignedDuration>,
-    /// How many children have not ended, without those that are schedules of their own.
-    pub live: usize,
+    /// How many children are not dead, without those that are schedules of their own.
+    pub(super) live: usize,
+    /// The children that have ended and are counted, although Nomad does not call them dead yet.
+    pub(super) ended_early: BTreeSet<JobKey>,
     /// The dispatched children that are periodic and not stopped, so that they launch runs themselves.
     pub schedules: Vec<JobKey>,
     /// The oldest launch of a periodic job that has not ended.
@@ -125,6 +134,10 @@ pub struct EndedLaunch {
 }
 
 impl ParentRuns {
+    pub fn under_way(&self) -> usize {
+        self.live.saturating_sub(self.ended_early.len())
+    }
+
     pub fn launch_ended_at(&self, now: Mark) -> Option<&EndedLaunch> {
         self.ended_launch.as_ref().filter(|ended| ended.entry == now.index)
     }
@@ -160,9 +173,27 @@ pub fn parent_while_live(job: Option<&Arc<Job>>) -> Option<JobKey> {
 }
 
 impl HealthRecord {
+    /// Returns true if Nomad will run no more of a batch job. Its status can lag behind its allocations: an evaluation
+    /// that waits for a disconnected client keeps the job pending until its time is up, even if the client has returned.
+    pub fn has_ended(&self, job: &Job, state: &State) -> bool {
+        if job.status() == JobStatus::Dead {
+            return true;
+        }
+        if self.job(&job.key).allocs.groups.iter().any(|group| group.count.placed() > 0) {
+            return false;
+        }
+        let state = KnownState::new(state);
+        let is_done = state.known(|| {
+            state.unfinished_evals(&job.key).all(|eval| eval.triggered_by == "max-disconnect-timeout")
+                && state.allocs_of(&job.key).all(|alloc| alloc.is_client_terminal())
+                && state.allocs_of(&job.key).any(|alloc| alloc.alloc_modify_index > job.job_modify_index)
+        });
+        is_done == Some(true)
+    }
+
     /// How a batch job has ended. `None` while it may still run, and if its allocations were collected.
     pub fn run_end(&self, job: &Job, state: &State) -> Option<RunEnd> {
-        if job.status() != JobStatus::Dead || job.is_parent() || !job.job_type().is_batch() {
+        if job.is_parent() || !job.job_type().is_batch() || !self.has_ended(job, state) {
             return None;
         }
         let allocs = Vec::from_iter(state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)));
@@ -261,7 +292,7 @@ impl HealthRecord {
         }
         let Action::Job(JobTarget { parent: Some(parent), .. }, action) = &act.action else { return };
         let late_by = match action {
-            JobAction::Launched => None,
+            JobAction::Launched | JobAction::LaunchedAgain => None,
             JobAction::LaunchedLate { seconds } => Some(*seconds),
             _ => return,
         };
@@ -281,6 +312,9 @@ impl HealthRecord {
             return;
         }
         runs.live = if is_live { runs.live + 1 } else { runs.live.saturating_sub(1) };
+        if state.job(&child.key).is_none_or(|job| job.parent_id != child.parent_id) {
+            runs.ended_early.remove(&child.key);
+        }
         let had_launch = runs.live_launch.is_some();
         if is_live && !child.dispatched {
             runs.live_launch.get_or_insert_with(|| child.key.clone());
@@ -297,11 +331,27 @@ impl HealthRecord {
 
     /// Notes how a batch job has ended, if it has. A job can be noted more than once.
     pub(super) fn note_run_end(&mut self, job: &Job, state: &State) {
-        let Some(end) = self.run_end(job, state).filter(|_| !job.stop) else { return };
+        let end = if job.stop { None } else { self.run_end(job, state) };
+        let is_live = super::jobs::is_live(job);
         if job.parent_id.is_empty() {
-            self.job_mut(&job.key).ended = Some(Box::new(end));
+            // The end of a dead job outlives the collection of its allocations.
+            if end.is_some() || is_live {
+                self.job_mut(&job.key).ended = end.map(Box::new);
+            }
             return;
         }
+        let Some(runs) = self.runs_of_parent(job, state) else { return };
+        let is_counted = runs.ended_early.remove(&job.key);
+        let Some(end) = end else { return };
+        if is_live {
+            runs.ended_early.insert(job.key.clone());
+        }
+        if !is_counted {
+            self.count_run(job, end, state);
+        }
+    }
+
+    fn count_run(&mut self, job: &Job, end: RunEnd, state: &State) {
         let launch = job.indexes.create;
         let group = state.alloc(&end.alloc).map(|alloc| (*alloc.task_group).into()).unwrap_or_default();
         let lasted = end.at.elapsed(self.alloc(&end.alloc).placed);
@@ -310,6 +360,7 @@ impl HealthRecord {
         runs.tally.count(launch, end.outcome != RunOutcome::Succeeded);
         if end.outcome == RunOutcome::Succeeded {
             runs.succeeded_at = Some(runs.succeeded_at.map_or(end.at, |earlier| earlier.max_by_entry(end.at)));
+            runs.successful_run = Some(job.key.clone());
             runs.longest_success = runs.longest_success.max(lasted);
             runs.last_success = runs.last_success.max(launch);
             runs.failing.take_if(|failing| failing.last.launch <= launch && !runs.tally.is_mostly_failing);

@@ -79,6 +79,10 @@ pub(crate) enum CauseLink {
     NewOnNode,
     /// The write made a template restart the task.
     TemplateRestart,
+    /// The task reads a variable whose last write came after the symptom, and whose earlier writes are not in the evidence.
+    UnseenWrites {
+        variable: String,
+    },
     /// The node may have died before the symptom, although Nomad marked it as down only afterwards.
     NoticedLate,
     /// The ACL policy was bound to the job's workload identity.
@@ -155,6 +159,11 @@ impl ProblemCause {
 
     pub fn is_proven(&self) -> bool {
         self.basis == CauseBasis::Proven
+    }
+
+    /// Returns true if the cause is the silence of a node, which Nomad notices only after a delay.
+    pub(crate) fn is_missed_heartbeat(&self) -> bool {
+        self.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::MissedHeartbeat { restore: None }))
     }
 
     /// Returns true if the job that passed the effect on was down, and had not merely been updated.

@@ -147,6 +147,9 @@ impl CauseLink {
             CauseLink::FailedSoonAfter { nanos, .. } => {
                 format!("; that version worked at first, and failed after {}", time_span(*nanos))
             }
+            CauseLink::UnseenWrites { variable } => {
+                format!("; the variable {variable} was written after the failure, and may also have changed before it")
+            }
             CauseLink::NoticedLate => " (Nomad notices that only after a delay)".to_owned(),
             CauseLink::WorkloadPolicy { job } => format!(", which was bound to {job}"),
             CauseLink::ServiceDown { service, reader, provider } => {

@@ -91,8 +91,10 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
         return SymptomEffect::FailedLaunches { since, count: runs.count + usize::from(is_failing_again), next_launch };
     }
     let children = job.cluster.state.summary(&job.row.key).and_then(|summary| summary.children);
-    let running =
-        children.and_then(|counts| usize::try_from(counts.running).ok()).unwrap_or(0).min(job.tracked.runs().live);
+    let running = children
+        .and_then(|counts| usize::try_from(counts.running).ok())
+        .unwrap_or(0)
+        .min(job.tracked.runs().under_way());
     SymptomEffect::FailedDispatches {
         since,
         count: tally.streak as usize,

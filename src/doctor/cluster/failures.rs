@@ -14,7 +14,7 @@ use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::{FailureRun, TrackedTask};
 use crate::health::thresholds::{FAIL_AFTER, TIME_TO_START, USUAL_RETRIES};
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus};
+use crate::model::statuses::{ClientStatus, HasAllocStatus};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]
@@ -116,7 +116,7 @@ impl<'e> CheckedJob<'e> {
     fn is_reported_by_parent(&self, failing: FailingTask<'e>) -> bool {
         let Some(parent) = self.row.parent() else { return false };
         let runs = self.cluster.health.job(&parent).runs();
-        if self.row.status() == JobStatus::Dead {
+        if self.cluster.health.has_ended(self.row, self.cluster.state.untraced()) {
             return true;
         }
         if self.row.dispatched && runs.tally.fails_as_usual() {

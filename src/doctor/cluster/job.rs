@@ -19,6 +19,7 @@ use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
 use crate::health::jobs::TrackedJob;
 use crate::health::live_checks::AllocChecks;
 use crate::health::recount::belongs_to;
+use crate::health::restores::RevivedRun;
 use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
 use crate::model::JobModel;
 use crate::model::needs::JobNeeds;
@@ -140,6 +141,12 @@ impl<'e> CheckedJob<'e> {
     /// All of a group, oldest first. This takes time in a large job, so it is for the search for a cause.
     pub fn all_allocs(&self, group: &str) -> Vec<CheckedAlloc<'e>> {
         oldest_first(self.allocs().filter(|alloc| *alloc.row.task_group == *group).collect())
+    }
+
+    /// Returns the job's earlier end, if a restore has undone it and no allocation has started or ended since.
+    pub fn only_revived(&self) -> Option<RevivedRun> {
+        let run = self.cluster.health.revived(self.row)?;
+        self.allocs().all(|alloc| alloc.tracked.changed.index <= run.restore.index).then_some(run)
     }
 
     pub fn is_child(&self) -> bool {

@@ -105,7 +105,7 @@ fn shape(job: &CheckedJob<'_>, standing: &HealthStanding) -> JobShape {
         HealthStanding::Parent(parent) => JobShape::Parent { is_untried: parent.trial.is_some() },
         _ if job.row.job_type().is_long_running() => JobShape::LongRunning,
         HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobShape::SucceededBatch,
-        HealthStanding::Ended(_) => JobShape::FailedBatch,
+        HealthStanding::Ended(_) | HealthStanding::NeverPlaced => JobShape::FailedBatch,
         _ => JobShape::UnfinishedBatch,
     }
 }

@@ -161,7 +161,7 @@ impl DoctorReport {
     pub fn totals(&self) -> ProblemTotals {
         let open = self.problems.iter().filter(|problem| problem.open).count();
         let errors = self.problems.iter().filter(|problem| problem.is_open_error()).count();
-        let (incidents, ended) = (self.incidents(true).len(), self.problems.len() - open);
+        let (incidents, ended) = (self.incidents(true).len(), self.distinct_problems().count() - open);
         ProblemTotals { incidents, errors, warnings: open - errors, ended }
     }
 

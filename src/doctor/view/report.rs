@@ -16,6 +16,7 @@ use crate::audit::fault::Fault;
 use crate::coverage::CoverageLimits;
 use crate::doctor::advice::final_pass;
 use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
@@ -175,7 +176,7 @@ impl DoctorReport {
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
-        let mut members = self.by_incident(|problem| problem.open == open);
+        let mut members = by_incident(self.distinct_problems().filter(|problem| problem.open == open));
         let mut incidents =
             Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
         incidents.extend(members.into_values().flatten().map(Incident::alone));
@@ -187,7 +188,7 @@ impl DoctorReport {
 
     /// Each incident once, with all its listed problems: the open incidents by rank, then the others by start.
     pub(crate) fn whole_incidents(&self) -> Vec<Incident<'_>> {
-        let mut members = self.by_incident(|_| true);
+        let mut members = by_incident(self.distinct_problems());
         let whole = self.incidents.iter().filter_map(|summary| {
             let mut incident = summary.with(members.remove(&*summary.id)?);
             incident.problems.sort_by_key(|problem| !problem.open);
@@ -205,20 +206,23 @@ impl DoctorReport {
             summary: &'r IncidentSummary,
             problems: Vec<&'r str>,
         }
-        let members = self.by_incident(|_| true);
+        let members = by_incident(self.problems.iter());
         let ids = |id: &str| Some(members.get(id)?.iter().map(|problem| &*problem.id).collect());
         Vec::from_iter(
             self.incidents.iter().filter_map(|summary| Some(ListedIncident { summary, problems: ids(&summary.id)? })),
         )
     }
 
-    fn by_incident(&self, is_wanted: impl Fn(&Problem) -> bool) -> BTreeMap<&str, Vec<&Problem>> {
-        let mut members: BTreeMap<&str, Vec<&Problem>> = BTreeMap::new();
-        self.problems
-            .iter()
-            .filter(|problem| is_wanted(problem))
-            .for_each(|problem| members.entry(&problem.incident).or_default().push(problem));
-        members
+    /// Returns the problems that a person reads. A failure of a run is told once, by its parent if that is listed.
+    pub(super) fn distinct_problems(&self) -> impl Iterator<Item = &Problem> {
+        let mut failing_runs = BTreeMap::<_, Vec<&Problem>>::new();
+        for problem in self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name()) {
+            failing_runs.entry((&problem.namespace, &problem.object)).or_default().push(problem);
+        }
+        self.problems.iter().filter(move |problem| {
+            let mut of_parent = failing_runs.get(&(&problem.namespace, &problem.object)).into_iter().flatten();
+            !of_parent.any(|parent| problem.is_continued_by(parent))
+        })
     }
 
     /// Keeps the problems that match. `index`, `term` and `type` are those of a problem's first entry, and `by` is the
@@ -239,6 +243,14 @@ impl DoctorReport {
         }
         Ok(())
     }
+}
+
+fn by_incident<'p>(problems: impl Iterator<Item = &'p Problem>) -> BTreeMap<&'p str, Vec<&'p Problem>> {
+    let mut members: BTreeMap<&str, Vec<&Problem>> = BTreeMap::new();
+    for problem in problems {
+        members.entry(&problem.incident).or_default().push(problem);
+    }
+    members
 }
 
 /// The kind of the problems that an object of this kind can have.

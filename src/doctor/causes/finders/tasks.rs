@@ -112,6 +112,9 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>, search: &Ro
                 candidates.push(candidate);
             }
         }
+        if let Some(spec) = job.spec_of(alloc) {
+            variables::note_unseen_writes(job, &spec, &symptom, &mut candidates);
+        }
     }
     if matches!(&run.failure, TaskFailure::Start { step, .. } if step == "setup failure") {
         candidates.extend(storage::of_mounts(job, symptom.group, symptom.since));
@@ -234,6 +237,11 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
         symptom.kind = TroubleKind::of(&failure.trouble);
         symptom.error = failure.trouble.message().map(|message| job.cluster.error(message));
     }
+    // The record of the runs has the error without the job's values, by which the error can name an update.
+    let failing = job.cluster.alloc(&runs.last.end.alloc).and_then(|alloc| alloc.failures().next());
+    if let Some(failing) = failing {
+        symptom.error = failing.error(job.cluster);
+    }
     let updates::ProposedUpdates { mut candidates, doubtful_since } =
         updates::of_run(job.cluster, &job.row.key, &symptom, runs.first_launch);
     let last_success = Some(job.tracked.runs().last_success).filter(|index| index.0 > 0);
@@ -243,6 +251,15 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
         let is_suspect = |write| symptom.may_follow(write, doubtful_since.or(last_success));
         candidates.extend(variables::of_task(job, spec, &symptom, is_suspect));
         candidates.extend(services::of_task(job, spec, &symptom, &RootSearch::default()));
+        variables::note_unseen_writes(job, spec, &symptom, &mut candidates);
+    }
+    // The first run had a problem of its own while it was retried. Its candidates stand, so that both have one cause.
+    if let Some((failing, run)) = failing.zip(job.cluster.state.job(&runs.last.child))
+        && runs.last.launch == runs.first_launch
+    {
+        let own = of_failure(&CheckedJob::new(job.cluster, run), failing, &RootSearch::default());
+        candidates.retain(|candidate| own.iter().all(|known| !known.act.is_same(&candidate.act)));
+        candidates.extend(own);
     }
     candidates
 }

@@ -73,6 +73,24 @@ pub fn of_task(
     candidates
 }
 
+/// A snapshot has only the last write of a variable. If that came after the failure, it can hide one that came before,
+/// so an update from that time is not the only suspect.
+pub fn note_unseen_writes(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, candidates: &mut [Candidate]) {
+    let cluster = job.cluster;
+    let is_unproven_update = |one: &&mut Candidate| {
+        one.version.is_some() && one.act.index <= cluster.tracker.heard_after && !one.has(CauseEvidence::NamedInError)
+    };
+    let Some(task) = JobModel::of(spec).task(symptom.group, symptom.task) else { return };
+    for update in candidates.iter_mut().filter(is_unproven_update) {
+        let later = writes(cluster, &task.variables_read(&job.row.key), |write| !symptom.since.is_after(write));
+        let rewritten = later.iter().rfind(|write| write.what.change == ActChange::Changed);
+        if let Some(ChangedObject::Variable(key)) = rewritten.map(|write| &write.what.object) {
+            update.add(CauseEvidence::UnseenActs);
+            update.links.push(CauseLink::UnseenWrites { variable: key.id.to_string() });
+        }
+    }
+}
+
 /// Returns true if the task began to fail in an allocation in which it had started before this moment.
 fn has_started_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, moment: Mark) -> bool {
     let mut failures = job.all_allocs(symptom.group).into_iter().flat_map(CheckedAlloc::failures);

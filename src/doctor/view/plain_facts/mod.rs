@@ -45,6 +45,10 @@ impl PlainFact {
         let unfinished = runs().filter(|run| run.status() != JobStatus::Dead).min_by_key(|run| run.indexes.create);
         let run = unfinished.or_else(|| runs().max_by_key(|run| run.indexes.create));
         let job = CheckedJob::new(cluster, run.unwrap_or(row));
+        // The allocations of such a run show only what was true at the time of the backup.
+        if job.only_revived().is_some() {
+            return Vec::new();
+        }
         let facts = [of_tasks(&job), last_stop(&job), delay(&job)];
         facts.into_iter().flatten().collect()
     }

@@ -60,9 +60,10 @@ impl HealthStanding {
             }
             HealthStanding::Working(working) if working.checks == WorkingChecks::Starting => JobCondition::Starting,
             HealthStanding::Parent(parent) if parent.trial.is_some() => JobCondition::Untried,
-            HealthStanding::Working(_) | HealthStanding::Running { .. } | HealthStanding::Parent(_) => {
-                JobCondition::Healthy
-            }
+            HealthStanding::Working(_)
+            | HealthStanding::Running { .. }
+            | HealthStanding::Revived(_)
+            | HealthStanding::Parent(_) => JobCondition::Healthy,
             HealthStanding::Deploying { .. } => JobCondition::Deploying,
             HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => JobCondition::Starting,
             HealthStanding::Degraded { .. } => JobCondition::Warning,

@@ -31,11 +31,13 @@ use crate::doctor::problems::problem::Problem;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::state::State;
 use crate::health::restart_history::RestartTrigger;
+use crate::health::restores::RevivedRun;
 use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::thresholds::UNRELATED_FAILURES;
 use crate::health::timeline::{JobAvailability, StateSince, Supply};
 use crate::health::{HealthRecord, Mark};
 use crate::types::Index;
+use crate::words::capitalized;
 pub use condition::JobCondition;
 
 /// How an object stands. Ledgers store this type, so a new field needs a default.
@@ -64,9 +66,16 @@ pub(crate) enum HealthStanding {
     /// A batch job is under way.
     Running {
         since: Mark,
+        /// The restore that brought the job back after it had ended.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        revived: Option<Mark>,
     },
     /// A batch job has ended. The end is `None` if its allocations are gone.
     Ended(Option<Box<RunEnd>>),
+    /// A batch job has ended without ever getting an allocation.
+    NeverPlaced,
+    /// A batch job looks unfinished only because of a restore, and nothing has happened to its allocations since.
+    Revived(Box<RevivedRun>),
     Parent(Box<ParentStanding>),
     Idle(Box<Idle>),
     ReadyNode {
@@ -147,12 +156,14 @@ pub(crate) struct ParentStanding {
     has_succeeded: bool,
     /// The newest run that did not succeed.
     failed: Option<FailedChild>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    revived: Option<RevivedChildren>,
     /// How many seconds after its time the last launch came, if it was late.
     late_by: Option<i64>,
     /// `None` if a run of the current version has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<VersionTrial>,
-    /// When a run of a periodic job last succeeded.
+    /// When a run last succeeded. A parameterized job has this only while no run is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_success: Option<Mark>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -161,6 +172,13 @@ pub(crate) struct ParentStanding {
     next_launch: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     no_launch: Option<NoLaunch>,
+}
+
+/// The runs that had ended, and that Nomad takes for unfinished since a restore.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct RevivedChildren {
+    example: RevivedRun,
+    others: usize,
 }
 
 /// Why a job with a `periodic` block has no next launch.
@@ -283,10 +301,10 @@ impl HealthStanding {
             HealthStanding::Deploying { .. } => "deploying",
             HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => "starting",
             HealthStanding::Degraded { .. } => "degraded",
-            HealthStanding::Running { .. } => "running",
+            HealthStanding::Running { .. } | HealthStanding::Revived(_) => "running",
             HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => "succeeded",
             HealthStanding::Ended(Some(_)) => "failed",
-            HealthStanding::Ended(None) => "ended",
+            HealthStanding::Ended(None) | HealthStanding::NeverPlaced => "ended",
             HealthStanding::Parent(_) => "parent",
             HealthStanding::Idle(_) => "idle",
             HealthStanding::ReadyNode { .. } => "ready",
@@ -312,7 +330,9 @@ impl HealthStanding {
             (HealthStanding::Idle(own), HealthStanding::Ended(end)) => {
                 HealthStanding::Idle(Box::new(Idle { end: end.clone(), ..*own }))
             }
-            (HealthStanding::Ended(None), HealthStanding::Ended(Some(_))) => earlier.clone(),
+            (HealthStanding::Ended(None), HealthStanding::Ended(Some(_)) | HealthStanding::NeverPlaced) => {
+                earlier.clone()
+            }
             (HealthStanding::Working(own), HealthStanding::Working(known)) => {
                 HealthStanding::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
             }
@@ -320,7 +340,11 @@ impl HealthStanding {
                 HealthStanding::Parent(Box::new(ParentStanding {
                     since: older(own.since, known.since),
                     has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
-                    last_success: own.last_success.or(known.last_success),
+                    last_success: if own.schedule.is_none() && own.live_runs > 0 {
+                        None
+                    } else {
+                        own.last_success.or(known.last_success)
+                    },
                     ..*own
                 }))
             }
@@ -483,8 +507,15 @@ impl Verdict {
             report.answer.facts = news.map(|fact| fact.text.clone()).collect();
             report.answer.do_facts_answer = self.facts.iter().any(|fact| fact.kind == PlainFactKind::Wait);
         }
-        if let (Some(_), Some(HealthStanding::Parent(parent))) = (first, self.standing.as_ref()) {
-            report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
+        match (first, &self.standing) {
+            (Some(_), Some(HealthStanding::Parent(parent))) => {
+                report.answer.facts.extend(parent.revival(report.clock()).map(|clause| capitalized(&clause) + "."));
+                report.answer.facts.extend(parent.outlook(self.scheduled, report.clock()));
+            }
+            (Some(_), Some(HealthStanding::Revived(run))) => {
+                report.answer.facts.push(format!("{} {}.", run.id, words::revival(run, report.clock())));
+            }
+            _ => {}
         }
     }
 

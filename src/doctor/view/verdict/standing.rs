@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::{
     DisconnectedCopies, FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding,
-    VersionTrial, Working, WorkingChecks,
+    RevivedChildren, VersionTrial, Working, WorkingChecks,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
@@ -25,7 +25,7 @@ use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::live_checks::CheckVerdict;
 use crate::health::timeline::Capacity;
 use crate::model::schedule::PeriodicModel;
-use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, JobStatus, NodeStatus};
+use crate::model::statuses::{ClientStatus, HasAllocStatus, HasStatus, NodeStatus};
 use crate::types::{Index, JobKey};
 
 pub(crate) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
@@ -84,7 +84,7 @@ fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         first.request().map_or_else(from_version, idle_act)
     });
     let (stopping, runs) = (cluster.health.stopping(&row.key).count(), cluster.health.job(&row.key).runs());
-    let live_children = runs.live + runs.schedules.len();
+    let live_children = runs.under_way() + runs.schedules.len();
     HealthStanding::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None }))
 }
 
@@ -112,15 +112,22 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         (Some(periodic), None) => next_launch(scheduled, periodic),
         _ => None,
     };
+    let children = cluster.health.revived_children(&row.key, cluster.state.untraced());
+    let idle = children
+        .iter()
+        .filter(|run| cluster.state.as_far_as_known(|| CheckedJob::new(cluster, run).only_revived()).is_some())
+        .count();
+    let example = children.last().and_then(|run| cluster.health.revived(run));
     HealthStanding::Parent(Box::new(ParentStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
-        live_runs: runs.live,
+        live_runs: runs.under_way().saturating_sub(idle),
+        revived: example.map(|example| RevivedChildren { example, others: children.len() - 1 }),
         schedules: NameList::of(runs.schedules.iter().map(|child| child.id.to_string())),
-        has_succeeded: runs.last_success > Index(0),
+        has_succeeded: cluster.health.has_successful_run(row),
         failed,
         late_by: runs.late_by,
         trial: (last_ended < row.job_modify_index).then_some(trial),
-        last_success: if job.is_scheduled() { runs.succeeded_at } else { None },
+        last_success: if job.is_scheduled() || runs.under_way() == 0 { runs.succeeded_at } else { None },
         schedule: periodic.map(WrittenSchedule::of),
         next_launch,
         no_launch,
@@ -270,29 +277,49 @@ fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
     Some(LastRestart { task: name, alloc: short(&alloc.row.id), restarts, trigger: history.last.clone() })
 }
 
-fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
-    let is_stopping = || cluster.health.stopping(&row.key).next().is_some();
-    if row.status() == JobStatus::Dead && !is_stopping() {
-        let tracked = cluster.health.job(&row.key);
-        let mut end =
-            tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state.untraced()).map(Box::new));
-        if let Some(end) = &mut end
-            && tracked.rollout.resubmitted > end.at.index.max(row.job_modify_index)
-            && CheckedJob::new(cluster, row).unfinished_evals().next().is_none()
-            && tracked.allocs.last_placed < tracked.rollout.resubmitted
-        {
-            end.resubmitted = Some(tracked.rollout.resubmitted);
-        }
-        return HealthStanding::Ended(end);
+fn of_ended_job(job: &CheckedJob<'_>) -> HealthStanding {
+    let CheckedJob { cluster, row, tracked, .. } = *job;
+    let end = tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state.untraced()).map(Box::new));
+    let Some(mut end) = end else {
+        let is_unplaced = cluster.state.known(|| was_never_placed(job)) == Some(true);
+        return if is_unplaced { HealthStanding::NeverPlaced } else { HealthStanding::Ended(None) };
+    };
+    if tracked.rollout.resubmitted > end.at.index.max(row.job_modify_index)
+        && job.unfinished_evals().next().is_none()
+        && tracked.allocs.last_placed < tracked.rollout.resubmitted
+    {
+        end.resubmitted = Some(tracked.rollout.resubmitted);
     }
+    end.revived = cluster.health.revived(row).map(|run| run.restore);
+    HealthStanding::Ended(Some(end))
+}
+
+/// Garbage collection removes allocations together with their evaluation, and the summary still counts them.
+fn was_never_placed(job: &CheckedJob<'_>) -> bool {
+    let state = &job.cluster.state;
+    let created = job.row.indexes.create;
+    let mut groups = state.untraced().summary(&job.row.key).into_iter().flat_map(|summary| summary.groups.iter());
+    job.rows().next().is_none()
+        && groups.all(|(_, group)| [group.complete, group.failed, group.lost] == [0; 3])
+        && state.evals_of(&job.row.key).any(|eval| (created..=created.next()).contains(&eval.indexes.create))
+}
+
+fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let job = CheckedJob::new(cluster, row);
+    if cluster.health.has_ended(row, cluster.state.untraced()) && cluster.health.stopping(&row.key).next().is_none() {
+        return of_ended_job(&job);
+    }
     cluster.state.depend_on_job(TableName::Allocs, &row.key);
+    if let Some(run) = job.only_revived() {
+        return HealthStanding::Revived(Box::new(run));
+    }
     if let Some(failing) = job.failing_tasks().iter().find(|failing| failing.task.running_since.is_none()) {
         return HealthStanding::Degraded { since: failing.run.first, supply: None };
     }
     if job.tracked.allocs.groups.iter().any(|group| group.count.running > 0) {
         let since = job.tracked.allocs.starts.first().map(|start| cluster.health.alloc(&start.alloc).changed);
-        return HealthStanding::Running { since: since.unwrap_or(cluster.now) };
+        let revived = cluster.health.revived(row).map(|run| run.restore);
+        return HealthStanding::Running { since: since.unwrap_or(cluster.now), revived };
     }
     let has_lost_one = job.rows().any(|alloc| {
         alloc.is_terminal() && (alloc.client_status() != ClientStatus::Complete || alloc.is_server_terminal())

@@ -12,6 +12,7 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::view::incident::ViewClock;
 use crate::health::Mark;
+use crate::health::restores::RevivedRun;
 use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::timeline::Supply;
 use crate::words::{Tense, counted, first_few, time_span, times};
@@ -76,9 +77,25 @@ fn with_supply(words: &str, supply: Option<&Supply>) -> String {
     supply.map_or_else(|| words.to_owned(), |supply| format!("{words}: {}", supply.words(Tense::Present)))
 }
 
+/// Returns the words that follow the name of a run which a restore has brought back.
+pub(super) fn revival(run: &RevivedRun, clock: ViewClock) -> String {
+    let end = match &run.end {
+        Some(end) if end.outcome == RunOutcome::Succeeded => format!("succeeded at {}", moment(end.at, clock)),
+        Some(end) => format!("{} (at {})", end.outcome.words(), moment(end.at, clock)),
+        None => "had ended".to_owned(),
+    };
+    format!("{end}, but the restore of a backup at {} brought it back as unfinished", moment(run.restore, clock))
+}
+
+/// Returns the clause, with its separator, for a run that has gone on after this restore.
+fn earlier_end(restore: Option<Mark>, clock: ViewClock) -> String {
+    let Some(at) = restore else { return String::new() };
+    format!("; it had ended before, and the restore of a backup at {} brought it back", moment(at, clock))
+}
+
 /// Returns the clauses that say if a batch job ran more or less often than it was asked to, each with its separator.
 fn remarks_on(end: &RunEnd, clock: ViewClock) -> String {
-    let mut text = String::new();
+    let mut text = earlier_end(end.revived, clock);
     if let Some(duplicate) = &end.duplicate {
         let (alloc, at) = (short(&duplicate.alloc), moment(duplicate.at, clock));
         text += &format!(
@@ -112,9 +129,12 @@ impl HealthStanding {
             HealthStanding::Degraded { since, supply } => {
                 with_supply(&format!("has lacked working allocations since {}", moment(*since, clock)), supply.as_ref())
             }
-            HealthStanding::Running { since } => {
+            HealthStanding::Running { since, revived } => {
                 format!("has been running since {}, and has not finished", moment(*since, clock))
+                    + &earlier_end(*revived, clock)
             }
+            HealthStanding::Revived(run) => revival(run, clock),
+            HealthStanding::NeverPlaced => "never ran: it has ended without an allocation on any node".to_owned(),
             HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => {
                 format!("has finished: it succeeded at {}{}", moment(end.at, clock), remarks_on(end, clock))
             }
@@ -199,6 +219,16 @@ impl NoLaunch {
 }
 
 impl ParentStanding {
+    /// Returns the clause about the runs that a restore has brought back.
+    pub(super) fn revival(&self, clock: ViewClock) -> Option<String> {
+        let revived = self.revived.as_ref()?;
+        let mut clause = format!("its run {} {}", revived.example.id, revival(&revived.example, clock));
+        if revived.others > 0 {
+            clause += &format!(", together with {}", counted(revived.others, "other run"));
+        }
+        Some(clause)
+    }
+
     /// Returns a sentence about the next launch, for an answer that has no verdict.
     pub(super) fn outlook(&self, scheduled: Option<Timestamp>, clock: ViewClock) -> Option<String> {
         if let Some(reason) = self.no_launch {
@@ -226,6 +256,9 @@ impl ParentStanding {
                 )
             }
         };
+        if let Some(clause) = self.revival(clock) {
+            text += &format!("; {clause}");
+        }
         if let Some(success) = self.last_success {
             text += &format!("; it last succeeded at {}", moment(success, clock));
         }

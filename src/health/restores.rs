@@ -1,0 +1,82 @@
+//! What a restore has made Nomad forget about batch jobs. The record of health begins anew with a restore, apart from this.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::jobs::is_live;
+use super::runs::RunEnd;
+use super::{HealthRecord, Mark};
+use crate::fsm::row::Job;
+use crate::fsm::state::State;
+use crate::model::statuses::HasJobType;
+use crate::types::{Index, JobKey};
+
+/// The last restore that replaced the state of a cluster with jobs.
+#[derive(Default, Serialize, Deserialize)]
+pub struct LastRestore {
+    pub at: Mark,
+    /// The batch jobs that had ended or were gone, and that the backup has as unfinished, each with its end if known.
+    #[serde(with = "crate::acts::pairs")]
+    revived: BTreeMap<JobKey, Option<RunEnd>>,
+    /// The parents of which a run had succeeded.
+    successful_parents: BTreeSet<JobKey>,
+}
+
+/// A batch job or a run that a restore has brought back as unfinished. Ledgers store this type.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RevivedRun {
+    pub id: String,
+    pub restore: Mark,
+    /// `None` if its allocations had been removed before the restore.
+    pub end: Option<RunEnd>,
+}
+
+impl HealthRecord {
+    /// Compares the states around a restore. The record must not have loaded the new one yet. The caller sets the moment.
+    pub fn compare_with_backup(&self, before: &State, after: &State) -> LastRestore {
+        let mut restore = LastRestore::default();
+        if before.cluster_id() != after.cluster_id() {
+            return restore;
+        }
+        for job in after.jobs().filter(|job| job.job_type().is_batch() && is_live(job)) {
+            let earlier = before.job(&job.key).filter(|earlier| earlier.indexes.create == job.indexes.create);
+            if job.is_parent() {
+                restore
+                    .successful_parents
+                    .extend(earlier.filter(|own| self.has_successful_run(own)).map(|own| own.key.clone()));
+                continue;
+            }
+            let end = match earlier {
+                Some(earlier) if self.has_ended(earlier, before) => self.run_end(earlier, before),
+                Some(earlier) => {
+                    let Some(revived) = self.revived(earlier) else { continue };
+                    revived.end
+                }
+                None => None,
+            };
+            restore.revived.insert(job.key.clone(), end);
+        }
+        restore
+    }
+
+    /// Returns true if a run of this parent has succeeded, even if a restore has undone that.
+    pub fn has_successful_run(&self, parent: &Job) -> bool {
+        let restore = self.restore.as_ref().filter(|restore| parent.indexes.create < restore.at.index);
+        self.job(&parent.key).runs().last_success > Index(0)
+            || restore.is_some_and(|restore| restore.successful_parents.contains(&parent.key))
+    }
+
+    /// Returns `None` unless the last restore has brought this job back, and nobody has changed the job since.
+    pub fn revived(&self, job: &Job) -> Option<RevivedRun> {
+        let restore = self.restore.as_ref().filter(|restore| job.job_modify_index < restore.at.index)?;
+        let end = restore.revived.get(&job.key)?.clone();
+        Some(RevivedRun { id: job.key.id.to_string(), restore: restore.at, end })
+    }
+
+    /// Returns the revived runs of a parent that Nomad still takes for unfinished.
+    pub fn revived_children<'s>(&self, parent: &JobKey, state: &'s State) -> Vec<&'s Job> {
+        let jobs = self.restore.iter().flat_map(|restore| restore.revived.keys()).filter_map(|key| state.job(key));
+        jobs.map(|job| &**job).filter(|job| is_live(job) && job.parent().as_ref() == Some(parent)).collect()
+    }
+}
