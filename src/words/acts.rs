@@ -26,7 +26,10 @@ impl From<&Act> for Event {
             }
             Action::Job(
                 target @ JobTarget { parent: Some(_), .. },
-                action @ (JobAction::Changed(..) | JobAction::Registered(_) | JobAction::RegisteredOrUpdated(_)),
+                action @ (JobAction::Changed(..)
+                | JobAction::Revived
+                | JobAction::Registered(_)
+                | JobAction::RegisteredOrUpdated(_)),
             ) => job(action).after(&line("run", "run").with_child(target).text),
             Action::Job(target, action @ JobAction::LaunchForced) => {
                 line("launched", "by force").after(&job(action).with_child(target).text)
@@ -34,6 +37,10 @@ impl From<&Act> for Event {
             Action::Job(target, action @ JobAction::LaunchedLate { seconds }) => {
                 let delay = time_span(seconds.saturating_mul(1_000_000_000));
                 line("launched", format!("late, {delay} after it was last due"))
+                    .after(&job(action).with_child(target).text)
+            }
+            Action::Job(target, action @ JobAction::LaunchedAgain) => {
+                line("launched", "to repeat a launch that a snapshot restore had undone")
                     .after(&job(action).with_child(target).text)
             }
             Action::Job(target, action) => job(action).with_child(target),
@@ -155,7 +162,9 @@ fn job(action: &JobAction) -> Event {
         JobAction::ScalingEvent(event) => scaling_event(event),
         JobAction::Resubmitted => line("submitted", "submitted again without a change"),
         JobAction::Evaluated => line("evaluated", "evaluation requested"),
-        JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. } => line("launched", "launched"),
+        JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. } | JobAction::LaunchedAgain => {
+            line("launched", "launched")
+        }
         JobAction::Dispatched => line("dispatched", "dispatched"),
         JobAction::RunEnded { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
         JobAction::Stopped => line("stopped", "stopped"),
@@ -169,6 +178,9 @@ fn job(action: &JobAction) -> Event {
             line("tagged", format!("version {version} tagged {name}"))
         }
         JobAction::Untagged(name) => line("tagged", format!("tag {name} removed")),
+        JobAction::Revived => {
+            line(kind::RESTORED, "had ended, and was brought back as unfinished by a snapshot restore")
+        }
         JobAction::Restored { how, version } => {
             rollback(*how, &version.map(|version| format!(": version {version}")).unwrap_or_default())
         }

@@ -52,6 +52,8 @@ pub(crate) enum JobAction {
     LaunchedLate {
         seconds: i64,
     },
+    /// The leader repeated a launch that a restore had made it forget.
+    LaunchedAgain,
     Dispatched,
     /// An allocation of a periodic or dispatched job ended. `nanos` is how long it ran.
     RunEnded {
@@ -74,6 +76,8 @@ pub(crate) enum JobAction {
         name: String,
     },
     Untagged(String),
+    /// A restore brought back the unfinished state of a batch job that had ended.
+    Revived,
     Restored {
         how: Rollback,
         version: Option<u64>,

@@ -173,7 +173,7 @@ impl Act {
             // The request has an act of its own.
             Action::Alloc(_, A::TaskRestart(TaskRestart { reason: Some(RestartReason::Request), .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
-            | Action::Job(_, J::LaunchedLate { .. })
+            | Action::Job(_, J::LaunchedLate { .. } | J::LaunchedAgain | J::Revived)
             | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
             | Action::Job(_, J::Collected | J::Restored { .. } | J::LostAllocs { .. } | J::BackOnNode { .. })
             | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut | A::Ended { .. })

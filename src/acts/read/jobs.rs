@@ -42,8 +42,10 @@ impl ActReader<'_> {
             None => parent_by_name(&key),
         };
         // The leader launches children, also when somebody forces it.
-        let is_launched =
-            matches!(action, JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. });
+        let is_launched = matches!(
+            action,
+            JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. } | JobAction::LaunchedAgain
+        );
         let sender = if is_launched { Sender::Server } else { self.sender(request) };
         Act { effect: self.effect, ..Act::new(self.at, sender, Action::Job(JobTarget { key, parent }, action)) }
     }

@@ -7,6 +7,7 @@ use super::{ActReader, jobs};
 use crate::acts::JobAction;
 use crate::entry::body::job::JobBody;
 use crate::fsm::outcome::RowChange;
+use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::model::JobModel;
 use crate::model::statuses::{HasStatus, JobStatus};
@@ -71,7 +72,23 @@ impl ActReader<'_> {
         }
         let updated = Timestamp::from_nanosecond(job.submit_time().into()).ok()?;
         let previous = self.previous_launch(parent, request).map_or(updated, |previous| previous.max(updated));
-        Some(JobAction::LaunchedLate { seconds: periodic.late_by(previous, time)?.as_secs() })
+        let seconds = periodic.late_by(previous, time)?.as_secs();
+        match self.launches_before_restore.get(parent) {
+            Some(undone) if *undone >= second - seconds => Some(JobAction::LaunchedAgain),
+            _ => Some(JobAction::LaunchedLate { seconds }),
+        }
+    }
+
+    /// Notes the launches that a restore is about to undo. Without a state, only those in the log are known.
+    pub(super) fn remember_launches(&mut self, before: Option<&State>) {
+        self.launches_before_restore = match before {
+            Some(state) => {
+                let rows = state.rows(TableName::PeriodicLaunches);
+                rows.filter_map(|(key, row)| Some((key.clone(), (*row.launch()?)?.unix_nanos() / 1_000_000_000)))
+                    .collect()
+            }
+            None => self.recall.launches.iter().map(|(key, second)| (key.clone(), *second)).collect(),
+        };
     }
 
     /// `None` if the job has not been launched since the state or the log began to know it.

@@ -111,6 +111,8 @@ pub(crate) struct ActReader<'b> {
     is_backup: bool,
     /// The last election or restore.
     leader_since: Option<Stamp>,
+    /// The second of the last launch of each periodic job before the last restore.
+    launches_before_restore: foldhash::HashMap<JobKey, i64>,
     servers: Option<Vec<Server>>,
     /// Jobs that were registered without an evaluation, which then has an entry of its own.
     without_eval: HashSet<JobKey>,
@@ -151,6 +153,7 @@ impl<'b> ActReader<'b> {
             closing_acts: Vec::new(),
             is_backup: false,
             leader_since: None,
+            launches_before_restore: Default::default(),
             servers: None,
             without_eval: HashSet::new(),
             recall: Recall::default(),

@@ -12,8 +12,10 @@ use crate::acts::{
     NodeAction, ObjectAction, Rollback, Scope, Stamp, StatusRollback, Undone, UndoneItem,
 };
 use crate::fsm::id::{Id, Word};
+use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::fsm::table::RowKey;
+use crate::model::statuses::{HasJobType, HasStatus, JobStatus};
 use crate::replay::clock::EntryTime;
 use crate::rows::{Row, StateRow};
 use crate::types::{Index, JobKey, Term};
@@ -32,6 +34,7 @@ impl ActReader<'_> {
         self.at = Stamp { index, term, time: next.or(self.time) };
         self.effect = Effect::Applied;
         self.leader_since = Some(self.at);
+        self.remember_launches(states.before);
         if let Some(evidence) = self.evidence.as_ref().filter(|_| states.after.is_none()) {
             self.senders.restored_without_state(index, evidence);
         }
@@ -68,6 +71,7 @@ impl ActReader<'_> {
         if self.scope == Scope::Object {
             actions.extend(job_parts_undone(states));
         }
+        actions.extend(revived_runs(states));
         actions
     }
 
@@ -144,6 +148,18 @@ fn job_undone(key: &JobKey, how: Rollback, after: &State) -> Action {
     let parent = parent_by_name(key);
     let version = after.job(key).filter(|_| parent.is_none()).map(|job| job.version);
     Action::Job(JobTarget { key: key.clone(), parent }, JobAction::Restored { how, version })
+}
+
+/// Returns the acts on the batch jobs that had ended, and of which the backup has the same version as unfinished.
+fn revived_runs([before, after]: [&State; 2]) -> Vec<Action> {
+    let is_revived = |job: &Job| {
+        let earlier = before.job(&job.key).filter(|earlier| earlier.job_modify_index == job.job_modify_index);
+        job.status() != JobStatus::Dead && earlier.is_some_and(|earlier| earlier.status() == JobStatus::Dead)
+    };
+    let jobs = after.jobs().filter(|job| job.job_type().is_batch() && is_revived(job));
+    let keys = BTreeSet::from_iter(jobs.map(|job| &job.key));
+    let targets = keys.into_iter().map(|key| JobTarget { key: key.clone(), parent: parent_by_name(key) });
+    targets.map(|target| Action::Job(target, JobAction::Revived)).collect()
 }
 
 /// The acts on allocations, evaluations and deployments.
