@@ -32,7 +32,7 @@ pub(super) struct NumberedIncident<'p> {
     pub number: usize,
     pub incident: Incident<'p>,
     pub view: IncidentView<'p>,
-    /// The incident gets one line in place of a section, and its problems get no rows in the timeline.
+    /// The incident gets one line in place of a section, and the timeline has only its start and its causes.
     pub is_minor: bool,
     pub rank: IncidentRank,
 }
@@ -130,8 +130,8 @@ impl NumberedIncident<'_> {
             sentences.push(format!("Affected: {}", self.view.names.join(", ")));
         }
         if self.view.cause_in_headline.is_none() {
-            // The cause of a lesser stage must not pass for that of the whole incident.
-            if self.view.attributions.first().is_none_or(|first| first.act().is_none()) {
+            // Neither a mere suspect nor the cause of a lesser stage can stand in for the error.
+            if !self.view.attributions.first().and_then(|first| first.act()).is_some_and(|cause| cause.is_proven()) {
                 sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
             }
             let cause = self.view.telling_attributions().find(|one| !one.is_about_reaction());

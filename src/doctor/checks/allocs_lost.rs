@@ -14,7 +14,10 @@ pub struct AllocsLost {
 impl Check for AllocsLost {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
-        plural: Some(PluralPhrase { present: "lost allocations", past: "lost allocations" }),
+        plural: Some(PluralPhrase {
+            present: "lost allocations (not counting system jobs)",
+            past: "lost allocations (not counting system jobs)",
+        }),
         noun: Some("loss of allocations"),
         ..CheckInfo::new("allocs_lost")
     };

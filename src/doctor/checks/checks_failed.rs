@@ -5,6 +5,9 @@ use super::*;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ChecksFailed {
     allocs: NameList,
+    /// The nodes on which a system job has the symptom.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    nodes: Option<NameList>,
 }
 
 impl Check for ChecksFailed {
@@ -21,7 +24,10 @@ impl Check for ChecksFailed {
         let allocs = Vec::from_iter(job.unhealthy().filter(|alloc| job.is_group_short(*alloc)));
         let first = *allocs.first()?;
         found(move || {
-            let symptom = ChecksFailed { allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))) };
+            let symptom = ChecksFailed {
+                allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))),
+                nodes: job.nodes_to_name(allocs.iter().copied()),
+            };
             let since = first.tracked.running_since().or(first.tracked.failed_checks.as_deref().copied());
             Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
                 .extent(allocs.len())
@@ -41,6 +47,7 @@ impl Check for ChecksFailed {
         let outlook = wording
             .tense
             .pick("; it may have recovered since, which the log would not show, and a healthy deployment or a stop clears this", "");
-        Some(format!("{noun} {} had not passed them by the deadline{outlook}", self.allocs))
+        let nodes = self.nodes.as_ref().map(|nodes| format!(" on {nodes}")).unwrap_or_default();
+        Some(format!("{noun} {}{nodes} had not passed them by the deadline{outlook}", self.allocs))
     }
 }

@@ -11,6 +11,9 @@ use crate::model::templates::variable_key;
 pub struct TemplateWaiting {
     task: String,
     missing: NameList<MissingValue>,
+    /// The nodes on which a system job has the symptom.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    nodes: Option<NameList>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -67,7 +70,8 @@ impl Check for TemplateWaiting {
                 }));
             let error = job.reported_error(&format!("a template is missing {missing}"), alloc, &task.name);
             let error = error.about(missing.to_string());
-            Diagnosis::new(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
+            let nodes = job.nodes_to_name(waits.iter().map(|(alloc, ..)| *alloc));
+            Diagnosis::new(wait.since, TemplateWaiting { task: task.name.to_string(), missing, nodes })
                 .effect(SymptomEffect::Blocked { since: wait.since })
                 .about(job, JobInquiry::Delay(alloc))
                 .with_client_error(Some(job.cluster.error(wait.message.unredacted())))
@@ -83,6 +87,7 @@ impl Check for TemplateWaiting {
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        Some(format!("a template of task {} {} missing {}", self.task, tense.is(), self.missing))
+        let nodes = self.nodes.as_ref().map(|nodes| format!("; on {nodes}")).unwrap_or_default();
+        Some(format!("a template of task {} {} missing {}{nodes}", self.task, tense.is(), self.missing))
     }
 }

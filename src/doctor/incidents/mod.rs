@@ -104,14 +104,11 @@ pub(super) fn can_be_continued(problem: &Problem) -> bool {
 
 /// Sets the `incident` of each problem, and sorts both lists: what is open by its loss, then the rest by start.
 pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
-    let mut open_checks = HashMap::<&str, usize>::default();
-    for problem in problems.iter().filter(|problem| problem.open) {
-        *open_checks.entry(&problem.check).or_default() += 1;
-    }
+    let cluster = words::ClusterProblems::new(problems);
     let members = members::of(problems);
     let mut found = Vec::from_iter(grouping::group(&members).iter().filter_map(|group| {
         let positions = Vec::from_iter(group.members.iter().map(|member| member.position));
-        Some((IncidentSummary::of(group, &open_checks)?, positions))
+        Some((IncidentSummary::of(group, &cluster)?, positions))
     }));
     found.sort_by_cached_key(|(incident, _)| {
         (!incident.open, incident.loss, incident.since.index, incident.text.clone())

@@ -1,13 +1,12 @@
 //! Describes a group of problems as an incident: its ID, its state and its cause.
 
-use foldhash::HashMap;
 use serde::Serialize;
 
 use super::group::{Group, majority_cause};
 use super::loss::IncidentLoss;
 use super::members::IncidentMember;
 use super::pages::PageName;
-use super::words::{IncidentWords, Story};
+use super::words::{ClusterProblems, IncidentWords, Story};
 use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -44,8 +43,7 @@ pub(in crate::doctor) struct IncidentSummary {
 }
 
 impl IncidentSummary {
-    /// `open_checks` counts the open problems of each check in the whole cluster.
-    pub(super) fn of(group: &Group<'_>, open_checks: &HashMap<&str, usize>) -> Option<Self> {
+    pub(super) fn of(group: &Group<'_>, cluster: &ClusterProblems<'_>) -> Option<Self> {
         let problems = || group.members.iter().map(|member| member.problem);
         let first = problems().min_by_key(|problem| (problem.since.index, &problem.id))?;
         let open = problems().any(|problem| problem.open);
@@ -55,8 +53,7 @@ impl IncidentSummary {
             current
         });
         let cause = cause_of(group, if current_leads.is_empty() { &group.leads } else { &current_leads }, &current);
-        let story =
-            Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
+        let story = Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), cluster };
         let words = story.headline()?;
         // A snapshot has only the last entry that changed a row, so the order of entries need not be that of times.
         let bounds = problems().map(|problem| problem.since).filter(|since| since.or_earlier);

@@ -16,10 +16,13 @@ use crate::acts::job_name;
 use crate::acts::operations::OperationKind;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
+use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::support::wording::Audience;
+use crate::doctor::cluster::acts::CauseIdentity;
 use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
+use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::thresholds::SUDDEN_LOSS;
 use crate::words::{Tense, counted, first_of, time_bound};
@@ -32,8 +35,31 @@ pub(super) struct Story<'a> {
     /// The leading problems among `current`.
     pub current_leads: &'a [&'a IncidentMember<'a>],
     pub cause: Option<&'a ProblemCause>,
-    /// How many problems of each check are open in the whole cluster.
-    pub open_checks: &'a HashMap<&'a str, usize>,
+    pub cluster: &'a ClusterProblems<'a>,
+}
+
+/// What the words for one incident need to know of all the others.
+#[derive(Default)]
+pub(super) struct ClusterProblems<'p> {
+    /// How many problems of each check are open.
+    open_checks: HashMap<&'p str, usize>,
+    /// The problems in which each act is the proven cause of a stage.
+    hit_by: HashMap<CauseIdentity, Vec<&'p Problem>>,
+}
+
+impl<'p> ClusterProblems<'p> {
+    pub fn new(problems: &'p [Problem]) -> Self {
+        let mut all = ClusterProblems::default();
+        for problem in problems {
+            if problem.open {
+                *all.open_checks.entry(&problem.check).or_default() += 1;
+            }
+            for cause in problem.stage_facts().filter_map(|stage| stage.cause()).filter(|cause| cause.is_proven()) {
+                all.hit_by.entry(cause.identity()).or_default().push(problem);
+            }
+        }
+        all
+    }
 }
 
 /// The text of an incident. People get a headline in its place, and the reason apart from that.
@@ -187,9 +213,33 @@ impl<'a> Story<'a> {
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
         // The problems of a few jobs are listed, and each says more than their error does.
         let reason = || harm::reason(&jobs, None, of_all, with_error.first().copied());
-        brief.reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
+        let reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
+        let clauses = Vec::from_iter(reason.into_iter().chain(self.uncounted_harm(cause)));
+        brief.reason = (!clauses.is_empty()).then(|| clauses.join("; "));
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
         IncidentWords { text, names: harm::names(listed), ..brief }
+    }
+
+    /// Returns the clauses about the harm of a cause that the counts and times of an ended incident leave out.
+    fn uncounted_harm(&self, cause: &ProblemCause) -> Vec<String> {
+        let mut clauses = Vec::new();
+        if self.tense() == Tense::Present {
+            return clauses;
+        }
+        let counted = BTreeSet::from_iter(self.current.iter().map(|member| object_of(member.problem)));
+        let hit = self.cluster.hit_by.get(&cause.identity()).into_iter().flatten();
+        let others = hit.filter(|problem| problem.is_outage() && !counted.contains(&object_of(problem)));
+        let others = NameList::of(others.map(|problem| problem.object_name()));
+        if !others.is_empty() {
+            clauses.push(format!("it also hit jobs that are listed under other incidents: {others}"));
+        }
+        if cause.is_missed_heartbeat() {
+            clauses.push(
+                "the harm can have begun before Nomad missed the heartbeat, so the durations are lower bounds"
+                    .to_owned(),
+            );
+        }
+        clauses
     }
 
     /// `5 jobs that depend on store are crash-looping`, for a provider that has no problem, such as one that was stopped.
@@ -310,7 +360,7 @@ impl<'a> Story<'a> {
     fn has_every_such_problem(&self, example: &IncidentMember<'_>) -> bool {
         let check = &*example.problem.check;
         let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == check).count();
-        alike == count_objects(&self.group.leads) && self.open_checks.get(check) == Some(&alike)
+        alike == count_objects(&self.group.leads) && self.cluster.open_checks.get(check) == Some(&alike)
     }
 }
 

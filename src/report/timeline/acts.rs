@@ -75,15 +75,14 @@ impl<'p> AffectedObjects<'p> {
 }
 
 pub(super) fn rows(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Vec<PostMortemRow> {
-    let incidents = outline.split().0;
-    let affected = AffectedObjects::of(mortem, incidents);
+    let affected = AffectedObjects::of(mortem, outline.split().0);
     // The report on one job has that job's step of an operation, in place of the whole operation.
     let is_on_job = matches!(mortem.subject, ReportSubject::Job(_));
     let is_listed = |act: &PersonAct| match act.role {
         ActRole::Step(_) => is_on_job && act.is_asked,
         _ => !(is_on_job && act.is_asked && *act.target == LaneKey::Several),
     };
-    let mut key_acts = key_acts(incidents, |index| match mortem.own_act_at(index) {
+    let mut key_acts = key_acts(mortem, &outline.incidents, |index| match mortem.own_act_at(index) {
         Some(act) if is_listed(act) => index,
         _ => mortem.line_of_cause(index),
     });
@@ -122,7 +121,11 @@ impl KeyAct<'_> {
 }
 
 /// Returns the causes and the repairs by the entries of their rows, which `line_of` gives.
-fn key_acts<'p>(incidents: &[NumberedIncident<'p>], line_of: impl Fn(Index) -> Index) -> BTreeMap<Index, KeyAct<'p>> {
+fn key_acts<'p>(
+    mortem: &PostMortem,
+    incidents: &[NumberedIncident<'p>],
+    line_of: impl Fn(Index) -> Index,
+) -> BTreeMap<Index, KeyAct<'p>> {
     let mut acts = BTreeMap::new();
     for NumberedIncident { number, incident, view, .. } in incidents {
         let mut add = |at: Mark, kind, text| {
@@ -134,7 +137,7 @@ fn key_acts<'p>(incidents: &[NumberedIncident<'p>], line_of: impl Fn(Index) -> I
             }
             known.incidents.extend((kind == known.kind).then_some(*number));
         };
-        for cause in causes(incident) {
+        for cause in causes(mortem, incident) {
             add(cause.at(), if cause.is_proven() { RowKind::Cause } else { RowKind::Suspect }, &cause.text);
         }
         let mut endings = Vec::from_iter(view.ending.map(|view| view.ending));
@@ -150,15 +153,12 @@ fn key_acts<'p>(incidents: &[NumberedIncident<'p>], line_of: impl Fn(Index) -> I
     acts
 }
 
-/// A large incident has its own cause on the timeline. Without one, it has the requests behind its first problems.
-fn causes<'p>(incident: &Incident<'p>) -> Vec<&'p ProblemCause> {
-    let problems = incident.notable_problems();
-    let own = problems.iter().flat_map(|problem| problem.all_causes());
-    match incident.cause {
-        _ if problems.len() <= FEW_PROBLEMS || incident.objects == 1 => incident.cause.into_iter().chain(own).collect(),
-        Some(cause) => vec![cause],
-        None => own.filter(|cause| cause.by.is_some()).take(FEW_PROBLEMS).collect(),
-    }
+/// Every cause that is somebody's act gets a row. Other events, such as missed heartbeats, would bury a large incident.
+fn causes<'p>(mortem: &PostMortem, incident: &Incident<'p>) -> Vec<&'p ProblemCause> {
+    let is_small = incident.notable_problems().len() <= FEW_PROBLEMS || incident.objects == 1;
+    let own = incident.problems.iter().flat_map(|problem| problem.all_causes());
+    let listed = own.filter(|cause| is_small || cause.by.is_some() || mortem.own_act_at(cause.index).is_some());
+    incident.cause.into_iter().chain(listed).collect()
 }
 
 fn operation_row(
@@ -203,7 +203,10 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
             [first, later @ .., last] if acts.len() > most => {
                 let targets = HashSet::<&LaneKey>::from_iter(later.iter().chain([last]).map(|act| &*act.target));
                 let objects = match series {
-                    _ if targets.len() == 1 && last.target == first.target => "on it".to_owned(),
+                    _ if targets.len() == 1 && last.target == first.target => match *first.target {
+                        LaneKey::Job(_) => "on this job".to_owned(),
+                        _ => "on it".to_owned(),
+                    },
                     ActSeries::OnJobs(_) if targets.len() <= later.len() => {
                         format!("of this kind on {}", counted(targets.len(), "job"))
                     }

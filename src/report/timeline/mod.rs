@@ -49,7 +49,7 @@ pub(super) struct TimelineTable {
 impl TimelineTable {
     pub fn of(mortem: &PostMortem, outline: &ReportOutline<'_>, parts: usize) -> Self {
         let mut rows = acts::rows(mortem, outline);
-        rows.extend(outline.split().0.iter().flat_map(problems::rows));
+        rows.extend(outline.incidents.iter().flat_map(problems::rows));
         rows.sort_by_cached_key(|row| {
             (row.kind.max(RowKind::Began), row.incidents.first().copied(), Reverse(row.at.index), row.text.clone())
         });

@@ -5,7 +5,7 @@
 
 use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
 use crate::doctor::{Mark, Problem, ProblemStage, check_words};
-use crate::report::outline::NumberedIncident;
+use crate::report::outline::{IncidentRank, NumberedIncident};
 use crate::words::counted;
 
 /// A moment in the course of one problem.
@@ -38,19 +38,34 @@ pub(in crate::report) fn turns(problem: &Problem) -> Vec<ProblemTurn> {
     turns
 }
 
-pub(super) fn rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
+fn rows_of_problem(problem: &Problem, incident: usize) -> impl Iterator<Item = PostMortemRow> {
+    turns(problem).into_iter().map(move |ProblemTurn { at, kind, words }| PostMortemRow {
+        at,
+        kind,
+        text: format!("{}: {words}", problem.object_name()),
+        incidents: vec![incident],
+    })
+}
+
+/// Returns the rows of an incident. They always include its first event.
+pub(super) fn rows(one: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
+    let mut rows = if one.rank == IncidentRank::Rest { Vec::new() } else { notable_rows(one) };
+    if let Some(first) = one.incident.problems.iter().min_by_key(|problem| (problem.since.time, problem.since.index))
+        && rows.iter().all(|row| row.at.is_after(first.since))
+    {
+        rows.extend(rows_of_problem(first, one.number).next());
+    }
+    rows
+}
+
+fn notable_rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
     let problems = incident.notable_problems();
     let mut rows = Vec::new();
     for problem in &problems {
         if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.is_covered_by(other)) {
             continue;
         }
-        rows.extend(turns(problem).into_iter().map(|ProblemTurn { at, kind, words }| PostMortemRow {
-            at,
-            kind,
-            text: format!("{}: {words}", problem.object_name()),
-            incidents: vec![*number],
-        }));
+        rows.extend(rows_of_problem(problem, *number));
     }
     if problems.len() <= FEW_PROBLEMS {
         return rows;

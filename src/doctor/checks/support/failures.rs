@@ -26,7 +26,7 @@ use crate::words::{Tense, counted};
 pub(crate) struct FailureScope {
     /// Set if only some of a service's allocations fail.
     share: Option<FailingShare>,
-    /// Empty for a crash loop, which moves from node to node.
+    /// Empty for a crash loop that can move from node to node.
     nodes: NameList,
     pub next_attempt: Option<Timestamp>,
     /// The task is known to have run steadily until the first failure, so that even a snapshot has its true time.
@@ -39,6 +39,9 @@ struct FailingShare {
     failing: i64,
     wanted: i64,
     group: Option<String>,
+    /// Only canaries fail, which are not among the wanted allocations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    are_canaries: bool,
 }
 
 impl FailureScope {
@@ -51,8 +54,15 @@ impl FailureScope {
 
     /// The words that follow the symptom, each part with its separator.
     pub fn words(&self, wording: Wording) -> String {
-        let share = self.share.as_ref().map(|FailingShare { failing, wanted, group }| {
+        let share = self.share.as_ref().map(|FailingShare { failing, wanted, group, are_canaries }| {
             let group = group.as_ref().map(|name| format!(" in group {name}")).unwrap_or_default();
+            if *are_canaries {
+                return if *failing == 1 {
+                    format!("in a canary{group}")
+                } else {
+                    format!("in {failing} canaries{group}")
+                };
+            }
             format!("in {failing} of {}{group}", counted(wanted, "allocation"))
         });
         let nodes = (!self.nodes.is_empty()).then(|| format!("on {}", self.nodes));
@@ -68,6 +78,11 @@ impl FailureScope {
 }
 
 impl<'e> CheckedJob<'e> {
+    /// Returns the nodes of these allocations, if the job runs on every node. A reader then needs to know which they are.
+    pub fn nodes_to_name(&self, allocs: impl Iterator<Item = CheckedAlloc<'e>>) -> Option<NameList> {
+        self.is_on_every_node().then(|| NameList::of(allocs.map(|alloc| self.cluster.host_of(alloc.row))))
+    }
+
     /// Says which allocations have the failure of `first`, which is one of the `tasks`.
     pub fn scope_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> FailureScope {
         // A replacement that works so far has only inherited its failures, but a loop goes on until it runs steadily.
@@ -84,11 +99,14 @@ impl<'e> CheckedJob<'e> {
             .filter(|_| self.row.groups.len() > 1 && tasks.iter().all(|failing| failing.alloc.row.task_group == *name));
         let wanted = group.map_or(self.wanted(), |group| group.count);
         let is_partial = self.is_service() && (1..self.wanted()).contains(&allocs) && allocs <= wanted;
-        let share = FailingShare { failing: allocs, wanted, group: group.map(|group| group.name.to_string()) };
-        let on_known_nodes = tasks.iter().filter(|_| first.run.count == 1 || first.run.failure.is_at_start());
+        let are_canaries = self.is_service() && allocs > 0 && tasks.iter().all(|failing| failing.alloc.is_canary());
+        let share =
+            FailingShare { failing: allocs, wanted, are_canaries, group: group.map(|group| group.name.to_string()) };
+        let are_nodes_known = self.is_on_every_node() || first.run.count == 1 || first.run.failure.is_at_start();
+        let on_known_nodes = if are_nodes_known { tasks } else { &[] };
         FailureScope {
-            share: is_partial.then_some(share),
-            nodes: NameList::of(on_known_nodes.map(|failing| self.cluster.host_of(failing.alloc.row))),
+            share: (is_partial || are_canaries).then_some(share),
+            nodes: NameList::of(on_known_nodes.iter().map(|failing| self.cluster.host_of(failing.alloc.row))),
             next_attempt: self.next_attempt(tasks),
             follows_steady_run: first.run.follows_steady_run(),
         }

@@ -3,9 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::one_node::Unfitness;
+use crate::acts::placement::UnplacedGroup;
 use crate::doctor::checks::support::wording::Wording;
 use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::placement::NextAlloc;
+use crate::doctor::cluster::refusal::Blocker;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::table::TableName;
 use crate::health::acts::{ActTarget, RecentAct};
@@ -40,16 +42,23 @@ pub(super) enum ArrivalKind {
     CameBack,
     BecameEligible,
     Changed,
+    /// The change is not in the evidence, but the node now meets the constraints that excluded it.
+    ChangedUnseen,
 }
 
 /// Returns the nodes that have become usable since an entry, and the volumes that were registered since.
 pub(super) fn since<'e>(
     evaluated: Index,
     job: &'e CheckedJob<'e>,
+    refused: &UnplacedGroup,
     needs: &GroupNeeds,
     next: &NextAlloc<'_, '_>,
 ) -> Vec<LaterAct> {
     let cluster = job.cluster;
+    let is_constraint = |obstacle| matches!(Blocker::quoted(obstacle), Blocker::Constraint(_));
+    let may_hide_change = evaluated < cluster.tracker.heard_after
+        && !refused.obstacles.is_empty()
+        && refused.obstacles.iter().all(is_constraint);
     let arrival = |node: CheckedNode<'_>| {
         let turn = node.tracked.last_arrival().map(|turn| match turn.kind {
             NodeTurnKind::Joined => (turn.at.index, ArrivalKind::Joined),
@@ -60,7 +69,18 @@ pub(super) fn since<'e>(
             |act: &&RecentAct| act.node_changes().iter().any(|change| needs.was_unfit_before(change, node.tracked));
         let changes = cluster.health.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));
         let change = changes.iter().rfind(made_fit).map(|act| (act.at.index, ArrivalKind::Changed));
-        let (entry, change) = turn.into_iter().chain(change).max().filter(|(index, _)| *index > evaluated)?;
+        let seen = turn.into_iter().chain(change).max().filter(|(index, _)| *index > evaluated);
+        let (entry, change) = match seen {
+            Some(seen) => seen,
+            None if may_hide_change
+                && node.row.indexes.modify > evaluated
+                && next.compare(node).is_certainly_right_kind()
+                && job.rows().all(|alloc| alloc.node_id != node.row.id) =>
+            {
+                (cluster.health.replayed_from.index, ArrivalKind::ChangedUnseen)
+            }
+            None => return None,
+        };
         next.compare(node).unmet.is_empty().then(|| LaterAct::Node {
             name: node.tracked.name.clone(),
             change,
@@ -87,6 +107,7 @@ impl LaterAct {
                     ArrivalKind::CameBack => "came back",
                     ArrivalKind::BecameEligible => "became eligible",
                     ArrivalKind::Changed => "changed",
+                    ArrivalKind::ChangedUnseen => return format!("node {name} changed"),
                 };
                 let but = objection.as_ref().map(|why| format!(", but that node {}", why.words(tense)));
                 format!("node {name} {verb}{}{}", cited(entry), but.unwrap_or_default())

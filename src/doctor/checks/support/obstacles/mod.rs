@@ -108,7 +108,7 @@ impl Obstacles {
                 own.compared = next.nearest(&fits).map(|nodes| ComparedGroup { group: group.name.clone(), nodes });
                 if let (None, Some(needs)) = (&own.compared, needs) {
                     own.absent = absent_nodes(&next.compare_all());
-                    later_acts.extend(later_acts::since(evaluated.index, job, needs, next));
+                    later_acts.extend(later_acts::since(evaluated.index, job, &group, needs, next));
                 }
                 if needed.is_none() {
                     needed = broken_storage(job, &group.name);
