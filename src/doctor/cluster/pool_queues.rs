@@ -4,9 +4,14 @@
 //! field, so any unknown setting may be such a queue. A pool that the evidence lacks is taken to have none.
 
 use super::view::ClusterView;
-use crate::fsm::row::Job;
+use crate::fsm::row::{Eval, Job};
 use crate::fsm::table::{TableName, TableRow, global};
 use crate::model::statuses::{EvalStatus, HasJobType, HasStatus, JobType};
+
+/// A queue holds only the evaluations that register a job.
+fn can_wait_in_queue(eval: &Eval) -> bool {
+    eval.status() == EvalStatus::Pending && eval.triggered_by == "job-register"
+}
 
 impl ClusterView<'_> {
     /// Returns true if a batch job waits for an evaluation that its pool may hold back, and not for room.
@@ -14,8 +19,9 @@ impl ClusterView<'_> {
         if !self.may_use_queue(job) {
             return false;
         }
-        let mut unfinished = self.state.evals_of(&job.key).filter(|eval| !eval.is_terminal()).peekable();
-        unfinished.peek().is_some() && unfinished.all(|eval| eval.status() != EvalStatus::Blocked)
+        let unfinished = || self.state.unfinished_evals(&job.key);
+        unfinished().any(|eval| can_wait_in_queue(eval))
+            && unfinished().all(|eval| eval.status() != EvalStatus::Blocked)
     }
 
     /// Counts the pending evaluations that pools may hold back.
@@ -24,7 +30,7 @@ impl ClusterView<'_> {
         if !state.rows(TableName::NodePools).any(|(_, pool)| self.may_have_queue(pool)) {
             return 0;
         }
-        let pending = state.evals().filter(|eval| eval.status() == EvalStatus::Pending);
+        let pending = state.evals().filter(|eval| can_wait_in_queue(eval));
         pending.filter_map(|eval| state.job(&eval.job)).filter(|job| self.may_use_queue(job)).count()
     }
 

@@ -39,12 +39,23 @@ fn other_waits_remain_errors() {
 }
 
 #[test]
+fn a_queue_does_not_explain_the_wait_of_other_evaluations() {
+    let mut story = Story::new();
+    story
+        .configure_pool("gpu", queue())
+        .submit(&batch("train").job(json!({"NodePool": "gpu"})))
+        .complete_evals("train");
+    story.evaluate_for("train", "node-drain");
+    assert!(!story.wait(1.hour()).ask(&["doctor"]).expect_code(1).stdout.contains(REASON));
+}
+
+#[test]
 #[ignore = "runs in CI"]
 fn the_launches_and_evaluations_behind_a_queued_run_are_warnings() {
     let mut story = waiting(periodic("train", "0 * * * *").schedule(json!({"ProhibitOverlap": true})), queue());
     let run = story.launch("train");
     for _ in 0..1000 {
-        story.evaluate_for(&run, "node-drain");
+        story.evaluate_for(&run, "job-register");
     }
     let report = story.wait(5.hours()).ask(&["doctor", "--json"]).expect_code(0).stdout;
     assert!(report.contains("launches_blocked") && report.contains("eval_flood"), "{report}");
