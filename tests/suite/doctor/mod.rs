@@ -24,6 +24,7 @@ mod outages;
 mod placement;
 mod plugins_and_services;
 mod pool_queues;
+mod post_mortems;
 mod printed_states;
 mod recipe;
 mod repairs;

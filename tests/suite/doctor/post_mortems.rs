@@ -1,0 +1,96 @@
+//! What `doctor --all` and `report` say of problems that have ended. `fixtures/README.md` has the right answers.
+
+use crate::support::cases::fixture;
+use crate::support::commands::run;
+
+const REPORT: &str = "report --format markdown";
+
+/// Runs a command on a file below `reports/`, and checks which phrases its answer has and lacks.
+#[track_caller]
+fn check_file(file: &str, command: &str, present: &[&str], absent: &[&str]) {
+    let path = fixture(&format!("reports/{file}"));
+    let text = run(&Vec::from_iter(command.split(' ').chain([path.to_str().unwrap()]))).stdout;
+    for phrase in present {
+        assert!(text.contains(phrase), "`{phrase}` is missing:\n{text}");
+    }
+    for phrase in absent {
+        assert!(!text.contains(phrase), "`{phrase}` is wrong:\n{text}");
+    }
+}
+
+#[track_caller]
+fn check(case: &str, command: &str, present: &[&str], absent: &[&str]) {
+    check_file(&format!("{case}/raft.tar.xz"), command, present, absent);
+}
+
+#[test]
+fn a_count_has_its_own_time() {
+    check("degraded-since-too-early", "doctor encoder", &["1 of 2 running since 12:32:31"], &[]);
+    check("impact-hides-group-outage", REPORT, &["| 0 of 1 in group queue | 1 min 24 s |"], &[]);
+    check("unhealthy-time-at-count", REPORT, &["| 1 of 2 | 46 s to 1 min |"], &[]);
+}
+
+#[test]
+fn a_canary_that_nomad_gives_up_has_taken_nothing_away_and_has_not_recovered() {
+    check("drain-dip-blamed-on-canary", "doctor --all gallery", &["in a canary"], &["1 of 2", "Recovered"]);
+}
+
+#[test]
+fn a_problem_is_no_older_than_its_registration_or_deployment() {
+    check("returning-client-stale-services", "doctor --all", &["node oak"], &["still pointed"]);
+    check("revert-invents-failed-checks", "doctor --all", &["noor reverted"], &["version 2"]);
+}
+
+#[test]
+fn a_system_job_names_its_failing_node_and_the_act_that_started_it_there() {
+    check("recovery-credited-to-other-node", "doctor --all collector", &["; on oak", "entry 59)"], &["elm"]);
+}
+
+#[test]
+fn a_slow_replacement_is_still_the_work_of_nomad() {
+    check("replacement-called-outside-change", "doctor --all journal", &["once Nomad had started"], &[]);
+}
+
+#[test]
+fn the_loss_of_a_node_says_what_its_figures_leave_out() {
+    check("lost-jobs-miscounted", "doctor --all", &["not counting system jobs", "lower bounds"], &[]);
+}
+
+#[test]
+fn a_run_ends_with_its_allocations() {
+    check("finished-run-called-starting", "doctor sync", &["0 runs under way", "succeeded at"], &[]);
+    check("dead-sysbatch-old-reason", "doctor rotate/periodic-1798805550", &["never ran"], &[]);
+    check("dead-sysbatch-old-reason", "doctor --all rotate", &["2 other runs"], &[]);
+}
+
+#[test]
+fn the_failure_of_a_run_is_told_once() {
+    check("periodic-start-failure-ended", "doctor --all", &["Cause: noor"], &["Ended", "What came before"]);
+}
+
+#[test]
+fn a_restore_that_revives_a_run_or_repeats_a_launch_is_named() {
+    let case = "restore-revives-ended-run";
+    for command in ["doctor etl", "doctor etl/dispatch-1798804425-e91f0d1d", "history etl"] {
+        check(case, command, &["succeeded", "restore", "as unfinished"], &["has been running"]);
+    }
+    check(case, "history billing", &["to repeat a launch"], &["late"]);
+}
+
+#[test]
+fn a_backup_allows_for_the_changes_that_it_does_not_show() {
+    check_file("fixed-variable-shifts-blame/backup.snap", "doctor", &["variable nomad/jobs/invoicer"], &[]);
+    check_file("dead-sysbatch-old-reason/backup.snap", "doctor patch", &["is old", "nomad job eval patch"], &[]);
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
+    let present = [
+        "other incidents: ledger, mailer, search",
+        "| 522 | problem began | cedar",
+        "| 459 | problem began | ledger",
+        "in a canary. What came before: ci-deploy updated storefront",
+    ];
+    check("overlapping-faults", REPORT, &present, &["| 746 | problem ended | probe"]);
+}
