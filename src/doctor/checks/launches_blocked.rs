@@ -63,11 +63,9 @@ impl Check for LaunchesBlocked {
                 .paused
                 .as_ref()
                 .filter(|_| cluster.state.allocs_of(&child.key).next().is_none());
-            let is_queued =
-                cluster.may_be_queued(child) && cluster.state.allocs_of(&child.key).all(|alloc| alloc.is_terminal());
             let diagnosis = Diagnosis::new(since, symptom)
                 .extent(count)
-                .effect(if is_queued { SymptomEffect::HeldByPool } else { SymptomEffect::SkippedLaunches(count) })
+                .effect(SymptomEffect::SkippedLaunches(count))
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id);
             match pause {

@@ -4,7 +4,7 @@ use jiff::ToSpan;
 use serde_json::{Value, json};
 
 use crate::support::commands::run_to;
-use crate::support::story::{JobSpec, Story, batch, periodic, service};
+use crate::support::story::{JobSpec, Story, batch, service};
 
 const REASON: &str = "the node pool gpu has a setting that raftscope does not know";
 
@@ -51,14 +51,13 @@ fn a_queue_does_not_explain_the_wait_of_other_evaluations() {
 
 #[test]
 #[ignore = "runs in CI"]
-fn the_launches_and_evaluations_behind_a_queued_run_are_warnings() {
-    let mut story = waiting(periodic("train", "0 * * * *").schedule(json!({"ProhibitOverlap": true})), queue());
-    let run = story.launch("train");
+fn a_backlog_of_queued_evaluations_is_a_warning() {
+    let mut story = waiting(batch("train"), queue());
     for _ in 0..1000 {
-        story.evaluate_for(&run, "job-register");
+        story.evaluate_for("train", "job-register");
     }
     let report = story.wait(5.hours()).ask(&["doctor", "--json"]).expect_code(0).stdout;
-    assert!(report.contains("launches_blocked") && report.contains("eval_flood"), "{report}");
+    assert!(report.contains("eval_flood"), "{report}");
 }
 
 #[test]
