@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 
-use crate::doctor::cluster::acts::{ActChange, KnownAct};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
 use crate::health::thresholds::{REPORT_DELAY, STEADY_RUN};
 
@@ -56,7 +56,11 @@ impl EndingCandidate {
         match self.evidence {
             EndingEvidence::Retried if self.trouble_went_on.is_positive() => None,
             evidence if self.trouble_went_on < STEADY_RUN => Some(evidence),
-            _ if self.trouble_went_on >= REPORT_DELAY => None,
+            EndingEvidence::BearsOnSymptom if self.trouble_went_on >= REPORT_DELAY => None,
+            // A provider can be slow to start, but a node helps at once or not at all.
+            _ if self.trouble_went_on >= REPORT_DELAY && matches!(self.act.what.object, ChangedObject::Node { .. }) => {
+                None
+            }
             _ => Some(EndingEvidence::BearsOnSymptom),
         }
     }
@@ -65,6 +69,8 @@ impl EndingCandidate {
 pub fn decide(situation: EndingSituation) -> Option<ProblemEnding> {
     let EndingSituation { candidates, has_recovered, has_kept_running, was_only_interrupted, are_all_acts_known } =
         situation;
+    let is_retry = |one: &&EndingCandidate| one.remaining_evidence() == Some(EndingEvidence::Retried);
+    let retry = candidates.iter().filter(is_retry).map(|one| one.act.clone()).max_by_key(|act| act.index);
     let judged = candidates.into_iter().filter_map(|one| Some((one.remaining_evidence()?, one.act)));
     let (kind, act) = match judged.max_by_key(|(evidence, act)| (*evidence, act.index)) {
         Some((EndingEvidence::WantsLess, act)) => (EndingKind::GivenUp, Some(act)),
@@ -80,7 +86,9 @@ pub fn decide(situation: EndingSituation) -> Option<ProblemEnding> {
         None if was_only_interrupted => (EndingKind::ByItself, None),
         None => (EndingKind::NoAct, None),
     };
-    Some(ProblemEnding { kind, recovered: has_recovered && kind != EndingKind::GivenUp, act: act.map(worded) })
+    let recovered = has_recovered && kind != EndingKind::GivenUp;
+    let retry = retry.filter(|retry| recovered && act.as_ref().is_some_and(|act| act.index < retry.index));
+    Some(ProblemEnding { kind, recovered, act: act.map(worded), retry: retry.map(worded) })
 }
 
 fn worded(mut act: KnownAct) -> EndingAct {
@@ -96,7 +104,7 @@ fn worded(mut act: KnownAct) -> EndingAct {
 mod tests {
     use super::EndingEvidence::{BearsOnSymptom, ChangedCause, Retried, WantsLess};
     use super::*;
-    use crate::doctor::cluster::acts::{CauseAct, ChangedObject};
+    use crate::doctor::cluster::acts::CauseAct;
     use crate::types::Index;
 
     /// Each act has its evidence and the seconds for which the trouble went on. The first is at entry 1.
@@ -120,6 +128,12 @@ mod tests {
 
     fn outcome(situation: EndingSituation) -> Option<(EndingKind, Option<u64>)> {
         decide(situation).map(|ending| (ending.kind, ending.act.map(|act| act.at.index.0)))
+    }
+
+    #[test]
+    fn the_retry_that_a_repair_needed_is_named_too() {
+        let ending = decide(recovery(&[(ChangedCause, 0), (Retried, 0)])).unwrap();
+        assert_eq!([ending.act, ending.retry].map(|act| act.unwrap().at.index.0), [1, 2]);
     }
 
     #[test]

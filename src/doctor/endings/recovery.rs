@@ -11,6 +11,7 @@ use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
+use crate::model::statuses::HasJobType;
 use crate::types::Index;
 
 pub struct JobRecovery<'e> {
@@ -25,6 +26,8 @@ impl<'e> JobRecovery<'e> {
         let timeline = &job.tracked.timeline;
         let allocs = if ended.has_stage(CheckId::RunsFailing) {
             successful_run(ended, job)?
+        } else if job.row.job_type().is_batch() && ended.has_stage(CheckId::TemplateWaiting) {
+            working_successors(ended, job)?
         } else if timeline.capacity()?.is_short() {
             return None;
         } else if ended.has_stage(CheckId::DeploymentStalled) {
@@ -86,6 +89,12 @@ fn working_successors<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Opti
             return None;
         }
         successors.push(successor);
+    }
+    if successors.is_empty() && !ended.problem.evidence.allocations.is_empty() {
+        // Garbage collection has removed the failed allocations, but a canary that works is a successor in any case.
+        successors.extend(job.allocs().filter(|alloc| {
+            alloc.is_canary() && alloc.tracked.phase == Some(AllocPhase::Working) && ended.covers(alloc.tracked.placed)
+        }));
     }
     Some(successors)
 }

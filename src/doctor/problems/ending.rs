@@ -11,6 +11,9 @@ pub(crate) struct ProblemEnding {
     pub recovered: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub act: Option<EndingAct>,
+    /// The later request that made Nomad try again, if `act` alone did not start the allocation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry: Option<EndingAct>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -58,8 +58,11 @@ impl<'p> EndingView<'p> {
     }
 
     fn words(self, describe: impl Fn(&EndingAct) -> String) -> String {
-        let ProblemEnding { kind, recovered, act } = self.ending;
-        let act = act.as_ref().map(|act| format!("{} {}", self.delay(act), describe(act))).unwrap_or_default();
+        let ProblemEnding { kind, recovered, act, retry } = self.ending;
+        let mut act = act.as_ref().map(|act| format!("{} {}", self.delay(act), describe(act))).unwrap_or_default();
+        if let Some(retry) = retry {
+            act += &format!(", and {} {}", self.delay(retry), describe(retry));
+        }
         let verb = if *recovered { "recovered" } else { "ended" };
         let predicate = match kind {
             EndingKind::Repaired | EndingKind::Superseded => format!("{verb} {act}"),

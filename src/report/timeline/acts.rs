@@ -146,6 +146,9 @@ fn key_acts<'p>(
             endings.extend(problems.into_iter().filter_map(|problem| problem.ending.as_deref()));
         }
         for ending in endings {
+            if let Some(retry) = &ending.retry {
+                add(retry.at, RowKind::RelatedAct, &retry.text);
+            }
             let Some(act) = &ending.act else { continue };
             add(act.at, if ending.repair().is_some() { RowKind::Repair } else { RowKind::RelatedAct }, &act.text);
         }

@@ -42,7 +42,7 @@ fn given_up(second: u64) -> Problem {
 }
 
 fn ended(second: u64, kind: EndingKind) -> Problem {
-    let ending = Some(ProblemEnding { kind, recovered: true, act: None }.into());
+    let ending = Some(ProblemEnding { kind, recovered: true, act: None, retry: None }.into());
     Problem { open: false, until: Some(moment(second)), ending, ..trying("back", UNREACHABLE) }
 }
 
