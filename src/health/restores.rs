@@ -19,6 +19,9 @@ pub struct LastRestore {
     /// The batch jobs that had ended or were gone, and that the backup has as unfinished, each with its end if known.
     #[serde(with = "crate::acts::pairs")]
     revived: BTreeMap<JobKey, Option<RunEnd>>,
+    /// The revived runs of each parent that have not ended again.
+    #[serde(with = "crate::acts::pairs")]
+    unfinished: BTreeMap<JobKey, BTreeSet<JobKey>>,
     /// The parents of which a run had succeeded.
     successful_parents: BTreeSet<JobKey>,
 }
@@ -30,6 +33,21 @@ pub struct RevivedRun {
     pub restore: Mark,
     /// `None` if its allocations had been removed before the restore.
     pub end: Option<RunEnd>,
+}
+
+/// The runs of a parent that had ended, and that Nomad treats as unfinished since a restore. Ledgers store this type.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RevivedChildren {
+    pub example: RevivedRun,
+    pub others: usize,
+}
+
+impl LastRestore {
+    pub(super) fn note_end(&mut self, child: &Job) {
+        if let Some(runs) = child.parent().and_then(|parent| self.unfinished.get_mut(&parent)) {
+            runs.remove(&child.key);
+        }
+    }
 }
 
 impl HealthRecord {
@@ -48,6 +66,7 @@ impl HealthRecord {
                 continue;
             }
             let end = match earlier {
+                Some(earlier) if earlier.job_modify_index != job.job_modify_index && !earlier.stop => continue,
                 Some(earlier) if self.has_ended(earlier, before) => self.run_end(earlier, before),
                 Some(earlier) => {
                     let Some(revived) = self.revived(earlier) else { continue };
@@ -56,6 +75,9 @@ impl HealthRecord {
                 None => None,
             };
             restore.revived.insert(job.key.clone(), end);
+            if let Some(parent) = job.parent() {
+                restore.unfinished.entry(parent).or_default().insert(job.key.clone());
+            }
         }
         restore
     }
@@ -74,9 +96,9 @@ impl HealthRecord {
         Some(RevivedRun { id: job.key.id.to_string(), restore: restore.at, end })
     }
 
-    /// Returns the revived runs of a parent that Nomad still takes for unfinished.
-    pub fn revived_children<'s>(&self, parent: &JobKey, state: &'s State) -> Vec<&'s Job> {
-        let jobs = self.restore.iter().flat_map(|restore| restore.revived.keys()).filter_map(|key| state.job(key));
-        jobs.map(|job| &**job).filter(|job| is_live(job) && job.parent().as_ref() == Some(parent)).collect()
+    pub fn revived_children(&self, parent: &JobKey, state: &State) -> Option<RevivedChildren> {
+        let runs = self.restore.as_ref()?.unfinished.get(parent)?;
+        let example = runs.iter().find_map(|key| self.revived(state.job(key)?))?;
+        Some(RevivedChildren { example, others: runs.len() - 1 })
     }
 }

@@ -173,13 +173,17 @@ pub fn parent_while_live(job: Option<&Arc<Job>>) -> Option<JobKey> {
 }
 
 impl HealthRecord {
+    fn has_placed_allocs(&self, job: &Job) -> bool {
+        self.job(&job.key).allocs.groups.iter().any(|group| group.count.placed() > 0)
+    }
+
     /// Returns true if Nomad will run no more of a batch job. Its status can lag behind its allocations: an evaluation
     /// that waits for a disconnected client keeps the job pending until its time is up, even if the client has returned.
     pub fn has_ended(&self, job: &Job, state: &State) -> bool {
         if job.status() == JobStatus::Dead {
             return true;
         }
-        if self.job(&job.key).allocs.groups.iter().any(|group| group.count.placed() > 0) {
+        if self.has_placed_allocs(job) {
             return false;
         }
         let state = KnownState::new(state);
@@ -303,6 +307,9 @@ impl HealthRecord {
 
     /// Notes that a child has begun or ceased to be live.
     pub(super) fn child_changed(&mut self, child: &Job, is_live: bool, state: &State) {
+        if !is_live && let Some(restore) = &mut self.restore {
+            restore.note_end(child);
+        }
         let now = self.now;
         let Some(runs) = self.runs_of_parent(child, state) else { return };
         runs.last_launch = runs.last_launch.max(child.indexes.create);
@@ -333,6 +340,10 @@ impl HealthRecord {
     pub(super) fn note_run_end(&mut self, job: &Job, state: &State) {
         let end = if job.stop { None } else { self.run_end(job, state) };
         let is_live = super::jobs::is_live(job);
+        // An evaluation that places nothing does not undo an end.
+        if is_live && end.is_none() && !self.has_placed_allocs(job) {
+            return;
+        }
         if job.parent_id.is_empty() {
             // The end of a dead job outlives the collection of its allocations.
             if end.is_some() || is_live {

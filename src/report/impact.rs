@@ -134,7 +134,7 @@ impl<'p> JobImpact<'p> {
             .flat_map(|own| own.all_causes())
             .any(ProblemCause::is_missed_heartbeat)
         {
-            notes += " The allocations of a failed node count until Nomad missed its heartbeat, so those times are lower bounds.";
+            notes += " The allocations of a failed node count until Nomad misses its heartbeat, so those times are lower bounds.";
         }
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
@@ -332,7 +332,11 @@ impl AffectedJob<'_> {
             let short = outages.sum_of(None, now, |_| true, OutageMeasure::short_nanos_by);
             let (state, time) = match self.worst_state() {
                 ServiceState::Down => ("down", down),
-                ServiceState::Unknown => ("of unknown health", short),
+                ServiceState::Unknown => {
+                    let unknown =
+                        |own: OutageMeasure, end| own.times_by(end).map_or(own.nanos_by(end), |times| times.unknown);
+                    ("of unknown health", outages.sum_of(None, now, |_| true, unknown))
+                }
                 _ => ("degraded", short),
             };
             match count {

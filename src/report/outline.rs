@@ -136,6 +136,8 @@ impl NumberedIncident<'_> {
             }
             let cause = self.view.telling_attributions().find(|one| !one.is_about_reaction());
             sentences.extend(cause.map(|cause| cause.words(clock.today.time).sentence));
+        } else if !self.view.is_open {
+            sentences.extend(self.view.reason.iter().map(|reason| format!("Details: {reason}")));
         }
         sentences.extend(self.view.ending.map(EndingView::short_sentence));
         sentences

@@ -53,13 +53,18 @@ impl Check for RunsFailing {
         })
     }
 
-    fn words(&self, _: Tense) -> String {
-        let runs = if self.count == 1 { "run".to_owned() } else { format!("{} runs", self.count) };
+    fn words(&self, tense: Tense) -> String {
+        let runs = match (self.count, tense) {
+            (1, Tense::Present) => "its last run".to_owned(),
+            (1, Tense::Past) => "one run".to_owned(),
+            (count, Tense::Present) => format!("its last {count} runs"),
+            (count, Tense::Past) => format!("{count} runs in a row"),
+        };
         match &self.outcome {
             _ if self.has_successes => "failed in most of its recent runs".to_owned(),
-            RunOutcome::Failed(_) => format!("failed in its last {runs}"),
-            other if self.count == 1 => format!("did not complete its last run, which {}", other.words()),
-            other => format!("did not complete its last {runs}; the last one {}", other.words()),
+            RunOutcome::Failed(_) => format!("failed in {runs}"),
+            other if self.count == 1 => format!("did not complete {runs}, which {}", other.words()),
+            other => format!("did not complete {runs}; the last one {}", other.words()),
         }
     }
 

@@ -143,10 +143,12 @@ impl<'e> CheckedJob<'e> {
         oldest_first(self.allocs().filter(|alloc| *alloc.row.task_group == *group).collect())
     }
 
-    /// Returns the job's earlier end, if a restore has undone it and no allocation has started or ended since.
+    /// Returns the job's earlier end, if a restore has undone it and Nomad is not running the job again.
     pub fn only_revived(&self) -> Option<RevivedRun> {
         let run = self.cluster.health.revived(self.row)?;
-        self.allocs().all(|alloc| alloc.tracked.changed.index <= run.restore.index).then_some(run)
+        let is_unchanged =
+            self.allocs().all(|alloc| alloc.tracked.changed.index.max(alloc.row.indexes.create) <= run.restore.index);
+        (is_unchanged && self.unfinished_evals().next().is_none()).then_some(run)
     }
 
     pub fn is_child(&self) -> bool {

@@ -234,8 +234,12 @@ impl<'a> Story<'a> {
             clauses.push(format!("it also hit jobs that are listed under other incidents: {others}"));
         }
         if cause.is_missed_heartbeat() {
+            // The headline for nothing but lost allocations says this itself.
+            if self.current.iter().any(|member| member.is_job() && member.check != Some(CheckId::AllocsLost)) {
+                clauses.push("the lost allocations of system jobs are not counted".to_owned());
+            }
             clauses.push(
-                "the harm can have begun before Nomad missed the heartbeat, so the durations are lower bounds"
+                "the harm may have begun before Nomad missed the heartbeat, so the durations are lower bounds"
                     .to_owned(),
             );
         }

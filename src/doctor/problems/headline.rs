@@ -98,7 +98,7 @@ impl Problem {
         let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short() && !is_recovering);
         if let Some(supply) = shortfall {
             let own_time = self.own_time_at(supply, Wording { tense: self.tense(), audience });
-            if self.harm() != JobHarm::Degraded || !self.was_mostly_whole() {
+            if !self.was_mostly_whole() {
                 let unknown_time = self.unknown_time(supply);
                 headline.state = Some(self.state_of_job(facts, supply));
                 headline.count = count;

@@ -29,7 +29,7 @@ use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::health::Mark;
 use crate::replay::Replay;
-use crate::types::{JobKey, Term};
+use crate::types::{Index, JobKey, Term};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -213,15 +213,14 @@ impl DoctorReport {
         )
     }
 
-    /// Returns the problems that a person reads. A failure of a run is told once, by its parent if that is listed.
+    /// Returns the problems that a person reads. A failure of a run appears once, with its parent if that is listed.
     pub(super) fn distinct_problems(&self) -> impl Iterator<Item = &Problem> {
-        let mut failing_runs = BTreeMap::<_, Vec<&Problem>>::new();
-        for problem in self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name()) {
-            failing_runs.entry((&problem.namespace, &problem.object)).or_default().push(problem);
-        }
+        let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
+        let by_start = BTreeMap::from_iter(of_parents.map(|own| ((&own.namespace, &own.object, own.since.index), own)));
         self.problems.iter().filter(move |problem| {
-            let mut of_parent = failing_runs.get(&(&problem.namespace, &problem.object)).into_iter().flatten();
-            !of_parent.any(|parent| problem.is_continued_by(parent))
+            let Some(until) = problem.until else { return true };
+            let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
+            by_start.range(first..=last).next_back().is_none_or(|(_, parent)| !problem.is_continued_by(parent))
         })
     }
 

@@ -138,8 +138,8 @@ impl OutageMeasure {
     /// Returns since when this count has held without a break, or `None` if it is not the present one.
     pub fn start_of_count(self, count: Capacity) -> Option<Mark> {
         match self.higher {
-            Some(higher) if higher.capacity.level() == count.level() => Some(higher.at),
-            None if self.capacity.level() == count.level() => self.since,
+            Some(higher) if higher.capacity == count => Some(higher.at),
+            None if self.capacity == count => self.since,
             _ => None,
         }
     }

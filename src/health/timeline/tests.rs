@@ -53,6 +53,13 @@ fn lowest(depth: &OutageDepth, group: Option<&str>) -> (i64, i64) {
 }
 
 #[test]
+fn a_count_is_no_older_than_the_number_that_the_job_wants() {
+    let timeline = timeline([step(10, &[[2, 1, 0]]), step(500, &[[5, 1, 0]])]);
+    let measure = timeline.depth(Index(10), Index(500)).measure.unwrap().job;
+    assert_ne!(measure.start_of_count(timeline.capacity().unwrap()), Some(at(10)));
+}
+
+#[test]
 fn a_node_that_arrives_after_a_recovery_does_not_move_it() {
     let recovery = Step { probation: SignedDuration::from_secs(30), ..step(20, &[[2, 2, 0]]) };
     let timeline = timeline([step(10, &[[2, 1, 0]]), recovery, step(30, &[[3, 2, 0]]), step(32, &[[3, 3, 0]])]);

@@ -64,7 +64,7 @@ fn a_run_ends_with_its_allocations() {
 }
 
 #[test]
-fn the_failure_of_a_run_is_told_once() {
+fn the_failure_of_a_run_is_listed_once() {
     check("periodic-start-failure-ended", "doctor --all", &["Cause: noor"], &["Ended", "What came before"]);
 }
 

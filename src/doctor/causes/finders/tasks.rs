@@ -253,7 +253,7 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
         candidates.extend(services::of_task(job, spec, &symptom, &RootSearch::default()));
         variables::note_unseen_writes(job, spec, &symptom, &mut candidates);
     }
-    // The first run had a problem of its own while it was retried. Its candidates stand, so that both have one cause.
+    // The first run had a problem of its own while it was retried. Its candidates are kept, so that both have one cause.
     if let Some((failing, run)) = failing.zip(job.cluster.state.job(&runs.last.child))
         && runs.last.launch == runs.first_launch
     {

@@ -77,17 +77,24 @@ pub fn of_task(
 /// so an update from that time is not the only suspect.
 pub fn note_unseen_writes(job: &CheckedJob<'_>, spec: &Row, symptom: &TaskSymptom<'_>, candidates: &mut [Candidate]) {
     let cluster = job.cluster;
-    let is_unproven_update = |one: &&mut Candidate| {
-        one.version.is_some() && one.act.index <= cluster.tracker.heard_after && !one.has(CauseEvidence::NamedInError)
-    };
+    if symptom.since.index > cluster.tracker.heard_after {
+        return;
+    }
     let Some(task) = JobModel::of(spec).task(symptom.group, symptom.task) else { return };
-    for update in candidates.iter_mut().filter(is_unproven_update) {
-        let later = writes(cluster, &task.variables_read(&job.row.key), |write| !symptom.since.is_after(write));
-        let rewritten = later.iter().rfind(|write| write.what.change == ActChange::Changed);
-        if let Some(ChangedObject::Variable(key)) = rewritten.map(|write| &write.what.object) {
-            update.add(CauseEvidence::UnseenActs);
-            update.links.push(CauseLink::UnseenWrites { variable: key.id.to_string() });
-        }
+    let mut read = task.variables_read(&job.row.key);
+    read.retain(|key| {
+        cluster
+            .state
+            .untraced()
+            .row(TableName::Variables, key)
+            .is_some_and(|row| row.indexes.create < symptom.since.index)
+    });
+    let later = writes(cluster, &read, |write| !symptom.since.is_after(write));
+    let rewritten = later.iter().rfind(|write| write.what.change == ActChange::Changed);
+    let Some(ChangedObject::Variable(key)) = rewritten.map(|write| &write.what.object) else { return };
+    for update in candidates.iter_mut().filter(|one| one.version.is_some() && !one.has(CauseEvidence::NamedInError)) {
+        update.add(CauseEvidence::UnseenActs);
+        update.links.push(CauseLink::UnseenWrites { variable: key.id.to_string() });
     }
 }
 

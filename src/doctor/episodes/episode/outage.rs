@@ -113,6 +113,7 @@ impl Episode {
                 reading.outlasted = is_outlasted.then_some(outage.since.index);
                 reading.is_incidental = is_outlasted && reading.has_only_routine_shortfalls(self.since, cluster.now);
             }
+            // Only the reading knows which shortfalls belong to the problem.
             self.fewest_running.take_if(|earlier| earlier.is_short());
             self.fewest_running = Supply::worse(reading.fewest(), self.fewest_running.take());
         }

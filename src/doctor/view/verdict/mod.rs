@@ -31,7 +31,7 @@ use crate::doctor::problems::problem::Problem;
 use crate::doctor::settings::DecidingSetting;
 use crate::fsm::state::State;
 use crate::health::restart_history::RestartTrigger;
-use crate::health::restores::RevivedRun;
+use crate::health::restores::{RevivedChildren, RevivedRun};
 use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::thresholds::UNRELATED_FAILURES;
 use crate::health::timeline::{JobAvailability, StateSince, Supply};
@@ -172,13 +172,6 @@ pub(crate) struct ParentStanding {
     next_launch: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     no_launch: Option<NoLaunch>,
-}
-
-/// The runs that had ended, and that Nomad takes for unfinished since a restore.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct RevivedChildren {
-    example: RevivedRun,
-    others: usize,
 }
 
 /// Why a job with a `periodic` block has no next launch.

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::{
     DisconnectedCopies, FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, NoLaunch, ParentStanding,
-    RevivedChildren, VersionTrial, Working, WorkingChecks,
+    VersionTrial, Working, WorkingChecks,
 };
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
@@ -112,16 +112,10 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         (Some(periodic), None) => next_launch(scheduled, periodic),
         _ => None,
     };
-    let children = cluster.health.revived_children(&row.key, cluster.state.untraced());
-    let idle = children
-        .iter()
-        .filter(|run| cluster.state.as_far_as_known(|| CheckedJob::new(cluster, run).only_revived()).is_some())
-        .count();
-    let example = children.last().and_then(|run| cluster.health.revived(run));
     HealthStanding::Parent(Box::new(ParentStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
-        live_runs: runs.under_way().saturating_sub(idle),
-        revived: example.map(|example| RevivedChildren { example, others: children.len() - 1 }),
+        live_runs: runs.under_way(),
+        revived: cluster.health.revived_children(&row.key, cluster.state.untraced()),
         schedules: NameList::of(runs.schedules.iter().map(|child| child.id.to_string())),
         has_succeeded: cluster.health.has_successful_run(row),
         failed,

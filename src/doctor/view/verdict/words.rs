@@ -241,9 +241,10 @@ impl ParentStanding {
     fn words(&self, healthy: Option<String>, clock: ViewClock) -> String {
         let untried = || "has no problem, but the evidence has no run of it that succeeded".to_owned();
         let healthy = self.no_launch.map(|reason| reason.words().to_owned()).or(healthy);
+        let are_all_revived = self.revived.as_ref().is_some_and(|revived| revived.others + 1 == self.live_runs);
         let mut text = match self.schedules.len() {
             1.. if self.no_launch.is_some() => healthy.unwrap_or_default(),
-            0 if self.live_runs == 0 && self.schedule.is_some() => healthy.unwrap_or_else(untried),
+            0 if (self.live_runs == 0 && self.schedule.is_some()) || are_all_revived => healthy.unwrap_or_else(untried),
             0 => format!("{}: {} under way", healthy.unwrap_or_else(untried), counted(self.live_runs, "run")),
             1 => format!(
                 "has no problem; its dispatch made the periodic job {}, which has not been stopped",

@@ -37,7 +37,7 @@ pub fn runs_failing(check: &mut Scenario) {
 
     let backup = start_run(&mut story, "backup");
     story.succeed(backup);
-    check.ends(&story, "failed in its last 2 runs");
+    check.ends(&story, "failed in 2 runs in a row");
 }
 
 pub fn launches_blocked(check: &mut Scenario) {

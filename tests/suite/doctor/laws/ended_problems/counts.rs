@@ -169,6 +169,7 @@ impl JobJudge<'_> {
         let Some(periods) = self.periods(problems.iter().copied()) else { return };
         let outages = self.periods(problems.iter().copied().filter(|problem| problem.shortfall.is_some())).unwrap();
         let command = format!("raftscope report {}\n{row:?}", self.case.path.display());
+        assert_eq!(row.counts.matches("; ").count(), row.lengths.matches("; ").count(), "{command}");
         let mut shown_down: f64 = 0.0;
         for (count, length) in row.counts.split_terminator("; ").zip(row.lengths.split("; ")) {
             let claim = CountClaim::read(&COUNT.captures(count).expect(count));
