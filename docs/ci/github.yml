@@ -42,7 +42,7 @@ jobs:
           NOMAD_TOKEN: ${{ secrets.AUDIT_TOKEN }} # a token with audit.policy.hcl
       - name: Show the findings
         if: always()
-        uses: github/codeql-action/upload-sarif@v3
+        uses: github/codeql-action/upload-sarif@v4
         with:
           sarif_file: audit.sarif
           category: nomad
