@@ -6,11 +6,12 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use ureq::config::Config;
-use ureq::http::Uri;
+use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::pem::PemObject;
+use ureq::ProxyProtocol;
 use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem};
-use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
-use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
+
+use crate::{address, proxy, server_name};
 
 /// The address of a local agent by default.
 pub const LOCAL: &str = "http://127.0.0.1:4646";
@@ -47,6 +48,8 @@ pub struct Connection {
     pub base: String,
     /// The address without a password.
     pub shown: String,
+    /// The address as errors give it: with the variable of its proxy, which can be at fault too.
+    pub route: String,
 }
 
 static OVERRIDES: OnceLock<BTreeMap<&'static str, String>> = OnceLock::new();
@@ -61,7 +64,8 @@ pub fn variable(name: &str) -> Option<String> {
     if let Some(value) = OVERRIDES.get().and_then(|values| values.get(name)) {
         return Some(value.clone());
     }
-    env::var(name).ok().filter(|value| !value.is_empty())
+    // A value that is not UTF-8 must not look unset, or the request would go to another address.
+    env::var_os(name).filter(|value| !value.is_empty()).map(|value| value.to_string_lossy().into_owned())
 }
 
 /// An empty value is like none.
@@ -83,50 +87,39 @@ pub fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-pub fn connect(address: &str, options: &Tls) -> Result<Connection, String> {
+/// `source` names the setting of the address in an error.
+pub fn connect(address: &str, source: &str, options: &Tls) -> Result<Connection, String> {
     // Redirects are not followed: they would take the token elsewhere.
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
     let config = config.max_idle_connections(MOST_CONNECTIONS).max_idle_connections_per_host(MOST_CONNECTIONS);
     if let Some(path) = address.strip_prefix("unix://") {
         let agent = socket::agent(config.proxy(None).build(), path)?;
-        return Ok(Connection { agent, base: "http://localhost".into(), shown: address.into() });
+        return Ok(Connection { agent, base: "http://localhost".into(), shown: address.into(), route: address.into() });
     }
+    let invalid = || format!("invalid address in {source}; try {LOCAL}");
     // An empty variable is like none.
-    let address = if address.is_empty() { LOCAL } else { address.trim_end_matches('/') };
-    let address = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
-    // Not printed, since it can have a password.
-    let invalid = || format!("invalid address; try {LOCAL}");
-    let uri: Uri = address.parse().map_err(|_| invalid())?;
-    let (Some(scheme), Some(host)) = (uri.scheme_str(), uri.host()) else { return Err(invalid()) };
+    let uri = address::parse(if address.is_empty() { LOCAL } else { address }).ok_or_else(invalid)?;
+    let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
+        return Err(invalid());
+    };
+    let base = format!("{scheme}://{authority}{}", address::api_prefix(uri.path()));
     let port = uri.port_u16().map(|port| format!(":{port}")).unwrap_or_default();
-    let shown = format!("{scheme}://{host}{port}");
-    let config = config.proxy(crate::proxy::for_address(&uri)?);
-    if scheme != "https" {
-        return Ok(Connection { agent: config.build().new_agent(), base: address, shown });
+    let shown = format!("{scheme}://{}{port}", authority.host());
+    let chosen = proxy::for_address(&uri)?;
+    let route = match &chosen {
+        Some(chosen) => format!("{shown} (through {})", chosen.variable),
+        None => shown.clone(),
+    };
+    let has_secure_proxy = chosen.as_ref().is_some_and(|chosen| chosen.proxy.protocol() == ProxyProtocol::Https);
+    let mut config = config.proxy(chosen.map(|chosen| chosen.proxy));
+    if scheme == "https" || has_secure_proxy {
+        config = config.tls_config(tls(options)?);
     }
-    let config = config.tls_config(tls(options)?);
-    match given(&options.tls_server_name) {
-        None => Ok(Connection { agent: config.build().new_agent(), base: address, shown }),
-        Some(name) => {
-            // The certificate is checked against the host of the URI, so the URI gets that name, and the connection
-            // goes to the real address.
-            let login = uri.authority().and_then(|authority| authority.as_str().rsplit_once('@'));
-            let login = login.map(|(login, _)| format!("{login}@")).unwrap_or_default();
-            let base = format!("https://{login}{name}{port}{}", uri.path().trim_end_matches('/'));
-            let agent = ureq::Agent::with_parts(config.proxy(None).build(), DefaultConnector::new(), Elsewhere(uri));
-            Ok(Connection { agent, base, shown })
-        }
-    }
-}
-
-/// Resolves every name to the address of one URI.
-#[derive(Debug)]
-struct Elsewhere(Uri);
-
-impl Resolver for Elsewhere {
-    fn resolve(&self, _: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        DefaultResolver::default().resolve(&self.0, config, timeout)
-    }
+    let agent = match given(&options.tls_server_name) {
+        Some(name) if scheme == "https" => server_name::agent(config.build(), uri, name)?,
+        _ => config.build().new_agent(),
+    };
+    Ok(Connection { agent, base, shown, route })
 }
 
 /// `ring` is called deprecated because it lacks post-quantum algorithms. The alternative is a large C library.
@@ -175,15 +168,14 @@ fn client_certificate(cert: &str, key: &str) -> Result<ClientCert, String> {
     let chain = certificates(cert.as_ref())?;
     let pem = fs::read(key).map_err(|e| format!("{key}: {e}"))?;
     let private = PrivateKey::from_pem(&pem).map_err(|e| format!("{key}: {e}"))?;
-    // ureq would panic if the two did not match.
+    // ureq would panic if the two did not match, or if the key were not of the kind that its PEM label says.
     let ders = chain.iter().map(|certificate| certificate.der().to_vec().into()).collect();
-    let checked =
-        rustls::pki_types::PrivateKeyDer::try_from(private.der().to_vec()).map_err(str::to_owned).and_then(|private| {
-            let config = rustls::ClientConfig::builder_with_provider(cryptography());
-            let config = config.with_safe_default_protocol_versions().map_err(|e| e.to_string())?;
-            let config = config.with_root_certificates(rustls::RootCertStore::empty());
-            config.with_client_auth_cert(ders, private).map_err(|e| e.to_string())
-        });
+    let checked = PrivateKeyDer::from_pem_slice(&pem).map_err(|e| e.to_string()).and_then(|private| {
+        let config = rustls::ClientConfig::builder_with_provider(cryptography());
+        let config = config.with_safe_default_protocol_versions().map_err(|e| e.to_string())?;
+        let config = config.with_root_certificates(rustls::RootCertStore::empty());
+        config.with_client_auth_cert(ders, private).map_err(|e| e.to_string())
+    });
     checked.map_err(|error| match crate::certificates::advice_on(&error, "NOMAD") {
         Some(advice) => format!("cannot use {cert} and {key}: {advice}"),
         None => format!("{cert} and {key} do not work together: {error}"),

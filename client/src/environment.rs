@@ -8,7 +8,8 @@ use crate::http::{Client, Error};
 impl Client {
     pub(crate) fn of_nomad() -> Result<Client, Error> {
         let tls = Tls::from_variables("NOMAD", switch("NOMAD_SKIP_VERIFY") == Some(true));
-        let client = Client::new(&variable("NOMAD_ADDR").unwrap_or_default(), &tls, variable("NOMAD_HTTP_AUTH"))?;
+        let address = variable("NOMAD_ADDR").unwrap_or_default();
+        let client = Client::new(&address, "NOMAD_ADDR or --address", &tls, variable("NOMAD_HTTP_AUTH"))?;
         client.with_token("X-Nomad-Token", variable("NOMAD_TOKEN"), "NOMAD_TOKEN")
     }
 
@@ -19,12 +20,29 @@ impl Client {
             address = format!("https://{host}");
         }
         let tls = Tls::from_variables("CONSUL", switch("CONSUL_HTTP_SSL_VERIFY") == Some(false));
-        let read = |file: String| fs::read_to_string(&file).map_err(|e| Error::Other(format!("{file}: {e}")));
-        let from_file = variable("CONSUL_HTTP_TOKEN_FILE").map(read).transpose()?;
-        let token = from_file.map(|token| token.trim().to_owned()).or_else(|| variable("CONSUL_HTTP_TOKEN"));
-        let client = Client::new(&address, &tls, variable("CONSUL_HTTP_AUTH"))?;
-        client.with_token("X-Consul-Token", token, "CONSUL_HTTP_TOKEN")
+        let client = Client::new(&address, "CONSUL_HTTP_ADDR", &tls, variable("CONSUL_HTTP_AUTH"))?;
+        if let Some(file) = variable("CONSUL_HTTP_TOKEN_FILE") {
+            let token = fs::read_to_string(&file).map_err(|e| Error::Other(format!("{file}: {e}")))?;
+            if !token.trim().is_empty() {
+                return client.with_token("X-Consul-Token", Some(token.trim().to_owned()), &file);
+            }
+        }
+        client.with_token("X-Consul-Token", variable("CONSUL_HTTP_TOKEN"), "CONSUL_HTTP_TOKEN")
     }
+}
+
+/// Returns a warning for each variable of the `consul` command that is set and has no effect.
+pub fn consul_warnings() -> Vec<String> {
+    let mut warnings = Vec::new();
+    for name in ["CONSUL_HTTP_SSL", "CONSUL_HTTP_SSL_VERIFY"] {
+        if variable(name).is_some() && switch(name).is_none() {
+            warnings.push(format!("{name} is ignored, because it is not a boolean; set it to true or false"));
+        }
+    }
+    if variable("CONSUL_PARTITION").is_some_and(|partition| partition != "default") {
+        warnings.push("CONSUL_PARTITION is ignored; use an agent and a token of that partition".to_owned());
+    }
+    warnings
 }
 
 impl Tls {

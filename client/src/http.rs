@@ -14,6 +14,8 @@ use crate::consul::ConsulTransport;
 /// Reads are answered at once; a server that takes longer is as good as gone.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_BODY: u64 = 256 << 20;
+/// A shorter token is a placeholder, and could match an ordinary word.
+const SHORTEST_SECRET: usize = 8;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -62,9 +64,9 @@ pub struct Answer {
 }
 
 impl Client {
-    /// `login` is `user:password` for basic authentication.
-    pub fn new(address: &str, tls: &Tls, login: Option<String>) -> Result<Client, Error> {
-        let connection = connect::connect(address, tls).map_err(Error::Other)?;
+    /// `source` names the setting of the address in an error. `login` is `user:password` for basic authentication.
+    pub fn new(address: &str, source: &str, tls: &Tls, login: Option<String>) -> Result<Client, Error> {
+        let connection = connect::connect(address, source, tls).map_err(Error::Other)?;
         let login = login.map(|login| if login.contains(':') { login } else { login + ":" });
         let header = login.map(|login| ("Authorization", format!("Basic {}", BASE64_STANDARD.encode(login))));
         Ok(Client { connection, headers: header.into_iter().collect() })
@@ -79,8 +81,14 @@ impl Client {
         Ok(self)
     }
 
+    /// Returns the token and the login as they are sent.
+    pub(crate) fn secrets(&self) -> impl Iterator<Item = &str> {
+        let values = self.headers.iter().map(|(_, value)| value.strip_prefix("Basic ").unwrap_or(value).trim());
+        values.filter(|secret| !secret.is_empty())
+    }
+
     pub fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
-        let Connection { agent, base, shown } = &self.connection;
+        let Connection { agent, base, shown, route } = &self.connection;
         let mut request = Request::builder().method(method).uri(format!("{base}/v1/{path}"));
         for (name, value) in &self.headers {
             request = request.header(*name, value);
@@ -88,7 +96,7 @@ impl Client {
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let request = request.body(body).map_err(|e| Error::Other(format!("{shown}: {e}")))?;
         let request = agent.configure_request(request).timeout_global(Some(timeout)).build();
-        let no_answer = |e: ureq::Error| Error::NoAnswer { address: shown.clone(), text: e.to_string() };
+        let no_answer = |e: ureq::Error| Error::NoAnswer { address: route.clone(), text: e.to_string() };
         let mut response = agent.run(request).map_err(no_answer)?;
         let status = response.status();
         let text = response.body_mut().with_config().limit(MAX_BODY).lossy_utf8(true).read_to_string();
@@ -96,7 +104,10 @@ impl Client {
         if !status.is_success() {
             let text = text.trim();
             let text = if text.is_empty() { status.canonical_reason().unwrap_or("no reason given") } else { text };
-            return Err(Error::Refused { status: status.as_u16(), text: text.to_owned() });
+            // A proxy can quote the request in its answer.
+            let secrets = self.secrets().filter(|secret| secret.len() >= SHORTEST_SECRET);
+            let text = secrets.fold(text.to_owned(), |text, secret| text.replace(secret, "[Token]"));
+            return Err(Error::Refused { status: status.as_u16(), text });
         }
         Ok(Answer { text, time: date_of(response.headers()) })
     }

@@ -8,11 +8,13 @@
 // No input may cause a panic. `clippy.toml` exempts the tests.
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 
+mod address;
 pub mod certificates;
 pub mod connect;
 pub mod consul;
-mod environment;
+pub mod environment;
 pub mod http;
 mod proxy;
 pub mod read_only;
+mod server_name;
 mod watched;

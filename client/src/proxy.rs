@@ -8,14 +8,40 @@ use ureq::http::Uri;
 
 use crate::connect::variable;
 
-pub fn for_address(uri: &Uri) -> Result<Option<Proxy>, String> {
-    let either_case = |name: &str| variable(name).or_else(|| variable(&name.to_lowercase()));
-    let (name, port) = if uri.scheme_str() == Some("https") { ("HTTPS_PROXY", 443) } else { ("HTTP_PROXY", 80) };
-    let exceptions = either_case("NO_PROXY").unwrap_or_default();
-    if is_direct(uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(port), &exceptions) {
+pub struct ChosenProxy {
+    pub proxy: Proxy,
+    /// The name of the environment variable that has its address.
+    pub variable: &'static str,
+}
+
+pub fn for_address(uri: &Uri) -> Result<Option<ChosenProxy>, String> {
+    let is_secure = uri.scheme_str() == Some("https");
+    let port = uri.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
+    let exceptions = ["NO_PROXY", "no_proxy"].into_iter().find_map(variable).unwrap_or_default();
+    if is_direct(uri.host().unwrap_or_default(), port, &exceptions) {
         return Ok(None);
     }
-    either_case(name).map(|url| Proxy::new(&url).map_err(|_| format!("{name} is not a valid address"))).transpose()
+    let names = if is_secure { ["HTTPS_PROXY", "https_proxy"] } else { ["HTTP_PROXY", "http_proxy"] };
+    for name in names {
+        let Some(address) = variable(name) else { continue };
+        let proxy = parse(&address).ok_or_else(|| {
+            format!("{name} is not the address of a supported proxy; try http://HOST:PORT, https:// or socks5://")
+        })?;
+        return Ok(Some(ChosenProxy { proxy, variable: name }));
+    }
+    Ok(None)
+}
+
+fn parse(address: &str) -> Option<Proxy> {
+    let uri = crate::address::parse(address)?;
+    let scheme = uri.scheme_str()?.to_lowercase();
+    let scheme = match &*scheme {
+        "http" | "https" => &*scheme,
+        // `nomad` always lets the proxy resolve the server's name.
+        "socks5" | "socks5h" => "socks5h",
+        _ => return None,
+    };
+    Proxy::new(&format!("{scheme}://{}", uri.authority()?)).ok()
 }
 
 fn is_direct(host: &str, port: u16, exceptions: &str) -> bool {

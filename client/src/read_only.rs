@@ -73,12 +73,14 @@ impl ReadOnlyClient {
         &self.0.connection.shown
     }
 
+    /// Returns the address for an error, with the variable of its proxy.
+    pub fn route(&self) -> &str {
+        &self.0.connection.route
+    }
+
     /// Hides the token and the login of this client in a text that a server has sent.
     pub fn without_own_secrets(&self, text: &str) -> String {
-        let secrets = self.0.headers.iter().map(|(_, value)| value.strip_prefix("Basic ").unwrap_or(value).trim());
-        secrets
-            .filter(|secret| !secret.is_empty())
-            .fold(text.to_owned(), |text, secret| text.replace(secret, "[Token]"))
+        self.0.secrets().fold(text.to_owned(), |text, secret| text.replace(secret, "[Token]"))
     }
 
     /// `path` follows `/v1/`.

@@ -103,7 +103,7 @@ impl Api {
         let mut tls = cluster.tls.clone();
         tls.tls_skip_verify |= connect::switch("NOMAD_SKIP_VERIFY") == Some(true);
         let token = given(&cluster.token).map(str::to_owned).or_else(|| variable("NOMAD_TOKEN"));
-        let client = Client::new(&cluster.address, &tls, variable("NOMAD_HTTP_AUTH"))?;
+        let client = Client::new(&cluster.address, "NOMAD_ADDR or --address", &tls, variable("NOMAD_HTTP_AUTH"))?;
         Ok(Api {
             client: client.with_token("X-Nomad-Token", token, cluster.token_source())?,
             namespace: if cluster.namespace.is_empty() { "default" } else { &cluster.namespace }.into(),

@@ -146,7 +146,7 @@ impl ApiEndpoint {
         let path = path.0.split('?').next().unwrap_or_default().to_owned();
         LiveError::Request(Box::new(FailedRequest {
             owner: self.owner,
-            address: self.client.address().into(),
+            address: self.client.route().into(),
             path,
             failure,
             was_reached: self.owner == ApiOwner::Nomad && self.has_answered.load(Ordering::Relaxed),

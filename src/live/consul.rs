@@ -4,6 +4,7 @@ use raftscope_client::consul::{
     AllocHealth, AllocPort, CheckOrigin, ConsulReader, ConsulStatus, PlacedService, ReadOptions, SeenCheck,
     is_configured,
 };
+use raftscope_client::environment::consul_warnings;
 use serde::Deserialize;
 
 use super::ReadPlan;
@@ -43,6 +44,7 @@ pub(super) fn read<'a>(
         let checked = allocs.into_iter().filter(|alloc| alloc.has_checks_in(ServiceRegistry::Consul));
         return checked.map(|alloc| (alloc, AllocChecks::unread(UnreadChecks::ConsulNotSet))).collect();
     }
+    warnings.extend(consul_warnings());
     ask(plan, &allocs, warnings).unwrap_or_else(|error| {
         warnings.push(error.to_string());
         let reason = |alloc| if expects_results(alloc) { UnreadChecks::SilentConsul } else { UnreadChecks::UnseenNode };

@@ -132,3 +132,29 @@ fn an_error_names_the_option_that_has_overridden_a_variable() {
     assert!(cluster.run(2, "doctor --region mars").stderr.contains("check --region"));
     assert!(cluster.run(2, &format!("doctor --address {}", other.address)).stderr.contains("--address must lead"));
 }
+
+/// The tests of nomad-restart cover the other kinds of proxies, with the same client.
+#[test]
+fn a_proxy_gets_plain_requests_and_is_named_in_errors() {
+    let cluster = PlayedCluster::new(Token::Recommended);
+    let through = |proxy: &str| {
+        let address = ("NOMAD_ADDR", "http://nomad.test:4646/ui/jobs");
+        cluster.run_with(&[address, ("HTTP_PROXY", proxy), ("NO_PROXY", "other.test")], "state --tables Variables")
+    };
+    through(&cluster.address).expect_code(0);
+    assert!(cluster.requests().iter().all(|request| request.starts_with("GET http://nomad.test:4646/v1/")));
+    for scheme in ["socks5", "socks5h", "https", "ftp"] {
+        // Nothing can listen on port 0.
+        let told = through(&format!("{scheme}://me:hush@127.0.0.1:0")).expect_code(2).stderr;
+        assert!(told.contains("HTTP_PROXY") && !told.contains("hush"), "{told}");
+    }
+}
+
+#[test]
+fn ignored_settings_of_consul_get_warnings() {
+    let settings = [("CONSUL_HTTP_SSL", "yes"), ("CONSUL_PARTITION", "shop")];
+    let told = PlayedCluster::new(Token::Recommended).run_with(&settings, "doctor").expect_code(1).stderr;
+    for (name, _) in settings {
+        assert_eq!(told.matches(&format!("warning: {name} is ignored")).count(), 1, "{told}");
+    }
+}
