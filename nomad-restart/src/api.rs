@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::connect::{self, Tls, given, variable};
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{
-    Alloc, AllocJob, Check, Deployment, Evaluation, Job, JobName, RegisteredService, VariableName, elapsed,
+    Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, RegisteredService, VariableName, elapsed,
 };
 use crate::record::{self, Record};
 
@@ -148,7 +148,7 @@ impl Api {
         self.find(&format!("job/{}", escape(job)))
     }
 
-    pub fn jobs(&self, prefix: &str) -> Result<Vec<JobName>, Error> {
+    pub fn jobs(&self, prefix: &str) -> Result<Vec<ListedJob>, Error> {
         self.find(&with_query("jobs", "prefix", Some(prefix))).map(Option::unwrap_or_default)
     }
 
@@ -164,6 +164,11 @@ impl Api {
     /// The newest deployment of a job.
     pub fn deployment(&self, job: &str) -> Result<Option<Deployment>, Error> {
         self.get(&format!("job/{}/deployment", escape(job)))
+    }
+
+    /// The list of a job's allocations does not say to which deployment each belongs.
+    pub fn deployment_allocs(&self, deployment: &str) -> Result<Vec<Alloc>, Error> {
+        self.get(&format!("deployment/allocations/{}", escape(deployment)))
     }
 
     pub fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error> {

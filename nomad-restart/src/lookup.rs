@@ -71,7 +71,7 @@ pub fn job(api: &Api, name: &str) -> Result<JobName, Error> {
         Err(e) if e.is_denied() && !api.is_everywhere() => {
             return Err(Error::Other(format!("{none}; a prefix needs the capability list-jobs")));
         }
-        jobs => jobs?,
+        jobs => Vec::from_iter(jobs?.into_iter().map(|job| job.name)),
     };
     only(name, jobs, |job| job.id == name, |job| format!("{} in namespace {}", job.id, job.namespace))?
         .ok_or(Error::Other(none))
@@ -91,7 +91,7 @@ pub fn restart(api: &Api, name: &str) -> Result<StoredRecord, Error> {
     }
     // A job's whole name never stands for the restart of another job.
     let is_job = match api.is_everywhere() {
-        true => api.jobs(name).map(|jobs| jobs.iter().any(|job| job.id == name)),
+        true => api.jobs(name).map(|jobs| jobs.iter().any(|job| job.name.id == name)),
         false => api.job(name).map(|job| job.is_some()),
     };
     let is_job = is_job.or_else(|e| if e.is_denied() { Ok(false) } else { Err(e) })?;

@@ -41,6 +41,7 @@ mod member;
 mod model;
 mod observe;
 mod overlap;
+mod parent;
 mod plan;
 mod record;
 mod registration;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::consul::{CheckSpec, ConsulBlock, PlacedService, ServiceSpec};
 
@@ -65,6 +66,14 @@ answers! {
         #[serde(rename = "ID")]
         pub id: String,
         pub namespace: String,
+    }
+    pub struct ListedJob {
+        #[serde(flatten)]
+        pub name: JobName,
+        #[serde(rename = "ParentID")]
+        pub parent: String,
+        pub status: String,
+        pub periodic: bool,
     }
     pub struct VariableName {
         pub path: String,
@@ -138,6 +147,9 @@ answers! {
         pub create_index: u64,
         pub job_modify_index: u64,
         pub stop: bool,
+        periodic: Option<IgnoredAny>,
+        parameterized_job: Option<IgnoredAny>,
+        dispatched: bool,
         pub task_groups: Vec<Group>,
     }
     pub struct Group {
@@ -291,6 +303,11 @@ impl Evaluation {
 }
 
 impl Job {
+    /// Returns true if the job only launches other jobs. A dispatched run keeps its parent's `parameterized` block.
+    pub fn is_parent(&self) -> bool {
+        self.periodic.is_some() || (self.parameterized_job.is_some() && !self.dispatched)
+    }
+
     pub fn is_system(&self) -> bool {
         self.kind == "system"
     }

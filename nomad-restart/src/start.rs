@@ -1,6 +1,7 @@
 //! Before a driver goes to work: what can be refused is refused, and the plan is printed.
 
 use jiff::Timestamp;
+use raftscope_client::environment::consul_warnings;
 
 use crate::api::Api;
 use crate::checks::CheckKeys;
@@ -11,8 +12,9 @@ use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
 use crate::member::Origin;
-use crate::model::{Alloc, Group, Job};
+use crate::model::{Alloc, Group, Job, Provider};
 use crate::observe::{JobNow, Observer};
+use crate::parent;
 use crate::plan::{GroupNow, Step};
 use crate::record::{self, Record, Status};
 use crate::risk::{Risk, RiskKind};
@@ -41,7 +43,8 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
         return Ok(End::Failed);
     }
     if total == 0 {
-        say.fact("complete", &[], "nothing to restart: no allocation is running");
+        let why = if now.job.is_parent() { &parent::explain(api, say) } else { "no allocation is running" };
+        say.fact("complete", &[], &format!("nothing to restart: {why}"));
         return Ok(End::Complete);
     }
     if !record::has_room(total, record.settings.batch(total)) {
@@ -182,6 +185,11 @@ struct Plan {
 
 /// Notes in the record which checks gate the restart, and prints the plan.
 fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -> Result<Plan, Error> {
+    if consul::is_configured() && now.job.task_groups.iter().any(|group| group.has_checks(Provider::Consul)) {
+        for warning in consul_warnings() {
+            say.fact("warning", &[], &warning);
+        }
+    }
     let mut groups = Vec::new();
     for group in &now.job.task_groups {
         if now.want(group) > 0 && now.live(&group.name).any(|alloc| record.settings.scope.covers(alloc)) {

@@ -3,6 +3,8 @@
 //! Nomad places an allocation only for an evaluation. A failure is therefore final if no open evaluation concerns it,
 //! and no deployment will ask for one. `docs/nomad/scheduler.md` lists what makes Nomad try again.
 
+use std::collections::HashSet;
+
 use crate::api::Api;
 use crate::http::Error;
 use crate::model::{Alloc, Deployment, Evaluation, Group, Job};
@@ -46,19 +48,21 @@ pub fn find<'n>(api: &Api, now: &'n JobNow, scope: &Scope) -> Result<Vec<Unrepla
         return Ok(Vec::new());
     }
     let deployment = api.deployment(&job.id)?.filter(|deployment| deployment.is_of(job));
+    let held_back = held_back(api, job, deployment.as_ref())?;
     let evaluations = api.evaluations(&job.id)?;
     // An evaluation that has just ended may have replaced one, so the allocations are read again.
     let later = JobNow { job: job.clone(), allocs: api.allocs(&job.id)?, watched_for: now.watched_for };
     failed.retain(|alloc| {
-        later.alloc(&alloc.id).is_some_and(|alloc| is_final(alloc, &later, &evaluations, deployment.as_ref()))
+        let Some(alloc) = later.alloc(&alloc.id) else { return false };
+        alloc.awaits_replacement()
+            && later.successor(alloc, 0).is_none()
+            && (held_back.contains(&alloc.id) || !may_be_replaced(alloc, &later, &evaluations, deployment.as_ref()))
     });
     let groups = job.task_groups.iter().map(|group| {
         let allocs = Vec::from_iter(failed.iter().copied().filter(|alloc| alloc.task_group == group.name));
         let repair = if job.is_system() {
             Repair::Evaluate
-        } else if group.forbids_rescheduling()
-            || allocs.iter().any(|alloc| is_given_up(alloc, job, deployment.as_ref()))
-        {
+        } else if group.forbids_rescheduling() || allocs.iter().any(|alloc| held_back.contains(&alloc.id)) {
             Repair::NewVersion
         } else {
             Repair::ForceReschedule
@@ -73,21 +77,21 @@ pub fn count_in(unreplaced: &[Unreplaced], group: &Group) -> usize {
     unreplaced.iter().find(|failed| failed.group.name == group.name).map_or(0, |failed| failed.allocs.len())
 }
 
-fn is_final(alloc: &Alloc, now: &JobNow, evaluations: &[Evaluation], deployment: Option<&Deployment>) -> bool {
+fn may_be_replaced(alloc: &Alloc, now: &JobNow, evaluations: &[Evaluation], deployment: Option<&Deployment>) -> bool {
     let has_attempts = now.job.group(&alloc.task_group).is_some_and(|group| group.may_reschedule(alloc));
-    let may_be_replaced = (has_attempts && deployment.is_some_and(Deployment::is_active))
-        || evaluations.iter().any(|evaluation| may_replace(evaluation, alloc, now));
-    alloc.awaits_replacement()
-        && now.successor(alloc, 0).is_none()
-        && (is_given_up(alloc, &now.job, deployment) || !may_be_replaced)
+    (has_attempts && deployment.is_some_and(Deployment::is_active))
+        || evaluations.iter().any(|evaluation| may_replace(evaluation, alloc, now))
 }
 
-/// Returns true if a failed deployment keeps every evaluation from replacing the allocation. On Nomad 1.11.3, that of a
-/// system job does not.
-fn is_given_up(alloc: &Alloc, job: &Job, deployment: Option<&Deployment>) -> bool {
-    deployment.is_some_and(|deployment| deployment.status == "failed")
-        && alloc.job_version == job.version
-        && !job.is_system()
+/// Returns the IDs of a failed deployment's own allocations, which no evaluation replaces. On Nomad 1.11.3, the
+/// deployment of a system job holds back none.
+fn held_back(api: &Api, job: &Job, deployment: Option<&Deployment>) -> Result<HashSet<String>, Error> {
+    match deployment {
+        Some(deployment) if deployment.status == "failed" && !job.is_system() => {
+            Ok(api.deployment_allocs(&deployment.id)?.into_iter().map(|alloc| alloc.id).collect())
+        }
+        _ => Ok(HashSet::new()),
+    }
 }
 
 fn may_replace(evaluation: &Evaluation, alloc: &Alloc, now: &JobNow) -> bool {

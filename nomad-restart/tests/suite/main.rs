@@ -5,12 +5,14 @@
 
 #![cfg(unix)]
 
+mod connections;
 mod consul_tls;
 mod detached;
 mod drains;
 mod live;
 mod options;
 mod overlaps;
+mod parents;
 mod program;
 mod scenarios;
 mod stand_in;

@@ -49,6 +49,7 @@ pub struct Alloc {
     pub restart_delay: Option<Duration>,
     /// Its tasks have failed for good.
     pub has_failed: bool,
+    pub is_in_deployment: bool,
     is_complete: bool,
     next: Option<String>,
     is_stopped: bool,
@@ -118,6 +119,9 @@ pub struct State {
     pub evaluations: Vec<Value>,
     pub reschedule_policy: Value,
     pub is_job_stopped: bool,
+    /// Jobs beside `web`, which have no allocations.
+    pub other_jobs: Vec<Value>,
+    pub can_list_jobs: bool,
     /// The group's count, if it is not the number of its allocations.
     pub count: Option<usize>,
     pub drain: Option<Drain>,
@@ -161,6 +165,7 @@ impl Alloc {
             is_unregistered: false,
             restart_delay: None,
             has_failed: false,
+            is_in_deployment: true,
             is_complete: false,
             next: None,
             is_stopped: false,
@@ -323,6 +328,11 @@ impl State {
     }
 }
 
+fn as_listed(mut job: Value) -> Value {
+    job["Periodic"] = job["Periodic"].is_object().into();
+    job
+}
+
 type Answer = (u16, String);
 
 fn refused(status: u16, text: &str) -> Option<Answer> {
@@ -386,6 +396,8 @@ impl Cluster {
             evaluations: Vec::new(),
             reschedule_policy: Value::Null,
             is_job_stopped: false,
+            other_jobs: Vec::new(),
+            can_list_jobs: true,
             count: None,
             drain: None,
             drain_after_stop: None,
@@ -496,7 +508,7 @@ impl Cluster {
         }
         let (path, query) = target.split_once('?').unwrap();
         let query: BTreeMap<&str, &str> = query.split('&').filter_map(|pair| pair.split_once('=')).collect();
-        let parts: Vec<&str> = path.strip_prefix("/v1/").unwrap().split('/').collect();
+        let parts: Vec<&str> = path.split_once("/v1/").unwrap().1.split('/').collect();
         let mut state = self.state();
         if !state.has_leader {
             return refused(500, "No cluster leader");
@@ -511,7 +523,21 @@ impl Cluster {
             ("GET", ["job", "web"]) => found(
                 json!({ "ID": "web", "Type": state.kind, "Stop": state.is_job_stopped, "TaskGroups": [state.group()] }),
             ),
-            ("GET", ["job", ..]) if parts[1] != "web" => refused(404, "job not found"),
+            ("GET", ["job", id]) => match state.other_jobs.iter().find(|job| job["ID"] == id.replace("%2F", "/")) {
+                Some(job) => found(job.clone()),
+                None => refused(404, "job not found"),
+            },
+            ("GET", ["job", id, "allocations"]) if *id != "web" => found(json!([])),
+            ("GET", ["jobs"]) if !state.can_list_jobs => refused(403, "Permission denied"),
+            ("GET", ["jobs"]) => {
+                let prefix = query["prefix"].replace("%2F", "/");
+                let jobs = state.other_jobs.iter().filter(|job| job["ID"].as_str().unwrap().starts_with(&prefix));
+                found(jobs.cloned().map(as_listed).collect())
+            }
+            ("GET", ["deployment", "allocations", _]) => {
+                let own = state.allocs.iter().filter(|alloc| alloc.is_in_deployment);
+                found(own.map(|alloc| alloc.json(state.kind)).collect())
+            }
             ("GET", ["job", _, "allocations"]) => {
                 found(state.allocs.iter().map(|alloc| alloc.json(state.kind)).collect())
             }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::options::run;
 use crate::program::{has, lacks};
-use crate::stand_in::{Cluster, State};
+use crate::stand_in::{Cluster, State, Stop};
 
 /// Returns a cluster with two nodes and one allocation on each. `failed` is the number of failed allocations.
 fn with_failed(kind: &'static str, failed: usize) -> Cluster {
@@ -68,6 +68,19 @@ fn some_failures_need_a_new_version() {
         has(&text, "nomad job run -json");
     }
     has(&with_all_failed("system", 1, |state| state.deployment = Some("failed")), "`nomad job eval web`");
+}
+
+#[test]
+fn a_failed_deployment_holds_back_only_its_own_allocations() {
+    let cluster = with_failed("service", 1);
+    cluster.state().deployment = Some("failed");
+    cluster.state().allocs[0].is_in_deployment = false;
+    has(&run(&cluster, "--yes web").exits(1), "-force-reschedule");
+
+    cluster.state().evaluations = vec![json!({ "ID": "e1", "Status": "pending" })];
+    let driver = run(&cluster, "--yes --min-healthy-time=0 web").until("1 not placed");
+    cluster.state().stop(0, Stop::Update);
+    lacks(&driver.exits(0), "will not replace");
 }
 
 #[test]
