@@ -42,9 +42,17 @@ impl Fsm {
         Some(Fsm { rivals, ..Fsm::from_state(rules, state()) })
     }
 
-    /// The versions that it stands for, in the order given.
-    pub(crate) fn versions(&self) -> impl Iterator<Item = Version> {
-        self.rivals.iter().map(|rival| rival.rules.version).chain([self.rules.version])
+    /// Returns the versions that it stands for, oldest first.
+    pub(crate) fn versions(&self) -> Vec<Version> {
+        let mut versions = Vec::from_iter(self.rivals.iter().map(|rival| rival.rules.version));
+        versions.push(self.rules.version);
+        versions.sort();
+        versions
+    }
+
+    /// Moves the state out of a state machine that will apply no more entries, but is still asked for its versions.
+    pub(crate) fn take_state(&mut self) -> State {
+        std::mem::take(&mut self.state)
     }
 
     /// Moves the versions that dissent on the last step to a new state machine, at the state before that step.

@@ -27,7 +27,7 @@ use crate::entry::body::restart;
 use crate::entry::message_type::{MessageTypes, number_of};
 use crate::error::Error;
 use crate::evidence::snapshot::Integrity;
-use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, NoLog};
+use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, NoLog, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::state::{State, StateMismatch};
 use crate::types::{Index, Position};
@@ -60,6 +60,7 @@ pub mod whatif;
 
 use base::{Base, Holdings};
 use infer::LogSurvey;
+use infer::trial::{ReplayCourse, Trial, infer_lazily};
 use notes::Notes;
 use range::{EntryBounds, Range};
 use reconstruct::Reconstruction;
@@ -69,6 +70,8 @@ use start::Later;
 use submissions::SubmissionTrail;
 use whatif::Altered;
 
+#[doc(hidden)]
+pub use infer::trial::TrialOutcome;
 #[doc(hidden)]
 pub use steps::UncomparedSnapshots;
 pub use steps::apply;
@@ -99,9 +102,11 @@ pub enum Purpose {
 }
 
 /// How far back a range can reach.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Extent {
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReplayExtent {
     /// To the oldest state.
+    #[default]
     States,
     /// To the entries that lead to the oldest state, whose counts can be reconstructed.
     Counts,
@@ -120,6 +125,20 @@ pub struct ReplayPlan {
     /// A number that these name `JobRestartRequestType` is replayed as a restart.
     pub types: MessageTypes,
 }
+
+/// Says how to start a replay, beyond what its plan says.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct StartOptions<'o> {
+    pub extent: ReplayExtent,
+    /// True if the caller will call [`Replay::try_rules`] before it runs the replay. The inference can then wait for that
+    /// call. For [`Purpose::State`], it can also settle on any version that gives the right state.
+    pub infers_lazily: bool,
+    /// This gets every entry of the log before the replay starts, in the same pass as the inference.
+    pub preview: Option<EntryPreview<'o>>,
+}
+
+type EntryPreview<'o> = &'o mut dyn FnMut(&Record<'_>);
 
 impl ReplaySource {
     pub fn open(path: &Path, notes: impl Notes) -> Result<Self, EvidenceError> {
@@ -161,29 +180,36 @@ impl ReplaySource {
 
     /// Brings a replay to its base. `None` where the range is empty, which the notes explain.
     pub fn replay(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, Extent::States, notes)
+        self.start(plan, StartOptions::default(), notes)
     }
 
     /// Brings a replay to its base, for subscribers that also read [`Subscriber::unreplayed`] entries. The range can
     /// begin and end before the base; [`Replay::state`] is then later than the range.
     pub fn replay_whole_log(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, Extent::Entries, notes)
+        self.start(plan, StartOptions { extent: ReplayExtent::Entries, ..StartOptions::default() }, notes)
     }
 
     /// Brings a replay to its base, for a caller that also reads its [`Replay::reconstruction`]. The range can begin and
     /// end before the base.
     #[doc(hidden)]
     pub fn replay_counts(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
-        self.start(plan, Extent::Counts, notes)
+        self.start(plan, StartOptions { extent: ReplayExtent::Counts, ..StartOptions::default() }, notes)
     }
 
-    fn start(self, plan: &ReplayPlan, extent: Extent, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
+    /// Brings a replay to its base. Returns `None` for an empty range, which the notes explain.
+    #[doc(hidden)]
+    pub fn start(
+        self,
+        plan: &ReplayPlan,
+        options: StartOptions<'_>,
+        mut notes: impl Notes,
+    ) -> Result<Option<Replay>, Error> {
+        let StartOptions { extent, infers_lazily, preview } = options;
         let ReplaySource { evidence, proven, altered } = self;
         let path = &evidence.window.path;
         let mut snapshots = start::decode_ahead(&evidence, plan);
         let proven = proven.max(committed::by_snapshots(&evidence));
-        let mut survey = LogSurvey::new(&plan.types);
-        let holdings = start::holdings_with(&evidence, &mut |record| survey.add(record), &mut notes)?;
+        let (holdings, survey) = first_pass(&evidence, plan, preview, &mut notes)?;
         let Some(last) = holdings.last() else {
             if let Some(Integrity::Bad(why)) = evidence.snapshots.last().map(|snapshot| snapshot.verify()) {
                 let detail = format!("there is no log, and no snapshot that can be used: {why}");
@@ -197,16 +223,12 @@ impl ReplaySource {
         if plan.purpose == Purpose::State && plan.range.until.is_none() {
             snapshots.first_needed = holdings.snapshots.last().copied().unwrap_or_default();
         }
-        let mut chosen = match plan.rules.rules(&mut notes) {
-            Some(rules) => Chosen::new(rules, RulesFrom::Flag),
-            None => infer::infer(&evidence, &holdings, survey, &mut snapshots)?,
-        };
-        chosen.rules.restart_type = plan.types.lookup(restart::NAME);
+        let named_rules = plan.rules.rules(&mut notes);
         let times = plan.range.times(&*evidence.log, last)?;
         let end = plan.range.until.and_then(|until| until.entry_among(&times));
         let oldest = match holdings.oldest_up_to(&evidence, end.unwrap_or(last)) {
             Some(oldest) => oldest,
-            None if extent == Extent::Entries => Base::Nothing(last),
+            None if extent == ReplayExtent::Entries => Base::Nothing(last),
             None => {
                 let first = evidence.log.bounds().map_or(last, |(first, _)| first);
                 let text =
@@ -222,10 +244,12 @@ impl ReplaySource {
             }
         };
         let least = match (oldest, plan.purpose) {
-            _ if extent == Extent::Entries => holdings.bounds.map_or(last, |(first, _)| first).min(oldest.index()),
+            _ if extent == ReplayExtent::Entries => {
+                holdings.bounds.map_or(last, |(first, _)| first).min(oldest.index())
+            }
             (Base::Nothing(index), _) => index.next(),
             (_, Purpose::State) => holdings.reachable().first().map_or(oldest.index(), |run| run.0),
-            _ if extent == Extent::Counts => holdings.run_start(oldest.index()).unwrap_or(oldest.index()),
+            _ if extent == ReplayExtent::Counts => holdings.run_start(oldest.index()).unwrap_or(oldest.index()),
             _ => oldest.index(),
         };
         if let Some(end) = end.filter(|end| *end < least && holdings.run_start(*end).is_some()) {
@@ -243,6 +267,13 @@ impl ReplaySource {
             (Base::Empty | Base::Snapshot(_), Purpose::State) => holdings.base_for(range.1)?,
             _ => oldest,
         };
+        let course = ReplayCourse { purpose: plan.purpose, base, last: range.1 };
+        let (mut chosen, trial) = match named_rules {
+            Some(rules) => (Chosen::new(rules, RulesFrom::Flag), None),
+            None if infers_lazily => infer_lazily(&evidence, &holdings, survey, &mut snapshots, course)?,
+            None => (infer::infer(&evidence, &holdings, survey, &mut snapshots)?, None),
+        };
+        chosen.rules.restart_type = plan.types.lookup(restart::NAME);
         chosen.keep_dissents_in(base.index().next()..=range.1);
         chosen.explain(&mut notes);
         snapshots.forget_before(base.index());
@@ -250,8 +281,8 @@ impl ReplaySource {
             && evidence.coverage().is_none()
         {
             let earlier = match extent {
-                Extent::Entries if range.0 < index => "; earlier entries show less detail",
-                Extent::Counts if range.0 < index && plan.range.since.is_some() => {
+                ReplayExtent::Entries if range.0 < index => "; earlier entries show less detail",
+                ReplayExtent::Counts if range.0 < index && plan.range.since.is_some() => {
                     "; to see all that earlier entries did, give an older backup with --backup FILE"
                 }
                 _ => "",
@@ -271,6 +302,8 @@ impl ReplaySource {
             proven,
             altered,
             chosen,
+            trial: trial.map(Box::new),
+            continues_trial: false,
             holdings,
             base,
             range,
@@ -290,12 +323,37 @@ impl ReplaySource {
     }
 }
 
+/// Reads the log for its holes, for the signs of its version and for the caller's `preview`, as far as those are needed.
+fn first_pass<'p>(
+    evidence: &Evidence,
+    plan: &'p ReplayPlan,
+    mut preview: Option<EntryPreview<'_>>,
+    notes: impl Notes,
+) -> Result<(Holdings, LogSurvey<'p>), EvidenceError> {
+    let mut survey = LogSurvey::new(&plan.types);
+    if plan.rules != RulesName::Auto && preview.is_none() {
+        return Ok((start::holdings(evidence, notes)?, survey));
+    }
+    let mut observe = |scanned: &Scanned<'_>| {
+        survey.add(scanned);
+        if let (Some(preview), Scanned::Entry(record)) = (&mut preview, scanned) {
+            preview(record);
+        }
+    };
+    let holdings = start::holdings_with(evidence, Some(&mut observe), notes)?;
+    Ok((holdings, survey))
+}
+
 pub struct Replay {
     pub evidence: Arc<Evidence>,
     /// As in [`ReplaySource`], and so the next one.
     pub proven: Index,
     pub altered: Vec<String>,
     pub chosen: Chosen,
+    /// This is set until [`Replay::try_rules`] has finished a lazy inference.
+    trial: Option<Box<Trial>>,
+    /// True if the subscribers of the next run know its first state from the trial.
+    continues_trial: bool,
     pub holdings: Holdings,
     pub base: Base,
     /// The first entry that is asked for, and the last that is replayed.
@@ -303,7 +361,7 @@ pub struct Replay {
     asked: Range,
     /// The missing entries in which the time that ends the range can lie.
     missing_at_end: Option<Damage>,
-    extent: Extent,
+    extent: ReplayExtent,
     /// How far the replay has come, and what makes its answers unsure.
     pub reached: Reached,
     fsm: Fsm,
@@ -376,13 +434,12 @@ impl Replay {
     /// Replays up to and with `to`; a further run goes on from there.
     pub fn run_to(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         let at = (self.reached.index, self.reached.term);
-        if at.0 == self.base.index() {
-            self.read_up_to_base(to, subscribers)?;
+        if !mem::take(&mut self.continues_trial) {
+            self.begin_run(to, subscribers)?;
         }
         let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
-        let mut all: Vec<&mut dyn Subscriber> = vec![&mut self.submissions];
-        all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-        let reached = replay(&*self.evidence.log, &mut self.fsm, at, to, &mut later, &mut all)?;
+        let mut all = steps::preceded_by(&mut self.submissions, subscribers);
+        let reached = steps::resume(&*self.evidence.log, &mut self.fsm, at, to, &mut later, &mut all)?;
         self.snapshots = later.cache;
         self.mismatches.extend(later.mismatches);
         self.fsm.upgrade_to(reached.index);
@@ -414,9 +471,20 @@ impl Replay {
         }
     }
 
+    /// Passes the subscribers what comes before the next entry.
+    fn begin_run(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
+        if self.reached.index == self.base.index() {
+            self.read_up_to_base(to, subscribers)?;
+        }
+        for subscriber in subscribers {
+            subscriber.base(self.fsm.state(), self.reached.index, self.reached.term);
+        }
+        Ok(())
+    }
+
     fn read_up_to_base(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         let unreadable = unreplayed::scan(&*self.evidence.log, Index(1)..=to.min(self.base.index()), subscribers)?;
-        if self.extent == Extent::Entries {
+        if self.extent == ReplayExtent::Entries {
             let since = self.since().unwrap_or_default();
             let is_asked_for = |damage: &Damage| damage.last.is_none_or(|last| last >= since);
             self.reached.passed.extend(unreadable.into_iter().filter(is_asked_for));
@@ -443,6 +511,7 @@ impl Replay {
     pub fn rewind(&mut self) -> Result<(), EvidenceError> {
         let index = self.base.index();
         let term = self.base.term(&self.evidence);
+        self.continues_trial = false;
         self.fsm = match self.base_state.take() {
             Some(state) => start::with_state(&self.chosen, self.base, state, index),
             None => self.again(None)?.0,
@@ -466,6 +535,8 @@ impl Replay {
             evidence: self.evidence.clone(),
             altered: self.altered.clone(),
             chosen: self.chosen.clone(),
+            trial: None,
+            continues_trial: false,
             holdings: self.holdings.clone(),
             missing_at_end: self.missing_at_end.clone(),
             reached: self.reached.clone(),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use crate::evidence::snapshot::{Integrity, Snapshot};
-use crate::evidence::{Damage, Evidence, EvidenceError, Record, Scanned};
+use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch};
@@ -22,13 +22,15 @@ const SNAPSHOTS_KEPT: usize = 2;
 
 /// Checks each snapshot's checksum; where there are snapshots, looks through the log for holes.
 pub fn holdings(evidence: &Evidence, notes: impl Notes) -> Result<Holdings, EvidenceError> {
-    holdings_with(evidence, &mut |_| {}, notes)
+    holdings_with(evidence, None, notes)
 }
 
-/// Returns the holdings. If that takes a scan of the log, `observe` gets every entry.
+pub(super) type ScanObserver<'o> = &'o mut dyn FnMut(&Scanned<'_>);
+
+/// Returns the holdings. The scan that looks for holes also passes the whole log to `observe`.
 pub(super) fn holdings_with(
     evidence: &Evidence,
-    observe: &mut dyn FnMut(Record<'_>),
+    mut observe: Option<ScanObserver<'_>>,
     mut notes: impl Notes,
 ) -> Result<Holdings, EvidenceError> {
     let mut held = Holdings { bounds: evidence.log.bounds(), ..Holdings::default() };
@@ -41,14 +43,19 @@ pub(super) fn holdings_with(
     held.snapshots.sort();
     held.snapshots.dedup();
     // Without snapshots there is only one place to start from, and the replay finds the hole itself.
+    let needs_holes = !held.snapshots.is_empty();
     if let Some((first, last)) = held.bounds
-        && !held.snapshots.is_empty()
+        && (needs_holes || observe.is_some())
     {
-        evidence.log.scan(first..=Index(u64::MAX), &mut |scanned| {
-            match scanned {
-                Scanned::Entry(record) if record.index <= last => observe(record),
-                Scanned::Entry(_) => {}
-                Scanned::Damaged(damage) => held.holes.extend(Hole::of(&damage)),
+        let end = if needs_holes { Index(u64::MAX) } else { last };
+        evidence.log.scan(first..=end, &mut |scanned| {
+            match &scanned {
+                Scanned::Entry(record) if record.index > last => return ControlFlow::Continue(()),
+                Scanned::Damaged(damage) if needs_holes => held.holes.extend(Hole::of(damage)),
+                _ => {}
+            }
+            if let Some(observe) = &mut observe {
+                observe(&scanned);
             }
             ControlFlow::Continue(())
         })?;

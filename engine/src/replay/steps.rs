@@ -11,7 +11,6 @@ use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::doubt::ReplayDoubt;
-use crate::fsm::lookup::{EvidenceLookup, NoEvidence};
 use crate::fsm::outcome::{FsmStep, Outcome};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch, differences};
@@ -195,6 +194,18 @@ impl Reached {
         self.reasons().is_empty()
     }
 
+    pub(super) fn add_entry(&mut self, record: &Record<'_>, outcome: &Outcome) {
+        (self.index, self.term) = (record.index, record.term);
+        match outcome {
+            Outcome::Undecodable(_) | Outcome::Empty => self.undecodable.push(record.index),
+            Outcome::UnknownType { ignored: false } => {
+                self.unknown_type.push(record.index);
+                self.enterprise.extend(enterprise_type(record).map(|_| record.index));
+            }
+            _ => {}
+        }
+    }
+
     /// Adds what a further run came to.
     pub(super) fn go_on_to(&mut self, next: Reached) {
         let Reached { index, term, stopped_by, passed, undecodable, unknown_type, enterprise } = next;
@@ -321,17 +332,11 @@ fn run(
             if let Some(state) = checkpoints.upgraded_state(record.index) {
                 fsm.reload(state);
             }
-            match apply_with(fsm, &record, message, &LogLookup::new(log, checkpoints.snapshots()), subscribers) {
-                Outcome::Undecodable(_) | Outcome::Empty => reached.undecodable.push(record.index),
-                Outcome::UnknownType { ignored: false } => {
-                    reached.unknown_type.push(record.index);
-                    reached.enterprise.extend(enterprise_type(&record).map(|_| record.index));
-                }
-                _ => {}
-            }
+            let step = fsm.apply_with(&record, message, &LogLookup::new(log, checkpoints.snapshots()));
+            publish(fsm, &record, message, &step, subscribers);
+            reached.add_entry(&record, &step.outcome);
             compare(fsm, record.index, checkpoints, subscribers);
-            (reached.index, reached.term) = (record.index, record.term);
-            if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            stop_if_done(subscribers)
         }
         // The entry is there, whatever it was: the answer is unsure from here on, but there is no hole.
         Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => {
@@ -365,22 +370,35 @@ pub fn apply<'a>(
     message: Option<&Decoded<Message<'a>>>,
     subscribers: &mut [&mut dyn Subscriber],
 ) -> Outcome {
-    apply_with(fsm, record, message, &NoEvidence, subscribers)
+    let step = fsm.apply(record, message);
+    publish(fsm, record, message, &step, subscribers);
+    step.outcome
 }
 
-fn apply_with<'a>(
-    fsm: &mut Fsm,
+/// Passes the subscribers the entry that `fsm` has just applied.
+pub(super) fn publish<'a>(
+    fsm: &Fsm,
     record: &Record<'a>,
     message: Option<&Decoded<Message<'a>>>,
-    lookup: &dyn EvidenceLookup,
+    step: &FsmStep,
     subscribers: &mut [&mut dyn Subscriber],
-) -> Outcome {
-    let step = fsm.apply_with(record, message, lookup);
-    let net = Net::of(&step, fsm.state());
-    let (state, rules) = (fsm.state(), fsm.rules());
-    let entry = Replayed { record, message, step: &step, net: &net, state, rules };
+) {
+    let net = Net::of(step, fsm.state());
+    let entry = Replayed { record, message, step, net: &net, state: fsm.state(), rules: fsm.rules() };
     subscribers.iter_mut().for_each(|s| s.entry(entry));
-    step.outcome
+}
+
+pub(super) fn stop_if_done(subscribers: &[&mut dyn Subscriber]) -> ControlFlow<()> {
+    if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+}
+
+pub(super) fn preceded_by<'s>(
+    first: &'s mut dyn Subscriber,
+    others: &'s mut [&mut dyn Subscriber],
+) -> Vec<&'s mut dyn Subscriber> {
+    let mut all = vec![first];
+    all.extend(others.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
+    all
 }
 
 /// Holds the state after an entry against the checkpoint at its index. Checkpoints that the log

@@ -68,6 +68,19 @@ impl State {
         (!tables.is_empty()).then_some(StateMismatch { snapshot, tables })
     }
 
+    /// Returns true if two replays from the same base agree in every field of every row.
+    pub(crate) fn has_equal_rows(&self, other: &State) -> bool {
+        self.table_indexes == other.table_indexes
+            && self.differing_slots(other, State::job, Job::eq).is_empty()
+            && self.differing_slots(other, State::summary, Summary::eq).is_empty()
+            && self.versions == other.versions
+            && self.evals == other.evals
+            && self.allocs == other.allocs
+            && self.deployments == other.deployments
+            && self.nodes == other.nodes
+            && self.rows == other.rows
+    }
+
     /// Copies the tables that snapshots lack. A server that takes a snapshot keeps them.
     pub(crate) fn keep_unsaved_tables(&mut self, replayed: &State, rules: &Rules) {
         let unsaved = replayed.rows.iter().filter(|(table, _)| !rules.saves(**table));

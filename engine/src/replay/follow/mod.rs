@@ -31,7 +31,7 @@ use super::range::{LogMoment, Range};
 use super::rules::RulesName;
 use super::snapshots::SnapshotCache;
 use super::start::Later;
-use super::{Checkpoints, Extent, Replay, ReplayPlan, ReplaySource, Subscriber, steps, unreplayed};
+use super::{Checkpoints, Replay, ReplayExtent, ReplayPlan, ReplaySource, StartOptions, Subscriber, steps, unreplayed};
 use crate::error::Error;
 use crate::evidence::mirror::Departure;
 use crate::evidence::{Evidence, EvidenceError, NoLog, Scanned};
@@ -185,8 +185,10 @@ impl Follower {
         let since = self.since(&evidence, &mut notes)?;
         let source = ReplaySource { evidence, proven: self.tail.proven, altered: Vec::new() };
         let plan = ReplayPlan { range: Range::default(), ..self.plan.replay.clone() };
-        let extent = if self.plan.whole_log { Extent::Entries } else { Extent::States };
-        let Some(mut replay) = source.start(&plan, extent, notes)? else { return Ok(None) };
+        let extent = if self.plan.whole_log { ReplayExtent::Entries } else { ReplayExtent::States };
+        let Some(mut replay) = source.start(&plan, StartOptions { extent, ..StartOptions::default() }, notes)? else {
+            return Ok(None);
+        };
         if let Some(since) = since {
             (replay.asked.since, replay.range.0) = (Some(LogMoment::At(since.0)), since);
         }
@@ -333,7 +335,7 @@ impl Replay {
 
     /// False without a base, and after a hole that no snapshot bridges.
     fn has_current_state(&self) -> bool {
-        let lacks_base = self.extent == Extent::Entries && matches!(self.base, Base::Nothing(_));
+        let lacks_base = self.extent == ReplayExtent::Entries && matches!(self.base, Base::Nothing(_));
         !lacks_base && self.reached.index == self.range.1
     }
 

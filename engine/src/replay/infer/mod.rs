@@ -2,35 +2,34 @@
 //!
 //! [`survey`] finds the releases that write the keys in the evidence. [`probe`] replays the log, and keeps the releases
 //! whose state fits the later entries and snapshots. `witness` extracts what an entry shows about the state it was
-//! written from. [`terms`] works out how much of the result holds for each term. Inference finishes before any
-//! subscriber receives an entry.
+//! written from. [`run`] takes the probe through the log, and [`terms`] works out how much of the result holds for each
+//! term.
+//!
+//! [`infer`] does all of that before a replay starts. Two modules avoid replaying the log twice: [`trial`] lets a
+//! replay's subscribers follow the probe, and [`early`] stops the probe once a state no longer depends on it.
 
+mod early;
 mod probe;
+mod run;
 mod survey;
 pub(super) mod terms;
+pub(super) mod trial;
 pub(super) mod witness;
 
-use std::ops::ControlFlow;
+use std::ops::RangeInclusive;
 
-use super::ahead;
-use super::base::{Base, Holdings};
-use super::lookup::LogLookup;
-use super::rules::{Chosen, OldWriter, RulesFrom, VersionStretch, distinct, releases};
+use super::base::Holdings;
+use super::rules::{Chosen, OldWriter, RulesFrom, VersionStretch, releases};
 use super::snapshots::SnapshotCache;
-use crate::entry::body::restart;
 use crate::entry::message_type::MessageTypes;
 use crate::entry::writer::WriterSigns;
 use crate::evidence::snapshot::Snapshot;
-use crate::evidence::{DamageKind, Evidence, EvidenceError, Scanned};
+use crate::evidence::{Evidence, EvidenceError};
 use crate::fsm::rules::Rules;
 use crate::types::{Index, Version};
-use probe::Probe;
+use run::ProbeRun;
 pub(super) use survey::LogSurvey;
 use survey::{Era, Survey, TermSigns};
-use terms::Exclusion;
-
-/// A longer log is probed only as far as something in it can rule out a version. Default servers keep fewer entries.
-const LONG_LOG: u64 = 32_768;
 
 pub(super) fn infer(
     evidence: &Evidence,
@@ -38,16 +37,7 @@ pub(super) fn infer(
     log: LogSurvey<'_>,
     snapshots: &mut SnapshotCache,
 ) -> Result<Chosen, EvidenceError> {
-    let restart_type = log.types.lookup(restart::NAME);
-    let survey = Survey::of(evidence, log)?;
-    let mut inference = Inference { evidence, holdings, survey: &survey, restart_type, snapshots };
-    let ends = survey.eras.iter().skip(1).map(|era| era.first.prev()).chain([holdings.last().unwrap_or_default()]);
-    let mut stretches = Vec::new();
-    for (era, last) in survey.eras.iter().zip(ends) {
-        stretches.extend(inference.stretches(era, last)?);
-    }
-    terms::narrow_by_order(&mut stretches);
-    Ok(Chosen::inferred(stretches, survey.foreign_snapshots))
+    Inference { evidence, holdings, survey: &Survey::of(evidence, log)?, snapshots }.finish(None)
 }
 
 /// The releases that write the keys found around an index, oldest first.
@@ -88,7 +78,6 @@ struct Inference<'e> {
     evidence: &'e Evidence,
     holdings: &'e Holdings,
     survey: &'e Survey,
-    restart_type: Option<u8>,
     snapshots: &'e mut SnapshotCache,
 }
 
@@ -100,23 +89,30 @@ struct Fit {
     election: Option<Index>,
 }
 
-/// The entries that a probe replays.
-#[derive(Clone, Copy)]
-struct ProbeSpan {
-    base: Base,
-    /// Earlier entries only build the state.
-    first: Index,
-    last: Index,
-}
-
 impl Inference<'_> {
-    /// Divides an era where only an upgrade explains it. Patch releases rarely change a key.
-    fn stretches(&mut self, era: &Era, last: Index) -> Result<Vec<VersionStretch>, EvidenceError> {
+    /// Infers the versions of all eras. `begun` is the probe of the first era, if it has been started.
+    fn finish(&mut self, mut begun: Option<ProbeRun>) -> Result<Chosen, EvidenceError> {
+        let eras = &self.survey.eras;
+        let ends = eras.iter().skip(1).map(|era| era.first.prev()).chain([self.holdings.last().unwrap_or_default()]);
         let mut stretches = Vec::new();
-        let mut rest = self.fit(era, era.first, last)?;
+        for (era, last) in eras.iter().zip(ends) {
+            let whole = match begun.take() {
+                Some(run) => self.conclude(era, run)?,
+                None => self.fit(era, era.first..=last)?,
+            };
+            stretches.extend(self.divide(era, whole, last)?);
+        }
+        terms::narrow_by_order(&mut stretches);
+        Ok(Chosen::inferred(stretches, self.survey.foreign_snapshots.clone()))
+    }
+
+    /// Divides an era where only an upgrade explains it. Patch releases rarely change a key.
+    fn divide(&mut self, era: &Era, whole: Fit, last: Index) -> Result<Vec<VersionStretch>, EvidenceError> {
+        let mut stretches = Vec::new();
+        let mut rest = whole;
         while let Some(election) = rest.election {
-            let earlier = self.fit(era, rest.stretch.first_index, election.prev())?;
-            let later = self.fit(era, election, last)?;
+            let earlier = self.fit(era, rest.stretch.first_index..=election.prev())?;
+            let later = self.fit(era, election..=last)?;
             if later.conflict == rest.conflict || later.stretch.oldest() <= earlier.stretch.newest() {
                 break;
             }
@@ -127,23 +123,16 @@ impl Inference<'_> {
         Ok(stretches)
     }
 
-    fn fit(&mut self, era: &Era, first: Index, last: Index) -> Result<Fit, EvidenceError> {
-        let mut versions = candidates(&era.signs);
-        let rules = self.rules(likeliest(&versions, &era.signs));
-        let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
-        let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);
-        let mut exclusions = Vec::new();
-        let mut probe = match base {
-            Some(base) => {
-                let is_long = last.0 - base.index().0 > LONG_LOG;
-                let span =
-                    ProbeSpan { base, first, last: if is_long { last.min(self.survey.last_witness) } else { last } };
-                let own = self.own_snapshots(base.index(), last);
-                self.keep_readers(&mut versions, &mut exclusions, &own, &rules)?;
-                self.run_probe(&versions, span, &rules)?
-            }
-            None => self.new_probe(&versions, first),
-        };
+    fn fit(&mut self, era: &Era, stretch: RangeInclusive<Index>) -> Result<Fit, EvidenceError> {
+        let run = self.begin(era, stretch)?;
+        self.conclude(era, run)
+    }
+
+    /// Takes a probe to its end, and sums up what it has found.
+    fn conclude(&mut self, era: &Era, mut run: ProbeRun) -> Result<Fit, EvidenceError> {
+        let end = run.end;
+        self.advance(&mut run, end)?;
+        let ProbeRun { mut probe, stretch, unable_to_read: mut exclusions, base, .. } = run;
         let fitting = probe.fitting();
         let version = likeliest(&fitting, &era.signs);
         let from = if probe.narrowed_by_snapshot || !era.has_entries() {
@@ -158,11 +147,11 @@ impl Inference<'_> {
         let too_old = era.signs.predate_known_rules().then_some(OldWriter { client });
         let dissents = probe.dissents(version);
         exclusions.append(&mut probe.exclusions);
-        let own: Vec<&TermSigns> = era.terms.iter().filter(|term| (first..=last).contains(&term.first)).collect();
+        let own: Vec<&TermSigns> = era.terms.iter().filter(|term| stretch.contains(&term.first)).collect();
         let terms = terms::fit_each(&own, &fitting, &exclusions);
         let fit = Fit {
             stretch: VersionStretch {
-                first_index: first,
+                first_index: *stretch.start(),
                 version,
                 fitting,
                 terms,
@@ -182,83 +171,6 @@ impl Inference<'_> {
     }
 
     fn rules(&self, version: Version) -> Rules {
-        Rules { restart_type: self.restart_type, ..Rules::for_version(version) }
-    }
-
-    fn new_probe(&self, versions: &[Version], first: Index) -> Probe {
-        Probe::new(versions.iter().map(|version| self.rules(*version)).collect(), first)
-    }
-
-    /// Returns the snapshots from `first` to `last` that the leader's release wrote.
-    fn own_snapshots(&self, first: Index, last: Index) -> Vec<Index> {
-        let is_own = |index: &&Index| (first..=last).contains(index) && !self.survey.foreign_snapshots.contains(index);
-        self.holdings.snapshots.iter().filter(is_own).copied().collect()
-    }
-
-    /// Keeps the versions that can read the `own` snapshots, and adds the others to `exclusions`.
-    fn keep_readers(
-        &mut self,
-        versions: &mut Vec<Version>,
-        exclusions: &mut Vec<Exclusion>,
-        own: &[Index],
-        rules: &Rules,
-    ) -> Result<(), EvidenceError> {
-        let is_own = |snapshot: &&Snapshot| own.contains(&snapshot.info().index) && snapshot.is_usable();
-        self.snapshots.preload(self.evidence.snapshots.iter().filter(is_own).collect(), &|_| rules.clone());
-        for index in own {
-            let snapshot = self.snapshots.get(self.evidence, *index, rules)?;
-            let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
-            if versions.iter().any(can_read) {
-                let unable = versions.extract_if(.., |version| !can_read(version)).collect();
-                exclusions.push(Exclusion { at: *index, versions: unable });
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the first snapshot after `at`, unless it comes after `last`.
-    fn next_snapshot(&self, at: Index, last: Index) -> Option<Index> {
-        self.holdings.snapshots.iter().copied().find(|index| at < *index && *index <= last)
-    }
-
-    /// Takes a probe from snapshot to snapshot, and on to the end of its span. `rules` only serve to decode.
-    fn run_probe(&mut self, versions: &[Version], span: ProbeSpan, rules: &Rules) -> Result<Probe, EvidenceError> {
-        let ProbeSpan { base, first, last } = span;
-        let mut probe = self.new_probe(versions, first);
-        if base.index() < last {
-            probe.go_on_from(self.snapshots.state(self.evidence, base, rules)?);
-        }
-        let mut at = base.index();
-        let mut has_arrived = self.feed(&mut probe, at, last, rules)?;
-        while let Some(index) = self.next_snapshot(at, last) {
-            let snapshot = self.snapshots.get(self.evidence, index, rules)?;
-            if !has_arrived || self.survey.foreign_snapshots.contains(&index) {
-                probe.go_on_from(snapshot.state.clone());
-            } else if snapshot.damage.is_none() {
-                probe.snapshot(index, &snapshot.state);
-            }
-            has_arrived = self.feed(&mut probe, index, last, rules)?;
-            at = index;
-        }
-        Ok(probe)
-    }
-
-    /// Applies the entries after `at`, up to the next snapshot or to `last`. False if a hole comes first.
-    fn feed(&self, probe: &mut Probe, mut at: Index, last: Index, rules: &Rules) -> Result<bool, EvidenceError> {
-        let last = self.next_snapshot(at, last).unwrap_or(last);
-        if at < last && self.holdings.bounds.is_some_and(|(first, _)| first <= at.next()) {
-            ahead::scan(&*self.evidence.log, at.next()..=last, rules, &mut |scanned, message| {
-                match scanned {
-                    Scanned::Entry(record) => {
-                        probe.entry(&record, message, &LogLookup::new(&*self.evidence.log, &self.evidence.snapshots));
-                        at = record.index;
-                    }
-                    Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => {}
-                    Scanned::Damaged(_) => return ControlFlow::Break(()),
-                }
-                ControlFlow::Continue(())
-            })?;
-        }
-        Ok(at == last)
+        Rules { restart_type: self.survey.restart_type, ..Rules::for_version(version) }
     }
 }

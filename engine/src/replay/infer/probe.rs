@@ -33,6 +33,7 @@ struct Branch {
 
 #[derive(Default)]
 pub(super) struct Probe {
+    /// The first branch is the *lead*. It applies the likeliest rules, unless those have been ruled out.
     branches: Vec<Branch>,
     /// Earlier entries only build the state: another version wrote them.
     first: Index,
@@ -46,7 +47,9 @@ pub(super) struct Probe {
 
 impl Probe {
     /// `candidates` are sorted by version.
-    pub fn new(candidates: Vec<Rules>, first: Index) -> Self {
+    pub fn new(mut candidates: Vec<Rules>, likeliest: Version, first: Index) -> Self {
+        // A state machine applies the last of its rules.
+        candidates.sort_by_key(|rules| rules.version == likeliest);
         let branch = Fsm::for_all(candidates, State::default).map(|fsm| Branch { fsm, answers: Vec::new() });
         Probe { branches: Vec::from_iter(branch), first, ..Probe::default() }
     }
@@ -58,7 +61,17 @@ impl Probe {
         }
     }
 
-    pub fn entry(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>, lookup: &dyn EvidenceLookup) {
+    pub fn lead(&mut self) -> Option<&mut Fsm> {
+        self.branches.first_mut().map(|branch| &mut branch.fsm)
+    }
+
+    /// Applies an entry in every branch, and returns the lead with its step. A probe without candidates has no lead.
+    pub fn entry(
+        &mut self,
+        record: &Record<'_>,
+        message: Option<&Decoded<Message<'_>>>,
+        lookup: &dyn EvidenceLookup,
+    ) -> Option<(&Fsm, FsmStep)> {
         let counts = record.index >= self.first;
         if counts && let Some(Ok(message)) = message {
             witnesses(message, |witness| self.hear(record.index, witness));
@@ -75,6 +88,7 @@ impl Probe {
         if counts && steps.len() > 1 {
             self.note_disagreement(record.index, &steps);
         }
+        Some((&self.branches.first()?.fsm, steps.into_iter().next()?))
     }
 
     /// Keeps the branches that reproduce a snapshot. If none does, or after a doubt, all continue from it.
@@ -117,7 +131,7 @@ impl Probe {
             let mut verdict = verdicts.iter();
             let is_refuted = |_: &mut Branch| !matches!(verdict.next(), Some(Testimony::Confirms | Testimony::Silent));
             for refuted in self.branches.extract_if(.., is_refuted) {
-                self.exclusions.push(Exclusion { at: index, versions: refuted.fsm.versions().collect() });
+                self.exclusions.push(Exclusion { at: index, versions: refuted.fsm.versions() });
             }
             if self.branches.len() < verdicts.len() && self.conflict.is_none() {
                 self.narrowed_at = Some(index);
@@ -166,7 +180,7 @@ impl Probe {
 
     /// Where the other fitting versions answer differently from `chosen`.
     pub fn dissents(&self, chosen: Version) -> Vec<Dissent> {
-        let own = self.branches.iter().find(|branch| branch.fsm.versions().any(|version| version == chosen));
+        let own = self.branches.iter().find(|branch| branch.fsm.versions().contains(&chosen));
         let Some(own) = own else { return Vec::new() };
         let dissent = |other: &Branch| {
             let differing = own.answers.iter().zip(&other.answers).filter(|(ours, theirs)| ours.camp != theirs.camp);
@@ -176,7 +190,7 @@ impl Probe {
                 _ if ours.wider_camp == theirs.wider_camp => (ours.index, DissentKind::JobStatus),
                 _ => (ours.index, DissentKind::Counts),
             });
-            Dissent { versions: other.fsm.versions().collect(), entries: entries.collect() }
+            Dissent { versions: other.fsm.versions(), entries: entries.collect() }
         };
         self.branches.iter().map(dissent).filter(|dissent| !dissent.entries.is_empty()).collect()
     }

@@ -4,12 +4,13 @@
 
 use std::ops::ControlFlow;
 
+use crate::entry::body::restart;
 use crate::entry::message_type::{MAX_NUMBER, MessageTypes};
 use crate::entry::split;
 use crate::entry::writer::WriterSigns;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::window::StoreKind;
-use crate::evidence::{Evidence, EvidenceError, LogType, Record};
+use crate::evidence::{Evidence, EvidenceError, LogType, Record, Scanned};
 use crate::types::{Index, Term};
 
 /// How many entries of each type and term have their keys read. One would do, but parts of a request can be nil.
@@ -47,6 +48,10 @@ pub(super) struct Survey {
     pub last_witness: Index,
     /// True for a JSON log that lacks keys which every release writes.
     pub is_abridged: bool,
+    /// The message type that is read as a job restart.
+    pub restart_type: Option<u8>,
+    /// True if the log has a gap, or a place that cannot be read.
+    has_damage: bool,
 }
 
 impl Survey {
@@ -55,17 +60,26 @@ impl Survey {
         if let Some((first, last)) = evidence.log.bounds()
             && log.terms.is_empty()
         {
-            evidence.log.entries(first..=last, &mut |record| log.add(record))?;
+            evidence.log.scan(first..=last, &mut |scanned| {
+                log.add(&scanned);
+                ControlFlow::Continue(())
+            })?;
         }
-        let LogSurvey { mut terms, last_witness, .. } = log;
+        let LogSurvey { types, mut terms, last_witness, has_damage, .. } = log;
         let is_abridged = evidence.window.store == StoreKind::Json && terms.iter().any(|term| term.signs.is_abridged);
         if is_abridged {
             for term in &mut terms {
                 term.signs.ignore_missing_keys();
             }
         }
-        let mut survey =
-            Survey { eras: vec![Era::default()], foreign_snapshots: Vec::new(), last_witness, is_abridged };
+        let mut survey = Survey {
+            eras: vec![Era::default()],
+            foreign_snapshots: Vec::new(),
+            last_witness,
+            is_abridged,
+            restart_type: types.lookup(restart::NAME),
+            has_damage,
+        };
         // A restored backup can come from any older release.
         let is_own = |snapshot: &&Snapshot| snapshot.is_usable() && !evidence.restored_at(snapshot.info().index);
         for snapshot in evidence.snapshots.iter().filter(is_own) {
@@ -94,23 +108,45 @@ impl Survey {
         }
         Ok(survey)
     }
+
+    /// Returns the era of an undamaged log, if one release can have written that log and its snapshots.
+    pub fn only_intact_era(&self) -> Option<&Era> {
+        match self.eras.as_slice() {
+            [era] if !self.has_damage && self.foreign_snapshots.is_empty() => Some(era),
+            _ => None,
+        }
+    }
 }
 
 /// What the entries of a log show. It takes them one by one, so that it can share a scan with other work.
 pub(in crate::replay) struct LogSurvey<'t> {
-    pub(super) types: &'t MessageTypes,
+    types: &'t MessageTypes,
     terms: Vec<TermSigns>,
     /// The number of entries of each type in the current term.
     counts: [u64; MAX_NUMBER as usize + 1],
     last_witness: Index,
+    has_damage: bool,
 }
 
 impl<'t> LogSurvey<'t> {
     pub fn new(types: &'t MessageTypes) -> Self {
-        LogSurvey { types, terms: Vec::new(), counts: [0; MAX_NUMBER as usize + 1], last_witness: Index(0) }
+        LogSurvey {
+            types,
+            terms: Vec::new(),
+            counts: [0; MAX_NUMBER as usize + 1],
+            last_witness: Index(0),
+            has_damage: false,
+        }
     }
 
-    pub fn add(&mut self, record: Record<'_>) {
+    pub fn add(&mut self, scanned: &Scanned<'_>) {
+        match scanned {
+            Scanned::Entry(record) => self.add_entry(record),
+            Scanned::Damaged(_) => self.has_damage = true,
+        }
+    }
+
+    fn add_entry(&mut self, record: &Record<'_>) {
         if self.terms.last().is_none_or(|last| last.term != record.term) {
             let signs = WriterSigns::default();
             self.terms.push(TermSigns { term: record.term, first: record.index, signs, has_entries: true });

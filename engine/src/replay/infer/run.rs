@@ -1,0 +1,160 @@
+//! Takes a probe through the log, from snapshot to snapshot. On an intact log, it can pause after any entry.
+
+use std::ops::{ControlFlow, RangeInclusive};
+
+use super::probe::Probe;
+use super::survey::Era;
+use super::terms::Exclusion;
+use super::{Inference, candidates, likeliest};
+use crate::entry::message::Message;
+use crate::evidence::msgpack::Result as Decoded;
+use crate::evidence::snapshot::Snapshot;
+use crate::evidence::{DamageKind, EvidenceError, Record, Scanned};
+use crate::fsm::Fsm;
+use crate::fsm::outcome::FsmStep;
+use crate::fsm::rules::Rules;
+use crate::replay::ahead;
+use crate::replay::base::Base;
+use crate::replay::lookup::LogLookup;
+use crate::replay::rules::distinct;
+use crate::types::{Index, Version};
+
+/// A longer log is probed only as far as something in it can rule out a version. Default servers keep fewer entries.
+const LONG_LOG: u64 = 32_768;
+
+/// A probe with its place in the log.
+pub(super) struct ProbeRun {
+    pub probe: Probe,
+    /// The entries whose version is sought.
+    pub stretch: RangeInclusive<Index>,
+    /// The rules of the version that was the likeliest at the start. The probe's lead branch applies them.
+    pub rules: Rules,
+    /// The versions that cannot read a snapshot. The probe starts without them.
+    pub unable_to_read: Vec<Exclusion>,
+    /// This is `None` if there is no state to start from, or if all candidates have the same rules.
+    pub base: Option<Base>,
+    /// The last index that the probe has passed.
+    pub at: Index,
+    /// The last index that the probe has to pass.
+    pub end: Index,
+}
+
+impl ProbeRun {
+    pub fn is_finished(&self) -> bool {
+        self.at >= self.end
+    }
+}
+
+/// An entry as the lead branch of a probe has applied it.
+pub(super) struct ProbedEntry<'e> {
+    pub record: &'e Record<'e>,
+    pub message: Option<&'e Decoded<Message<'e>>>,
+    pub step: &'e FsmStep,
+    pub fsm: &'e Fsm,
+}
+
+impl Inference<'_> {
+    /// Brings a probe for a stretch of an era to its base.
+    pub(super) fn begin(&mut self, era: &Era, stretch: RangeInclusive<Index>) -> Result<ProbeRun, EvidenceError> {
+        let (first, last) = (*stretch.start(), *stretch.end());
+        let mut versions = candidates(&era.signs);
+        let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
+        let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);
+        let unable_to_read = match base {
+            Some(base) => self.keep_readers(era, &mut versions, base.index()..=last)?,
+            None => Vec::new(),
+        };
+        let rules = self.rules(likeliest(&versions, &era.signs));
+        let all_rules = versions.iter().map(|version| self.rules(*version)).collect();
+        let mut probe = Probe::new(all_rules, rules.version, first);
+
+        let at = base.map_or(last, Base::index);
+        let end = if last.0 - at.0 > LONG_LOG { last.min(self.survey.last_witness) } else { last };
+        if let Some(base) = base
+            && at < end
+        {
+            probe.go_on_from(self.snapshots.state(self.evidence, base, &rules)?);
+        }
+        Ok(ProbeRun { probe, stretch, rules, unable_to_read, base, at, end })
+    }
+
+    /// Keeps the versions that can read the snapshots which the leader's release wrote in `range`. Returns the others.
+    fn keep_readers(
+        &mut self,
+        era: &Era,
+        versions: &mut Vec<Version>,
+        range: RangeInclusive<Index>,
+    ) -> Result<Vec<Exclusion>, EvidenceError> {
+        let rules = self.rules(likeliest(versions, &era.signs));
+        let mut own = self.holdings.snapshots.clone();
+        own.retain(|index| range.contains(index) && !self.survey.foreign_snapshots.contains(index));
+        let is_own = |snapshot: &&Snapshot| own.contains(&snapshot.info().index) && snapshot.is_usable();
+        self.snapshots.preload(self.evidence.snapshots.iter().filter(is_own).collect(), &|_| rules.clone());
+        let mut exclusions = Vec::new();
+        for index in own {
+            let snapshot = self.snapshots.get(self.evidence, index, &rules)?;
+            let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
+            let (able, unable): (Vec<Version>, Vec<Version>) = versions.iter().copied().partition(can_read);
+            if !able.is_empty() && !unable.is_empty() {
+                *versions = able;
+                exclusions.push(Exclusion { at: index, versions: unable });
+            }
+        }
+        Ok(exclusions)
+    }
+
+    /// Takes the probe past `to`, or to its end if that comes first.
+    pub(super) fn advance(&mut self, run: &mut ProbeRun, to: Index) -> Result<(), EvidenceError> {
+        let to = to.min(run.end);
+        while run.at < to {
+            let snapshot = self.snapshot_after(run.at).filter(|index| *index <= to);
+            let stop = snapshot.unwrap_or(to);
+            self.feed(run, stop, &mut |_| ControlFlow::Continue(()))?;
+            if let Some(index) = snapshot {
+                self.pass_snapshot(run, index)?;
+            }
+            run.at = stop;
+        }
+        Ok(())
+    }
+
+    pub(super) fn snapshot_after(&self, index: Index) -> Option<Index> {
+        self.holdings.snapshots.iter().copied().find(|snapshot| *snapshot > index)
+    }
+
+    /// Compares the probe with a snapshot. After a hole, or if another release wrote it, the probe continues from it.
+    fn pass_snapshot(&mut self, run: &mut ProbeRun, index: Index) -> Result<(), EvidenceError> {
+        let snapshot = self.snapshots.get(self.evidence, index, &run.rules)?;
+        if run.at != index || self.survey.foreign_snapshots.contains(&index) {
+            run.probe.go_on_from(snapshot.state.clone());
+        } else if snapshot.damage.is_none() {
+            run.probe.snapshot(index, &snapshot.state);
+        }
+        Ok(())
+    }
+
+    /// Applies the entries up to `to`, without looking at snapshots. A hole ends that early, and so can `observe`.
+    pub(super) fn feed(
+        &self,
+        run: &mut ProbeRun,
+        to: Index,
+        observe: &mut dyn FnMut(ProbedEntry<'_>) -> ControlFlow<()>,
+    ) -> Result<(), EvidenceError> {
+        let from = run.at.next();
+        if from > to || self.holdings.bounds.is_none_or(|(first, _)| first > from) {
+            return Ok(());
+        }
+        let log = &*self.evidence.log;
+        ahead::scan(log, from..=to, &run.rules, &mut |scanned, message| match scanned {
+            Scanned::Entry(record) => {
+                run.at = record.index;
+                match run.probe.entry(&record, message, &LogLookup::new(log, &self.evidence.snapshots)) {
+                    Some((fsm, step)) => observe(ProbedEntry { record: &record, message, step: &step, fsm }),
+                    None => ControlFlow::Break(()),
+                }
+            }
+            Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => ControlFlow::Continue(()),
+            Scanned::Damaged(_) => ControlFlow::Break(()),
+        })
+    }
+}
