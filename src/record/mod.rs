@@ -43,39 +43,64 @@ pub fn audit(
     run: impl FnOnce(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error>,
     notes: impl Notes,
 ) -> Result<AuditReport, Error> {
-    audit_with_delivery(plan, replay, options, FindingDelivery::Returned, run, notes)
-}
-
-#[doc(hidden)]
-pub fn audit_with_delivery(
-    plan: &AuditPlan<'_>,
-    replay: &mut Replay,
-    options: AuditOptions<'_>,
-    delivery: FindingDelivery,
-    run: impl FnOnce(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error>,
-    mut notes: impl Notes,
-) -> Result<AuditReport, Error> {
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
-    let recorder = |path| {
-        check_recordable(&evidence)?;
-        Recorder::new(Ledger::open(path)?, replay, &bodies, plan.types, options.ledger)
-    };
-    let mut recorder = options.db.map(recorder).transpose()?.map(|recorder| recorder.with_delivery(delivery));
-    // The recorder comes first, because it anchors the reconstructed counts in the ledger's.
-    let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
-    run(replay, &mut subscribers(&mut audit, recorder.as_mut()))?;
-    let mut audited = audit.finish(replay.state());
-    if options.prove {
-        audited.prove(replay)?;
-    }
-    if let Some(mut recorder) = recorder {
-        if plan.fail_on == FailOn::New {
-            recorder.mark_known(&mut audited);
+    let mut audit = AuditRun::new(plan, replay, &bodies, options, FindingDelivery::Returned)?;
+    run(replay, &mut audit.subscribers())?;
+    audit.finish(plan, replay, notes)
+}
+
+/// An audit in progress, with a recorder if a ledger was requested.
+#[doc(hidden)]
+pub struct AuditRun<'b> {
+    audit: Audit<'b>,
+    recorder: Option<Recorder<'b>>,
+    proves_causes: bool,
+}
+
+impl<'b> AuditRun<'b> {
+    /// The replay must be at its base.
+    pub fn new(
+        plan: &AuditPlan<'_>,
+        replay: &Replay,
+        bodies: &'b LogBodies<'_>,
+        options: AuditOptions<'_>,
+        delivery: FindingDelivery,
+    ) -> Result<Self, Error> {
+        let mut recorder = None;
+        if let Some(path) = options.db {
+            check_recordable(&replay.evidence)?;
+            let ledger = Ledger::open(path)?;
+            recorder = Some(Recorder::new(ledger, replay, bodies, plan.types, options.ledger)?.with_delivery(delivery));
         }
-        recorder.finish(replay.state(), &mut audited, &mut notes)?;
+        // The recorder comes first, because it anchors the reconstructed counts in the ledger's.
+        let audit = Audit::of_log(replay, bodies, plan.types.clone(), options.min_running);
+        Ok(AuditRun { audit, recorder, proves_causes: options.prove })
     }
-    plan.report(audited, replay, notes)
+
+    pub fn subscribers(&mut self) -> Vec<&mut dyn Subscriber> {
+        subscribers(&mut self.audit, self.recorder.as_mut())
+    }
+
+    /// Completes the ledger and returns the report, after the replay has run.
+    pub fn finish(
+        self,
+        plan: &AuditPlan<'_>,
+        replay: &mut Replay,
+        mut notes: impl Notes,
+    ) -> Result<AuditReport, Error> {
+        let mut audited = self.audit.finish(replay.state());
+        if self.proves_causes {
+            audited.prove(replay)?;
+        }
+        if let Some(mut recorder) = self.recorder {
+            if plan.fail_on == FailOn::New {
+                recorder.mark_known(&mut audited);
+            }
+            recorder.finish(replay.state(), &mut audited, &mut notes)?;
+        }
+        plan.report(audited, replay, notes)
+    }
 }
 
 /// Fails for a printed state or a debug bundle. A ledger would keep the rows that those lack as removed.

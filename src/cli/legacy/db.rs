@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, FailOn};
 use raftscope::error::Error;
-use raftscope::record::AuditOptions;
+use raftscope::record::{AuditOptions, AuditRun, FindingDelivery};
 use raftscope::replay::{Purpose, Replay};
+use raftscope::rows::LogBodies;
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
-use crate::cli::commands::audit;
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Args, Debug)]
@@ -40,13 +40,12 @@ impl LedgerFlag {
             return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
         }
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &selection.filter, types: &selection.types };
-        audit::audit_replay(
-            &plan,
-            &mut replay,
-            AuditOptions { db: Some(db), ..Default::default() },
-            &mut [],
-            reporter,
-        )?;
+        let options = AuditOptions { db: Some(db), ..Default::default() };
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut audit = AuditRun::new(&plan, &replay, &bodies, options, FindingDelivery::Confirmed)?;
+        reporter.run(&mut replay, &mut audit.subscribers())?;
+        audit.finish(&plan, &mut replay, reporter)?;
         replay.rewind()?;
         Ok(Some(replay))
     }

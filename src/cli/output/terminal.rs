@@ -8,7 +8,7 @@ use std::rc::Rc;
 use raftscope::error::Error;
 use raftscope::render::text::{hanging, visible};
 use raftscope::replay::notes::{Level, Notes};
-use raftscope::replay::{Replay, Subscriber};
+use raftscope::replay::{Replay, Subscriber, TrialOutcome};
 use raftscope::types::Index;
 
 use super::exit::Exit;
@@ -163,6 +163,22 @@ impl Reporter {
     #[cfg(feature = "live")]
     pub fn live_progress(&self) -> raftscope::live::ProgressListener {
         super::progress::of_cluster(self.progress)
+    }
+
+    /// Finishes a lazy inference of the version, with the progress shown.
+    pub fn try_rules(
+        &self,
+        replay: &mut Replay,
+        subscribers: &mut [&mut dyn Subscriber],
+    ) -> Result<TrialOutcome, Error> {
+        if !replay.is_on_trial() {
+            return Ok(TrialOutcome::Confirmed);
+        }
+        let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
+        let outcome = replay.try_rules(replay.range.1, &mut with(&mut progress, subscribers))?;
+        drop(progress);
+        replay.explain_rules(self);
+        Ok(outcome)
     }
 
     /// Replays to the end of the range, with the progress shown.

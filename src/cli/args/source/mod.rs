@@ -29,7 +29,7 @@ use raftscope::error::Error;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence};
 use raftscope::ledger::LedgerFile;
-use raftscope::replay::{self, Purpose, Replay, ReplaySource};
+use raftscope::replay::{self, Purpose, Replay, ReplayExtent, ReplaySource, StartOptions};
 use raftscope::types::Index;
 
 use super::mistake::{OperandFlaw, OperandMistake};
@@ -261,6 +261,25 @@ impl EvidenceSource {
     pub fn replay_counts(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
         let plan = self.flags.plan(selection, Purpose::History)?;
         self.prepare(selection, reporter, |opened| opened.replay_counts(&plan, reporter))
+    }
+
+    /// Does what [`EvidenceSource::replay_counts`] does, but leaves the inference to [`Reporter::try_rules`].
+    pub fn replay_counts_lazily(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+        let plan = self.flags.plan(selection, Purpose::History)?;
+        let options = StartOptions { extent: ReplayExtent::Counts, infers_lazily: true, preview: None };
+        self.prepare(selection, reporter, |opened| opened.start(&plan, options, reporter))
+    }
+
+    /// Replays to the end of the range, for an answer that shows only the rows of that state and not the version.
+    pub fn replay_to_state(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+        let options = StartOptions { infers_lazily: true, ..StartOptions::default() };
+        let start =
+            |opened: ReplaySource| opened.start(&self.flags.plan(selection, Purpose::State)?, options, reporter);
+        let Some(mut replay) = self.prepare(selection, reporter, start)? else { return Ok(None) };
+        // Without subscribers, a refuted trial leaves nothing to discard.
+        reporter.try_rules(&mut replay, &mut [])?;
+        reporter.run(&mut replay, &mut [])?;
+        Ok(Some(replay))
     }
 
     fn prepare(

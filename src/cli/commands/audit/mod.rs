@@ -18,12 +18,13 @@ use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::history::subject::Subject;
 use raftscope::ledger::{LedgerFile, ReportedFindings, Retention, StoredAudit};
-use raftscope::record::{self, AuditOptions, FindingDelivery, LedgerOptions};
+use raftscope::record::{AuditOptions, AuditRun, FindingDelivery, LedgerOptions};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
-use raftscope::replay::{self, Purpose, Replay, ReplayPlan, ReplaySource, Subscriber};
+use raftscope::replay::{self, Purpose, Replay, ReplayPlan, ReplaySource, Subscriber, TrialOutcome};
 use raftscope::report::{junit, sarif};
 use raftscope::restarts::threshold::Amount;
+use raftscope::rows::LogBodies;
 use raftscope::shell::quote;
 use raftscope::words::counted;
 
@@ -392,21 +393,24 @@ impl AuditCommand {
         if let Some(ledger) = source.ledger() {
             return self.audit_ledger(ledger, reporter);
         }
-        let replay = source.replay_counts(&self.selection, reporter);
+        let replay = match self.db {
+            // A ledger stores the version with its first commit, so the inference has to finish before that.
+            Some(_) => source.replay_counts(&self.selection, reporter),
+            None => source.replay_counts_lazily(&self.selection, reporter),
+        };
         let Some(mut replay) = replay.map_err(|error| suggest_state(error, source.paths()))? else {
             return Ok(AuditReport::of_nothing(source.path())?.into());
         };
         replay.check_last_state()?;
-        let mut tracker = match self.selection.filter.subject() {
-            Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
-            _ => None,
-        };
-        let mut negatives = NegativeTracker::default();
-        let mut trackers: Vec<&mut dyn Subscriber> = vec![&mut negatives];
-        if let Some(tracker) = &mut tracker {
-            trackers.push(tracker);
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut subscribers = self.subscribers(&replay, &bodies)?;
+        if reporter.try_rules(&mut replay, &mut subscribers.all())? == TrialOutcome::Refuted {
+            subscribers = self.subscribers(&replay, &bodies)?;
         }
-        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut trackers, ledger_reporter)?;
+        ledger_reporter.run(&mut replay, &mut subscribers.all())?;
+        let AuditSubscribers { audit, mut negatives, summary } = subscribers;
+        let mut report = audit.finish(&self.plan(), &mut replay, ledger_reporter)?;
         negatives.add_reconstructed(&replay.reconstruction());
         let mut scope = AuditScope::after_replay(&replay, &report, &self.selection.filter);
         let mut causes = report.faults.iter().flat_map(|fault| &fault.causes);
@@ -416,7 +420,7 @@ impl AuditCommand {
                 .push("--prove can test a cause among those entries only with an older backup in --backup".into());
         }
         scope.omissions.extend(self.take_older_origins(&mut report, &replay, source.paths())?);
-        let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
+        let job_summary = summary.and_then(|tracker| tracker.finish(&mut replay));
         if let Some(limits) = &scope.coverage
             && self.old.preview_reconcile
             && !report.complete
@@ -431,6 +435,16 @@ impl AuditCommand {
             std::mem::forget(replay);
         }
         Ok(AuditDocument { scope, job_summary, preview, negatives, reached, last, ..report.into() })
+    }
+
+    /// The replay must be at its base. A fault that is saved to a ledger stays new until it is marked as reported.
+    fn subscribers<'b>(&self, replay: &Replay, bodies: &'b LogBodies<'_>) -> Result<AuditSubscribers<'b>, Error> {
+        let audit = AuditRun::new(&self.plan(), replay, bodies, self.options(), FindingDelivery::Confirmed)?;
+        let summary = match self.selection.filter.subject() {
+            Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
+            _ => None,
+        };
+        Ok(AuditSubscribers { audit, negatives: NegativeTracker::default(), summary })
     }
 
     /// Looks for missing causes in the paths that end before the replayed entries begin. Returns a note for each find.
@@ -478,18 +492,20 @@ fn suggest_state(error: Error, paths: &[PathBuf]) -> Error {
     error
 }
 
-/// Runs the replay and audits it. A fault that this saves to a ledger stays new until it is marked as reported.
-pub fn audit_replay(
-    plan: &AuditPlan<'_>,
-    replay: &mut Replay,
-    options: AuditOptions<'_>,
-    trackers: &mut [&mut dyn Subscriber],
-    reporter: &Reporter,
-) -> Result<AuditReport, Error> {
-    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
-        let mut all: Vec<&mut dyn Subscriber> = own.iter_mut().map(|one| &mut **one as &mut dyn Subscriber).collect();
-        all.extend(trackers.iter_mut().map(|one| &mut **one as &mut dyn Subscriber));
-        reporter.run(replay, &mut all)
-    };
-    record::audit_with_delivery(plan, replay, options, FindingDelivery::Confirmed, run, reporter)
+struct AuditSubscribers<'b> {
+    audit: AuditRun<'b>,
+    negatives: NegativeTracker,
+    /// This is set if the command names a job.
+    summary: Option<SummaryTracker>,
+}
+
+impl AuditSubscribers<'_> {
+    fn all(&mut self) -> Vec<&mut dyn Subscriber> {
+        let mut all = self.audit.subscribers();
+        all.push(&mut self.negatives);
+        if let Some(summary) = &mut self.summary {
+            all.push(summary);
+        }
+        all
+    }
 }

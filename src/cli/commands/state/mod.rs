@@ -17,7 +17,7 @@ use raftscope::fsm::table::{Printed, TableName};
 use raftscope::jq::{Program, Reach};
 use raftscope::questions::diff::TableRows;
 use raftscope::render::Format;
-use raftscope::replay::Purpose;
+use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::TablePrinter;
 use raftscope::shell::{backup_options, quote};
 use raftscope::words::counted;
@@ -112,12 +112,11 @@ impl StateCommand {
         if self.claims {
             return self.print_claims(&source, reporter);
         }
-        let replay = self.db.open(&source, &self.selection, Purpose::State, reporter);
-        let Some(mut replay) = replay.map_err(|error| self.suggest_timeline(error, &source, reporter))? else {
+        let replay = self.replay_to_state(&source, reporter);
+        let Some(replay) = replay.map_err(|error| self.suggest_timeline(error, &source, reporter))? else {
             self.print_empty(&tables)?;
             return Ok(Exit::Success);
         };
-        reporter.run(&mut replay, &mut [])?;
         self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
@@ -155,6 +154,18 @@ impl StateCommand {
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
         Ok(self.replay.judge_tables(replay, has_tables, reporter))
+    }
+
+    /// Returns `None` for an empty range.
+    fn replay_to_state(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Option<Replay>, Error> {
+        if !self.db.is_given() {
+            return source.replay_to_state(&self.selection, reporter);
+        }
+        let mut replay = self.db.open(source, &self.selection, Purpose::State, reporter)?;
+        if let Some(replay) = &mut replay {
+            reporter.run(replay, &mut [])?;
+        }
+        Ok(replay)
     }
 
     /// Adds the `timeline` command to the error for an entry that has no state, but has reconstructed counts.
@@ -216,10 +227,9 @@ impl StateCommand {
 
     /// `--filter` and `--since` choose the volumes.
     fn print_claims(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
-        let Some(mut replay) = self.db.open(source, &self.selection, Purpose::State, reporter)? else {
+        let Some(replay) = self.replay_to_state(source, reporter)? else {
             return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
         };
-        reporter.run(&mut replay, &mut [])?;
         let choice = RowChoice { rows: &self.selection, replay: &replay, since: replay.since() };
         let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
         self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.selection.max_rows()))?;
