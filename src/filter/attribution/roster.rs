@@ -26,14 +26,21 @@ impl JobRoster {
     /// The replay must be at its base.
     pub fn of(replay: &Replay) -> Result<Self, EvidenceError> {
         let mut roster = JobRoster::default();
-        roster.add_state(replay.state());
-        if !replay.holdings.holes.is_empty() {
-            for snapshot in replay.holdings.snapshots.iter().filter(|snapshot| **snapshot > replay.base.index()) {
-                roster.add_state(replay.again(Some(*snapshot))?.0.state());
-            }
-        }
+        roster.add_snapshots(replay)?;
         replay.evidence.log.entries(Index(1)..=replay.last(), &mut |record| roster.add_entry(&record))?;
         Ok(roster)
+    }
+
+    /// Adds the jobs whose registration the log can lack. The replay must be at its base.
+    #[doc(hidden)]
+    pub fn add_snapshots(&mut self, replay: &Replay) -> Result<(), EvidenceError> {
+        self.add_state(replay.state());
+        if !replay.holdings.holes.is_empty() {
+            for snapshot in replay.holdings.snapshots.iter().filter(|snapshot| **snapshot > replay.base.index()) {
+                self.add_state(replay.again(Some(*snapshot))?.0.state());
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn add_state(&mut self, state: &State) {
@@ -42,7 +49,8 @@ impl JobRoster {
         }
     }
 
-    fn add_entry(&mut self, record: &Record<'_>) {
+    #[doc(hidden)]
+    pub fn add_entry(&mut self, record: &Record<'_>) {
         if carried::entry_type(record) == JOB_REGISTER
             && let Some(Message::JobRegister(request)) = decode(record)
         {

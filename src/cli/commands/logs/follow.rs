@@ -70,7 +70,7 @@ fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), E
         if let Some(counts) = &mut pass.counts {
             counts.forget_from(next);
         }
-        let mut listing = Listing::new(pass, &replay, next.max(since))?;
+        let mut listing = Listing::new(pass, &replay, None, next.max(since))?;
         while following.advance(&mut replay, &mut [&mut listing])? {
             listing.finish(&replay, replay.range.1)?;
             if listing.pass.is_done() {

@@ -183,6 +183,15 @@ impl LogsCommand {
     fn needs_replay(&self) -> bool {
         self.resolve || self.selection.filter.needs_jobs()
     }
+
+    /// Returns true for a table without carved entries. Those have no counts, and their origin needs the room.
+    fn is_plain_table(&self) -> bool {
+        self.output.style.format == Format::Table && !self.salvage
+    }
+
+    fn can_show_counts(&self) -> bool {
+        self.is_plain_table() && can_select_parents(&self.selection.filter)
+    }
 }
 
 /// The index of the restore that left this gap. The listing can end inside the skipped indexes.
@@ -198,6 +207,8 @@ struct Pass<'p> {
     last: Index,
     decoder: RowDecoder,
     out: RowWriter<'p, LogRow>,
+    /// Rows wait here while the rules of the replay are on trial.
+    held: Option<Vec<LogRow>>,
     /// The number of matching entries so far. Rows of context do not count.
     printed: usize,
     first_printed: Option<Index>,
@@ -228,6 +239,7 @@ impl<'p> Pass<'p> {
             last,
             decoder,
             out,
+            held: None,
             printed: 0,
             first_printed: None,
             counts: None,
@@ -243,13 +255,12 @@ impl<'p> Pass<'p> {
     }
 
     /// Gives the table columns of counts if the filter selects parents. The replay must be at its base.
-    fn add_count_columns(&mut self, replay: &Replay) -> Result<(), Error> {
-        let filter = &self.command.selection.filter;
-        // Carved entries have no counts, and their origin needs the room.
-        if self.command.output.style.format != Format::Table || self.command.salvage || !can_select_parents(filter) {
+    fn add_count_columns(&mut self, replay: &Replay, roster: Option<&JobRoster>) -> Result<(), Error> {
+        let Selection { filter, name, .. } = &self.command.selection;
+        if !self.command.can_show_counts() {
             return Ok(());
         }
-        let mut parents = match self.command.selection.name.as_ref().and_then(AskedName::roster) {
+        let mut parents = match roster.or(name.as_ref().and_then(AskedName::roster)) {
             Some(roster) => roster.parents.clone(),
             None => JobRoster::of(replay)?.parents,
         };
@@ -306,16 +317,28 @@ impl<'p> Pass<'p> {
             && self.command.selection.filter.may_match(index, term, EntryType::Snapshot, self.last)
         {
             for counts in counts.after_restore(index) {
-                self.write(&LogRow::for_restore(index, term).into_context(counts));
+                self.write(LogRow::for_restore(index, term).into_context(counts));
             }
         }
     }
 
-    fn write(&mut self, row: &LogRow) {
+    fn write(&mut self, row: LogRow) {
         self.first_printed.get_or_insert(row.index);
-        if let Err(error) = self.out.row(row) {
+        if let Some(held) = &mut self.held {
+            held.push(row);
+        } else if let Err(error) = self.out.row(&row) {
             self.failed = Some(error);
         }
+    }
+
+    fn print_held_rows(&mut self) -> Result<(), Error> {
+        self.held.take().iter().flatten().try_for_each(|row| self.out.row(row))
+    }
+
+    /// Forgets the entries that were listed so far. All their rows must still be held.
+    fn start_again(&mut self) {
+        self.reporter.begin_again();
+        *self = Pass::new(self.command, self.last, self.command.output.rows(columns::ENTRIES), self.reporter);
     }
 
     fn unreplayed_entry(&mut self, record: &Record<'_>) {
@@ -343,7 +366,7 @@ impl<'p> Pass<'p> {
             if facts.is_none() {
                 if let Some(counts) = self.counts.as_ref().and_then(ParentCounts::after_reset) {
                     let row = self.decoder.row(record, types, None, replayed, None);
-                    self.write(&row.into_context(counts));
+                    self.write(row.into_context(counts));
                 }
                 return;
             }
@@ -360,7 +383,7 @@ impl<'p> Pass<'p> {
                 .note(format!("entry {} is from Nomad Enterprise, whose types have only numbers", record.index));
         }
         self.printed += 1;
-        self.write(&row);
+        self.write(row);
     }
 
     /// Returns the facts to show for an entry, or `None` if the filter rejects it.

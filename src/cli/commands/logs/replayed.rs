@@ -3,10 +3,13 @@
 use std::sync::Arc;
 
 use raftscope::error::Error;
-use raftscope::evidence::Evidence;
+use raftscope::evidence::{Evidence, Record};
 use raftscope::filter::attribution::Attribution;
+use raftscope::filter::attribution::roster::JobRoster;
 use raftscope::replay::range::Range;
-use raftscope::replay::{Purpose, Rebased, Replay, ReplaySource, Replayed, Subscriber};
+use raftscope::replay::{
+    Purpose, Rebased, Replay, ReplayExtent, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
+};
 use raftscope::types::Index;
 
 use super::counts::{self, DeferredNotes};
@@ -14,10 +17,15 @@ use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 
+/// A trial of the rules ends once it holds this many rows, so that a long table takes little memory and begins soon.
+const MAX_HELD_ROWS: usize = 4096;
+
 /// The log to list, with a replay at its base if the command needs one.
 pub(super) struct ListedLog {
     pub evidence: Arc<Evidence>,
     replay: Option<Replay>,
+    /// The jobs of the log, if the table needs them to choose its columns. Looking up JOB finds them too.
+    roster: Option<JobRoster>,
     notes: DeferredNotes,
 }
 
@@ -32,25 +40,36 @@ impl ListedLog {
         let needs_replay = needs_lookup || (command.needs_replay() && has_entries);
         let mut notes = DeferredNotes::new(reporter);
         if !needs_replay {
-            return Ok(ListedLog { evidence: Arc::new(evidence), replay: None, notes });
+            return Ok(ListedLog { evidence: Arc::new(evidence), replay: None, roster: None, notes });
         }
         let path = evidence.window.path.clone();
         let plan = command
             .replay_flags()
             .plan(&Selection::within(Range::default(), &command.selection.types), Purpose::History)?;
         let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
+        let mut roster = (selection.name.is_none() && command.can_show_counts()).then(JobRoster::default);
+        let mut add_to_roster = roster.as_mut().map(|roster| |record: &Record<'_>| roster.add_entry(record));
+        let options = StartOptions {
+            extent: ReplayExtent::Entries,
+            // The rows of other formats have whole bodies, which are too large to hold back.
+            infers_lazily: command.is_plain_table(),
+            preview: add_to_roster.as_mut().map(|add| add as _),
+        };
         let replay = if command.resolve {
-            source.replay_whole_log(&plan, reporter)?
+            source.start(&plan, options, reporter)?
         } else {
-            source.replay_whole_log(&plan, &mut notes)?
+            source.start(&plan, options, &mut notes)?
         };
         let Some(mut replay) = replay else {
             return Err(Error::OutOfEvidence(format!("{path}: the log has no entry to replay")));
         };
+        if let Some(roster) = &mut roster {
+            roster.add_snapshots(&replay)?;
+        }
         if needs_lookup {
             selection.look_up_name(&mut replay)?;
         }
-        Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay), notes })
+        Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay), roster, notes })
     }
 
     /// Prints the entries from `from` to `to`, also those that the replay cannot reach.
@@ -59,13 +78,25 @@ impl ListedLog {
         let reporter = pass.reporter;
         let base = replay.base.index();
         let is_replay_asked_for = pass.command.resolve;
-        let mut listing = Listing::new(pass, replay, from)?;
+        let mut listing = Listing::new(pass, replay, self.roster.as_ref(), from)?;
+        if replay.is_on_trial() {
+            let outcome = listing.try_rules(replay, to)?;
+            if is_replay_asked_for {
+                replay.explain_rules(reporter);
+            } else {
+                replay.explain_rules(&mut self.notes);
+            }
+            if outcome == TrialOutcome::Refuted {
+                listing = Listing::new(pass, replay, self.roster.as_ref(), from)?;
+            }
+        }
         let has_counts = listing.pass.counts.is_some();
         listing.catch_up(to.min(base))?;
-        if listing.next <= to && !listing.is_done() {
-            let mut progress = reporter.progress("replaying", base.next(), to);
+        if listing.needs_entries(to) {
+            let mut progress = reporter.progress("replaying", replay.reached.index.next(), to);
             replay.run_to(to, &mut [&mut progress, &mut listing])?;
-            drop(progress);
+        }
+        if replay.reached.index > base {
             if has_counts && !is_replay_asked_for {
                 self.notes.report(replay, reporter);
             }
@@ -101,18 +132,43 @@ pub(super) struct Listing<'l, 'p> {
 }
 
 impl<'l, 'p> Listing<'l, 'p> {
-    /// The replay must be at its base.
-    pub fn new(pass: &'l mut Pass<'p>, replay: &Replay, next: Index) -> Result<Self, Error> {
+    /// The replay must be at its base. Without a `roster`, a table with counts reads the log for its jobs.
+    pub fn new(
+        pass: &'l mut Pass<'p>,
+        replay: &Replay,
+        roster: Option<&JobRoster>,
+        next: Index,
+    ) -> Result<Self, Error> {
         pass.attribution = Some(Attribution::of_whole_log(replay)?);
         pass.reconstruction = replay.reconstruction();
         // A followed log can start over, and its table keeps the columns that it began with.
         if pass.counts.is_none() && pass.printed == 0 {
-            pass.add_count_columns(replay)?;
+            pass.add_count_columns(replay, roster)?;
         }
         if let Some(counts) = &mut pass.counts {
             counts.start(replay, next);
         }
         Ok(Listing { pass, evidence: replay.evidence.clone(), next })
+    }
+
+    /// Lists the first entries while the version is inferred, and prints them only if their rules are confirmed.
+    fn try_rules(&mut self, replay: &mut Replay, to: Index) -> Result<TrialOutcome, Error> {
+        let base = replay.base.index();
+        self.pass.held = Some(Vec::new());
+        self.catch_up(to.min(base))?;
+        let end = if self.needs_entries(to) { to } else { base };
+        let mut progress = self.pass.reporter.progress("replaying", base.next(), end);
+        let outcome = replay.try_rules(end, &mut [&mut progress, self])?;
+        drop(progress);
+        match outcome {
+            TrialOutcome::Confirmed => self.pass.print_held_rows()?,
+            TrialOutcome::Refuted => self.pass.start_again(),
+        }
+        Ok(outcome)
+    }
+
+    fn needs_entries(&self, to: Index) -> bool {
+        self.next <= to && !self.is_done()
     }
 
     /// Lists the entries up to `to` that the replay did not reach.
@@ -175,6 +231,6 @@ impl Subscriber for Listing<'_, '_> {
     }
 
     fn is_done(&self) -> bool {
-        self.pass.is_done()
+        self.pass.is_done() || self.pass.held.as_ref().is_some_and(|held| held.len() >= MAX_HELD_ROWS)
     }
 }
