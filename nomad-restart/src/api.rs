@@ -1,7 +1,7 @@
 //! Nomad's HTTP API.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::connect::{self, Tls, given, variable};
+use crate::expiry::TokenExpiry;
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{
     Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, RegisteredService, VariableName, elapsed,
@@ -22,6 +23,7 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A server that has just started refuses every token until it has replayed its log.
 const TOKEN_GRACE: Duration = Duration::from_secs(30);
+const OWN_TOKEN: &str = "acl/token/self";
 
 #[derive(clap::Args)]
 pub struct Cluster {
@@ -58,6 +60,8 @@ pub struct Api {
     pub namespace: String,
     region: Option<String>,
     last_trouble: Arc<Mutex<Option<Instant>>>,
+    token_source: &'static str,
+    token_expires: OnceLock<Timestamp>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -98,6 +102,16 @@ pub struct Node {
     pub drain: bool,
 }
 
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct OwnToken {
+    expiration_time: Option<Timestamp>,
+}
+
+fn names_expiry(error: &Error) -> bool {
+    matches!(error, Error::Refused { text, .. } if text.contains("ACL token expired"))
+}
+
 impl Api {
     pub fn new(cluster: &Cluster) -> Result<Api, Error> {
         let mut tls = cluster.tls.clone();
@@ -109,6 +123,8 @@ impl Api {
             namespace: if cluster.namespace.is_empty() { "default" } else { &cluster.namespace }.into(),
             region: cluster.region().map(str::to_owned),
             last_trouble: Arc::default(),
+            token_source: cluster.token_source(),
+            token_expires: OnceLock::new(),
         })
     }
 
@@ -121,9 +137,18 @@ impl Api {
         self.namespace == "*"
     }
 
-    fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
+    fn request(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
         let path = with_query(path, "namespace", Some(&self.namespace));
-        let answer = self.client.send(method, &with_query(&path, "region", self.region.as_deref()), body, timeout);
+        self.client.send(method, &with_query(&path, "region", self.region.as_deref()), body, timeout)
+    }
+
+    /// Sends a request, and finds out why the token is refused if it is.
+    fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
+        let answer = self.request(method, path, body, timeout);
+        if answer.as_ref().is_err_and(|e| self.is_due_to_expiry(e)) {
+            let when = self.token_expires.get().map_or("has expired".into(), |time| format!("expired at {time:.0}"));
+            return Err(Error::Other(format!("the token in {} {when}; use a new token", self.token_source)));
+        }
         let mut trouble = self.last_trouble.lock().unwrap_or_else(PoisonError::into_inner);
         match &answer {
             Err(e) if e.may_pass() => *trouble = Some(Instant::now()),
@@ -133,6 +158,26 @@ impl Api {
             _ => {}
         }
         answer
+    }
+
+    /// Most endpoints only deny an expired token. Once Nomad has collected it, none can say that it has expired.
+    fn is_due_to_expiry(&self, error: &Error) -> bool {
+        if !error.is_denied() {
+            return names_expiry(error);
+        }
+        let Err(own) = self.request("GET", OWN_TOKEN, None, TIMEOUT) else { return false };
+        names_expiry(error)
+            || names_expiry(&own)
+            || self.token_expires.get().is_some_and(|time| *time <= Timestamp::now())
+    }
+
+    /// Returns `None` if the token does not expire or cannot be read, as in a cluster without ACLs.
+    pub fn token_expiry(&self) -> Option<TokenExpiry> {
+        let answer = self.request("GET", OWN_TOKEN, None, TIMEOUT).ok()?;
+        let time = self.client.read::<OwnToken>(OWN_TOKEN, &answer).ok()?.expiration_time?;
+        self.token_expires.get_or_init(|| time);
+        let remaining = time.duration_since(answer.time.unwrap_or_else(Timestamp::now));
+        Some(TokenExpiry { time, remaining: remaining.try_into().unwrap_or_default() })
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {

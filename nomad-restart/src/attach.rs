@@ -4,6 +4,8 @@ use std::thread;
 use std::time::Instant;
 
 use crate::api::{Api, Write};
+use crate::event::{Event, EventKind, EventLog, NumberedEvent};
+use crate::expiry;
 use crate::health::up_word;
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
@@ -23,7 +25,7 @@ pub fn order(api: &Api, say: &Say, mut stored: StoredRecord, status: Status) -> 
         let driver = if stored.looks_driven() { present.driver.clone() } else { String::new() };
         let record = Record { status, driver, ..present.clone() };
         if let Write::Done(_) = api.put_record(stored.index, &record)? {
-            say.fact(status.name(), &[], &format!("{}: {}", status.name(), record.progress()));
+            say.aside(status.into(), &[], &format!("{}: {}", status.name(), record.progress()));
             say.still_restarting(&record.restarting);
             return Ok(());
         }
@@ -36,33 +38,34 @@ pub fn attach(api: &Api, say: &Say, mut stored: StoredRecord, options: &Options,
     if let Some(option) = options.scope.conflict(&stored.record.settings.scope) {
         return Err(Error::Other(format!("{option} cannot change during a restart; use --cancel and start again")));
     }
-    summary(say, &stored.record);
+    print_past(say, &stored.record, resume);
     let was_running = stored.record.status == Status::Running;
     let has_changes = options.over(&stored.record.settings) != stored.record.settings;
     if has_changes && (!resume || stored.record.is_over()) {
-        say.fact("warning", &[], "the options apply only if this command takes over the restart");
+        say.aside(EventKind::Warning, &[], "the options apply only if this command takes over the restart");
     }
     if was_running && (resume || !stored.looks_driven()) {
-        say.fact("waiting", &[], &format!("waiting up to {} s for a sign of life from its driver", DEAD.as_secs()));
+        say.aside(
+            EventKind::Waiting,
+            &[],
+            &format!("waiting up to {} s for a sign of life from its driver", DEAD.as_secs()),
+        );
     }
     loop {
         let Record { status, driver, .. } = &stored.record;
-        if stored.record.is_over() {
-            return Ok(End::from(*status));
-        }
         // `--resume` does not undo a pause or a failure that comes later.
-        if *status != Status::Running && (!resume || was_running) {
-            say.how_to_go_on();
-            return Ok(End::from(*status));
+        if stored.record.is_over() || (*status != Status::Running && (!resume || was_running)) {
+            return Ok(print_ending(api, say, stored));
         }
         if driver.is_empty() {
             break;
         }
         let Some(newer) = next_version(api, say, &stored)? else {
-            say.fact("abandoned", &[], &format!("{driver} has stopped writing the record"));
+            let expired = expiry::clause_about_driver(&stored.record);
+            say.aside(EventKind::Abandoned, &[], &format!("{driver} has stopped writing the record{expired}"));
             break;
         };
-        tell_changes(say, &stored.record, &newer.record);
+        print_changes(say, &stored.record, &newer.record);
         if resume && has_changes && newer.record.status == Status::Running {
             return Err(Error::Other(format!(
                 "{} is at work; use --pause before you change options",
@@ -89,7 +92,7 @@ fn next_version(api: &Api, say: &Say, known: &StoredRecord) -> Result<Option<Sto
         let stored = match StoredRecord::read(api, &record::path(&known.record.job), Some(known.index)) {
             Err(e) if e.may_pass() && trouble.is_none_or(|since| since.elapsed() < DEAD) => {
                 if trouble.is_none() {
-                    say.fact("trouble", &[], &format!("{e}; trying again"));
+                    say.aside(EventKind::Trouble, &[], &format!("{e}; trying again"));
                 }
                 trouble.get_or_insert(Instant::now());
                 thread::sleep(TICK);
@@ -124,32 +127,70 @@ fn same_restart(known: &Record, stored: Option<StoredRecord>) -> Result<StoredRe
     }
 }
 
-fn summary(say: &Say, record: &Record) {
-    let driver = if record.driver.is_empty() { String::new() } else { format!(", driven by {}", record.driver) };
-    let text = format!("restart {}: {}, {}{driver}", record.id, record.status.name(), record.progress());
-    say.fact("attached", &[], &text);
-    if !record.note.is_empty() {
-        say.fact("note", &[], &record.note);
+/// Prints the state of a restart and its events so far. Somebody who resumes it gets only the reason why it stopped.
+fn print_past(say: &Say, record: &Record, resume: bool) {
+    let mut text = format!("restart {}: {}, {}", record.id, record.status.name(), record.progress());
+    if !record.driver.is_empty() {
+        text += &format!(", driven by {}{}", record.driver, expiry::clause_about_driver(record));
+    }
+    say.print_with_status(&Event::new(EventKind::Attached, &[], &text), Some(record.status));
+    if !resume && !record.events.is_empty() {
+        print_events(say, &record.events, 0);
+    } else if !record.note.is_empty() {
+        say.aside(EventKind::Note, &[], &record.note);
     }
 }
 
-fn tell_changes(say: &Say, old: &Record, new: &Record) {
+/// Prints the events after the one with the number `last`.
+fn print_events(say: &Say, events: &EventLog, mut last: u64) {
+    for NumberedEvent { number, event } in events.after(last) {
+        if let dropped @ 1.. = number.saturating_sub(last).saturating_sub(1) {
+            let text = format!("the record omits {dropped} line{} here", if dropped == 1 { "" } else { "s" });
+            say.print(&Event { time: event.time, ..Event::new(EventKind::Note, &[], &text) });
+        }
+        say.print(event);
+        last = *number;
+    }
+}
+
+fn print_changes(say: &Say, old: &Record, new: &Record) {
+    if new.driver != old.driver && !new.driver.is_empty() {
+        say.aside(EventKind::TakenOver, &[], &format!("{} goes on", new.driver));
+    }
+    if !new.events.is_empty() {
+        return print_events(say, &new.events, old.events.last_number());
+    }
+    // A driver of an earlier release records only its progress and a note.
     for intent in new.restarting.iter().filter(|intent| !old.restarting.contains(intent)) {
-        say.fact("restarting", &[&intent.alloc], "restarting");
+        say.aside(EventKind::Restarting, &[&intent.alloc], "restarting");
     }
     for id in new.restarted.iter().filter(|id| !old.restarted.contains(id)) {
-        let word = up_word(new.checked);
-        say.fact(word, &[id], &format!("{word} ({})", new.progress()));
-    }
-    if new.driver != old.driver && !new.driver.is_empty() {
-        say.fact("taken_over", &[], &format!("{} goes on", new.driver));
+        say.aside(EventKind::up(new.checked), &[id], &format!("{} ({})", up_word(new.checked), new.progress()));
     }
     if new.note != old.note && !new.note.is_empty() {
-        say.fact("note", &[], &new.note);
+        say.aside(EventKind::Note, &[], &new.note);
     }
-    if new.status != old.status {
-        let busy: Vec<_> = new.restarting.iter().map(|intent| say.id(&intent.alloc)).collect();
-        let busy = if busy.is_empty() { String::new() } else { format!("; still starting: {}", busy.join(", ")) };
-        say.fact(new.status.name(), &[], &format!("{}: {}{busy}", new.status.name(), new.progress()));
+}
+
+fn print_ending(api: &Api, say: &Say, mut stored: StoredRecord) -> End {
+    // A driver writes its last events after somebody has paused or cancelled. The result is known without them.
+    if stored.looks_driven()
+        && !stored.record.events.is_empty()
+        && let Ok(Some(last)) = next_version(api, say, &stored)
+        && last.record.status == stored.record.status
+    {
+        print_changes(say, &stored.record, &last.record);
+        stored = last;
     }
+    let record = stored.record;
+    if !record.events.reports(record.status) {
+        let busy: Vec<_> = record.restarting.iter().map(|intent| say.id(&intent.alloc)).collect();
+        let busy = if busy.is_empty() { String::new() } else { format!("; unfinished: {}", busy.join(", ")) };
+        say.aside(record.status.into(), &[], &format!("{}: {}{busy}", record.status.name(), record.progress()));
+    }
+    if !record.is_over() {
+        say.how_to_go_on();
+    }
+    say.how_to_look_back();
+    record.status.into()
 }

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use crate::consul::{AllocHealth, CheckOrigin, ConsulStatus, ExpectedCheck, OnUpdate, SeenCheck};
 use crate::model::{Check, Group, Provider};
 use crate::say::excerpt;
+use crate::secrets;
 
 /// How long a Consul agent may take to pass a result on to its servers.
 const CONSUL_SYNC: Duration = Duration::from_secs(2);
@@ -53,7 +54,7 @@ pub fn of_nomad(group: &Group, checks: &[Check], started: Option<Timestamp>) -> 
                 Verdict::Unknown(format!("{name} has not run since the start"))
             }
             "success" => Verdict::Passing,
-            status => Verdict::Failing(describe(name, status, &check.output)),
+            status => Verdict::Failing(describe(group, name, status, &check.output)),
         };
         // A result that several services share names any one of them.
         let is_ambiguous = checks.iter().filter(|other| other.check == *name && other.mode == check.mode).count() > 1;
@@ -92,15 +93,15 @@ pub fn of_consul(
         let is_passing =
             check.passes() || (check.status == ConsulStatus::Warning && seen.has(OnUpdate::IgnoreWarnings));
         let name = format!("Consul's check {}", check.name);
-        let problem = describe(&name, check.status.name(), &check.output);
+        let problem = || describe(group, &name, check.status.name(), &check.output);
         let verdict = match is_passing {
             true if has_run || has_recovered => Verdict::Passing,
             true => Verdict::Unknown(format!("{name} may not have run since the start")),
-            false if !has_run => Verdict::Unknown(problem),
+            false if !has_run => Verdict::Unknown(problem()),
             false if check.status == ConsulStatus::Critical && seen.origin() == CheckOrigin::Job => {
-                Verdict::Failing(problem)
+                Verdict::Failing(problem())
             }
-            false => Verdict::Warning(problem),
+            false => Verdict::Warning(problem()),
         };
         CheckResult {
             key: format!("{}/{}/{}", group.name, check.service_name, check.name),
@@ -127,10 +128,10 @@ fn matters_to_restart(seen: &SeenCheck<'_>) -> bool {
     }
 }
 
-fn describe(name: &str, status: &str, output: &str) -> String {
+fn describe(group: &Group, name: &str, status: &str, output: &str) -> String {
     match output.trim() {
         "" => format!("{name} is {status}"),
-        output => format!("{name} is {status}: {}", excerpt(output, OUTPUT_BYTES)),
+        output => format!("{name} is {status}: {}", excerpt(&secrets::hide(output, group), OUTPUT_BYTES)),
     }
 }
 

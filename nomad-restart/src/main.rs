@@ -6,7 +6,8 @@
 //! The process that performs a restart is called the driver (`run`). It reads the cluster through `observe`, judges
 //! allocations with `health`, and picks each batch with `plan`. It keeps its progress in a Nomad variable (`record`,
 //! `lease`), so that another machine can take over. `api` and `consul` send the requests, and `say` prints the
-//! progress. With `--detach`, the driver is a second process (`detach`).
+//! progress as events (`event`), which the record keeps for `--attach`. With `--detach`, the driver is a second process
+//! (`detach`).
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
@@ -20,6 +21,7 @@ use raftscope_client::{connect, consul, http};
 use crate::api::Api;
 use crate::args::Args;
 use crate::detach::Launcher;
+use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::JobName;
 use crate::record::Status;
@@ -34,6 +36,8 @@ mod checks;
 mod delay;
 mod detach;
 mod drain;
+mod event;
+mod expiry;
 mod health;
 mod lease;
 mod lookup;
@@ -48,6 +52,7 @@ mod registration;
 mod risk;
 mod run;
 mod say;
+mod secrets;
 mod settings;
 mod stall;
 mod start;
@@ -100,7 +105,7 @@ fn run(args: &Args, launcher: Option<Launcher>) -> Result<End, Error> {
     };
     let (api, say) = (api.in_namespace(&job.namespace), Say::new(args, job, launcher));
     if args.force_color && !args.no_color {
-        say.fact("warning", &[], "--force-color has no effect: the output has no colour");
+        say.aside(EventKind::Warning, &[], "--force-color has no effect: the output has no colour");
     }
     let Some(stored) = stored else { return start::start(&api, &say, &args.options) };
     say.restart_is(&stored.record.id);
@@ -113,7 +118,7 @@ fn run(args: &Args, launcher: Option<Launcher>) -> Result<End, Error> {
         return Ok(end);
     }
     if args.options != Options::default() {
-        say.fact("warning", &[], "--pause and --cancel act on the whole restart and ignore its options");
+        say.aside(EventKind::Warning, &[], "--pause and --cancel act on the whole restart and ignore its options");
     }
     let status = if args.pause { Status::Paused } else { Status::Cancelled };
     attach::order(&api, &say, stored, status).map(|()| End::Complete)

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::consul::{CheckSpec, ConsulBlock, PlacedService, ServiceSpec};
+use crate::secrets;
 
 /// Declares structs that are read from Nomad's JSON, in which every field can be missing.
 macro_rules! answers {
@@ -163,6 +164,7 @@ answers! {
     }
     struct Task {
         name: String,
+        env: Option<BTreeMap<String, String>>,
         kill_timeout: u64,
         shutdown_delay: u64,
         lifecycle: Option<Lifecycle>,
@@ -265,13 +267,16 @@ impl Alloc {
         self.tasks().filter_map(|(_, task)| task.started_at).max()
     }
 
-    /// The last events of its tasks, oldest first.
-    pub fn last_events(&self, limit: usize) -> Vec<(Timestamp, String)> {
+    /// The last events of its tasks, oldest first, without credentials.
+    pub fn last_events(&self, group: &Group, limit: usize) -> Vec<(Timestamp, String)> {
         let events = self.tasks().flat_map(|(name, task)| task.events.iter().flatten().map(move |event| (name, event)));
         let mut events: Vec<_> = events
             .filter_map(|(name, event)| {
                 let text = if event.display_message.is_empty() { &event.kind } else { &event.display_message };
-                Some((Timestamp::from_nanosecond(event.time.into()).ok()?, format!("{name}: {text}")))
+                Some((
+                    Timestamp::from_nanosecond(event.time.into()).ok()?,
+                    format!("{name}: {}", secrets::hide(text, group)),
+                ))
             })
             .collect();
         events.sort();
@@ -383,6 +388,11 @@ impl Group {
             }));
         }
         placed
+    }
+
+    /// Returns the names and values in the `env` blocks of its tasks.
+    pub fn environment(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.tasks.iter().flat_map(|task| task.env.iter().flatten())
     }
 
     pub fn has_task(&self, name: &str) -> bool {

@@ -207,7 +207,7 @@ impl<'a> Observer<'a> {
     }
 
     /// After a failed deployment, allocations run another version than the job's latest.
-    fn own_group(&mut self, job: &Job, alloc: &Alloc) -> Result<Group, Error> {
+    pub fn own_group(&mut self, job: &Job, alloc: &Alloc) -> Result<Group, Error> {
         if alloc.job_version != job.version && !self.versions.contains_key(&alloc.job_version) {
             self.versions.extend(self.api.job_of(&alloc.id)?.map(|own| (own.version, own)));
         }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::checks::CheckKeys;
+use crate::event::EventLog;
 use crate::health::Observation;
 use crate::model::{Alloc, Job};
 use crate::say::excerpt;
@@ -26,7 +27,9 @@ pub const REACTION: Duration = Duration::from_secs(5);
 /// A driver that wrote nothing for so long is dead.
 pub const DEAD: Duration = Duration::from_secs(45);
 
-/// Nomad allows 64 KiB for a variable.
+/// Nomad allows this much for the keys and values of a variable.
+const VARIABLE_BYTES: usize = 64 << 10;
+/// The room for the IDs of allocations.
 const ROOM: usize = 60_000;
 /// The limit for the note, and for each list of checks.
 const ITEM_BYTES: usize = 1200;
@@ -104,6 +107,9 @@ pub struct Record {
     pub updated: Timestamp,
     /// What it waits for, or why it ended.
     pub note: String,
+    /// When the token of the last driver expires. After that, the driver cannot even write why it has stopped.
+    pub token_expires: Option<Timestamp>,
+    pub events: EventLog,
 }
 
 impl Record {
@@ -127,6 +133,8 @@ impl Record {
             started: now,
             updated: now,
             note: String::new(),
+            token_expires: None,
+            events: EventLog::default(),
         }
     }
 
@@ -167,8 +175,11 @@ impl Record {
             ("started", self.started.to_string()),
             ("updated", self.updated.to_string()),
             ("note", excerpt(&self.note, ITEM_BYTES)),
+            ("token_expires", self.token_expires.map(|time| time.to_string()).unwrap_or_default()),
         ];
-        items.map(|(key, value)| (key.to_owned(), value)).into()
+        let used: usize = items.iter().map(|(key, value)| key.len() + value.len()).sum();
+        let events = ("events", self.events.text(VARIABLE_BYTES.saturating_sub(used + "events".len())));
+        items.into_iter().chain([events]).map(|(key, value)| (key.to_owned(), value)).collect()
     }
 
     pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
@@ -219,6 +230,8 @@ impl Record {
             started: value("started", text("started"))?,
             updated: value("updated", text("updated"))?,
             note: text("note").into(),
+            token_expires: optional(items, "token_expires")?,
+            events: EventLog::read(text("events")),
         })
     }
 
@@ -319,11 +332,14 @@ pub fn driver() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::{Event, EventKind};
 
     #[test]
     fn a_record_is_read_back() {
         let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
         let intent = |alloc: &str, started| Intent { alloc: alloc.into(), started, unready: ["g/ready".into()].into() };
+        let mut events = EventLog::default();
+        events.append(vec![Event::new(EventKind::Failed, &["5a32032b"], "its tasks failed")]);
         let record = Record {
             id: "4f0c11aa".into(),
             job: "web".into(),
@@ -342,10 +358,24 @@ mod tests {
             never_ready: Some(["g/a b".into()].into()),
             batch_ended: Some(started),
             note: "5a32032b failed".into(),
+            token_expires: Some(started),
+            events,
         };
         let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
         assert!(wordy.items().values().map(String::len).sum::<usize>() < 2000);
         assert_eq!(Record::read(&record.items()), Ok(record));
+    }
+
+    #[test]
+    fn the_largest_record_fits_into_a_variable_with_its_last_events() {
+        let total = (1..).take_while(|total| has_room(*total, 1)).last().unwrap();
+        let mut record = Record::new("web", Settings::default(), 1);
+        record.restarted = vec!["a".repeat(36); total];
+        record.note = "ü".repeat(70_000);
+        record.events.append(vec![Event::new(EventKind::Warning, &[], &record.note); 50]);
+        let items = record.items();
+        assert!(items.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= VARIABLE_BYTES);
+        assert_eq!(Record::read(&items).unwrap().events.last_number(), 50);
     }
 
     #[test]

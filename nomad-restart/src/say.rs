@@ -1,10 +1,9 @@
 //! One line per fact: with its time for people, as JSON for machines.
 
 use std::borrow::Cow;
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::io::{self, BufRead, IsTerminal, Write};
 
-use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde_json::json;
@@ -12,12 +11,13 @@ use serde_json::json;
 use crate::args::Args;
 use crate::connect::variable;
 use crate::detach::Launcher;
+use crate::event::{Event, EventKind};
 use crate::http::Error;
 use crate::model::{JobName, short};
-use crate::record::Intent;
+use crate::record::{Intent, Status};
 
 pub struct Say {
-    pub json: bool,
+    json: bool,
     /// Answer questions with yes.
     pub yes: bool,
     pub verbose: bool,
@@ -31,6 +31,8 @@ pub struct Say {
     /// The ID of the restart.
     restart: OnceCell<String>,
     day: Cell<Option<Date>>,
+    /// The events that the driver has not yet put into the record.
+    unrecorded: RefCell<Vec<Event>>,
 }
 
 impl Say {
@@ -48,6 +50,7 @@ impl Say {
             region,
             restart: OnceCell::new(),
             day: Cell::new(None),
+            unrecorded: RefCell::default(),
         }
     }
 
@@ -60,23 +63,54 @@ impl Say {
         if self.verbose { id } else { short(id) }
     }
 
-    /// Prints a fact. `event` is its kind, and `allocs` the allocations that it is about.
-    pub fn fact(&self, event: &str, allocs: &[&str], text: &str) {
-        let now = Timestamp::now();
+    /// Prints a fact about `allocs`, and keeps it for the record.
+    pub fn fact(&self, kind: EventKind, allocs: &[&str], text: &str) {
+        let event = Event::new(kind, allocs, text);
+        self.print(&event);
+        self.unrecorded.borrow_mut().push(event);
+    }
+
+    /// Prints a fact that does not belong in the record, because it concerns only this command or comes from there.
+    pub fn aside(&self, kind: EventKind, allocs: &[&str], text: &str) {
+        self.print(&Event::new(kind, allocs, text));
+    }
+
+    /// Keeps a note for the record about something that this terminal shows as an error or a question.
+    pub fn note_for_followers(&self, text: &str) {
+        self.unrecorded.borrow_mut().push(Event::new(EventKind::Note, &[], text));
+    }
+
+    pub fn take_unrecorded(&self) -> Vec<Event> {
+        self.unrecorded.take()
+    }
+
+    pub fn print(&self, event: &Event) {
+        self.print_with_status(event, None);
+    }
+
+    /// Only JSON has a place for `status`.
+    pub fn print_with_status(&self, event: &Event, status: Option<Status>) {
+        let Event { time, kind, allocs, text } = event;
         if self.json {
-            let time = now.round(jiff::Unit::Millisecond).unwrap_or(now).to_string();
-            let fact = json!({
-                "time": time, "event": event, "job": self.job, "restart": self.restart.get(), "allocs": allocs,
+            let mut fact = json!({
+                "time": time, "event": kind, "job": self.job, "restart": self.restart.get(), "allocs": allocs,
                 "text": text,
             });
+            if let Some(status) = status {
+                fact["status"] = status.name().into();
+            }
             return self.line(&fact.to_string());
         }
-        let time = now.to_zoned(TimeZone::UTC);
+        if *kind == EventKind::Advice {
+            return self.line(text);
+        }
+        let time = time.to_zoned(TimeZone::UTC);
         if self.day.replace(Some(time.date())) != Some(time.date()) {
             self.line(&format!("{}, times are UTC", time.date()));
         }
         let ids: Vec<_> = allocs.iter().map(|alloc| self.id(alloc)).collect();
-        let ids = if ids.is_empty() { String::new() } else { format!("{} ", ids.join(", ")) };
+        let ids =
+            if ids.is_empty() || kind.describes_allocs() { String::new() } else { format!("{} ", ids.join(", ")) };
         self.line(&format!("{}  {ids}{text}", time.strftime("%H:%M:%S")));
     }
 
@@ -95,7 +129,7 @@ impl Say {
     /// If a launcher waits, prints `message` and lets it return with the restart's ID. Later output is discarded.
     pub fn release_launcher(&self, id: &str, message: &str) -> Result<(), Error> {
         let Some(launcher) = self.launcher.take() else { return Ok(()) };
-        self.fact("detached", &[], message);
+        self.aside(EventKind::Detached, &[], message);
         self.hint(&format!("To follow it or see its result: nomad-restart --attach {}{id}", self.location_options()));
         launcher.release(id).map_err(|e| Error::Other(format!("cannot detach: {e}")))
     }
@@ -104,7 +138,7 @@ impl Say {
     pub fn still_restarting(&self, intents: &[Intent]) {
         let allocs: Vec<_> = intents.iter().map(|intent| &*intent.alloc).collect();
         if !allocs.is_empty() {
-            self.fact("restarting", &allocs, "still restarting; Nomad finishes that by itself");
+            self.fact(EventKind::Restarting, &allocs, "still restarting; Nomad finishes that by itself");
         }
     }
 
@@ -122,6 +156,11 @@ impl Say {
 
     pub fn how_to_go_on(&self) {
         self.hint(&format!("To go on: nomad-restart --resume {}{}", self.location_options(), quoted(&self.job)));
+    }
+
+    pub fn how_to_look_back(&self) {
+        let job = quoted(&self.job);
+        self.hint(&format!("To see it in a server's log: raftscope restarts --filter job={job} /opt/nomad/data"));
     }
 
     /// Asks a person, if there is one.

@@ -1,5 +1,7 @@
 //! Before a driver goes to work: what can be refused is refused, and the plan is printed.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use raftscope_client::environment::consul_warnings;
 
@@ -8,6 +10,8 @@ use crate::checks::CheckKeys;
 use crate::consul;
 use crate::delay::RestartDelay;
 use crate::drain::DrainWait;
+use crate::event::EventKind;
+use crate::expiry;
 use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
@@ -18,7 +22,7 @@ use crate::parent;
 use crate::plan::{GroupNow, Step};
 use crate::record::{self, Record, Status};
 use crate::risk::{Risk, RiskKind};
-use crate::run::{Driver, End};
+use crate::run::{Driver, End, TICK};
 use crate::say::{Say, has_terminal};
 use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
 use crate::unreplaced::{self, NOTHING_RUNS, Unreplaced};
@@ -37,14 +41,14 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let last_index = now.allocs.iter().map(|alloc| alloc.create_index).max().unwrap_or(0);
     let mut record = Record::new(id, settings, last_index.max(now.job.create_index));
     check_delays(say, &now, &record)?;
-    let Plan { total, risks, dead_end } = plan(&mut observer, say, &now, &mut record)?;
+    let Plan { total, risks, dead_end, .. } = plan(&mut observer, say, &now, &mut record)?;
     if let Some(why) = dead_end {
-        say.fact("failed", &[], &format!("{why}; nothing was restarted"));
+        say.fact(EventKind::Failed, &[], &format!("{why}; nothing was restarted"));
         return Ok(End::Failed);
     }
     if total == 0 {
         let why = if now.job.is_parent() { &parent::explain(api, say) } else { "no allocation is running" };
-        say.fact("complete", &[], &format!("nothing to restart: {why}"));
+        say.fact(EventKind::Complete, &[], &format!("nothing to restart: {why}"));
         return Ok(End::Complete);
     }
     if !record::has_room(total, record.settings.batch(total)) {
@@ -60,7 +64,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     check_evaluation(api, &now.job, &record)?;
     record.total = total;
     say.restart_is(&record.id);
-    say.fact("started", &[], &format!("restart {} of {id}", record.id));
+    say.fact(EventKind::Started, &[], &format!("restart {} of {id}", record.id));
     Driver::new(observer, say, earlier.map_or(0, |earlier| earlier.index), record, Origin::FirstDriver)?.drive(risks)
 }
 
@@ -73,6 +77,7 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
         return Err(Error::Other("this restart waits for Consul's checks; set CONSUL_HTTP_ADDR".into()));
     }
     (record.status, record.driver, record.note) = (Status::Running, record::driver(), String::new());
+    record.token_expires = None;
     record.restarting.append(&mut record.skipped);
     // The last driver's clock may be ahead.
     record.batch_ended = record.batch_ended.map(|ended| ended.min(Timestamp::now()));
@@ -84,22 +89,23 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
         risks = plan(&mut observer, say, &now, &mut record)?.risks;
         check_evaluation(api, &now.job, &record)?;
     }
-    say.fact("resumed", &[], &format!("going on: {}", record.progress()));
+    say.fact(EventKind::Resumed, &[], &format!("going on: {}", record.progress()));
     Driver::new(observer, say, stored.index, record, Origin::LaterDriver)?.drive(risks)
 }
 
 /// Why an earlier restart has to end first.
 fn obstacle(earlier: &StoredRecord, job: &Job) -> Option<String> {
     let (Record { job: id, driver, status, .. }, progress) = (&earlier.record, earlier.record.progress());
+    let expired = expiry::clause_about_driver(&earlier.record);
     match status {
         _ if !earlier.record.is_of(job) => None,
         Status::Paused => Some(format!("a restart of {id} is paused ({progress}); use --resume or --cancel")),
         Status::Running if earlier.looks_driven() => {
-            Some(format!("{driver} is restarting {id} ({progress}); use --attach to follow it"))
+            Some(format!("{driver} is restarting {id} ({progress}){expired}; use --attach to follow it"))
         }
-        Status::Running => {
-            Some(format!("a restart of {id} seems to have lost its driver ({progress}); use --resume or --cancel"))
-        }
+        Status::Running => Some(format!(
+            "a restart of {id} seems to have lost its driver ({progress}){expired}; use --resume or --cancel"
+        )),
         _ => None,
     }
 }
@@ -122,7 +128,7 @@ fn check_settings(say: &Say, settings: &Settings) -> Result<(), Error> {
         (scope.all_tasks && scope.replace, "--all-tasks has no effect: a replacement runs all tasks anyway"),
     ] {
         if applies {
-            say.fact("warning", &[], text);
+            say.fact(EventKind::Warning, &[], text);
         }
     }
     Ok(())
@@ -159,7 +165,7 @@ fn check_delays(say: &Say, now: &JobNow, record: &Record) -> Result<(), Error> {
     if delay.remaining > healthy_deadline.0 && *on_error == OnError::Fail {
         return Err(Error::Other(text));
     }
-    say.fact("warning", &[], &text);
+    say.fact(EventKind::Warning, &[], &text);
     Ok(())
 }
 
@@ -178,6 +184,9 @@ fn check_evaluation(api: &Api, job: &Job, record: &Record) -> Result<(), Error> 
 struct Plan {
     /// The number of allocations to restart.
     total: usize,
+    batches: u32,
+    /// How long the batches take if their tasks start at once, without the waits between them.
+    least_time: Duration,
     risks: Vec<Risk>,
     /// Why failed allocations keep the restart from beginning.
     dead_end: Option<String>,
@@ -187,7 +196,7 @@ struct Plan {
 fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -> Result<Plan, Error> {
     if consul::is_configured() && now.job.task_groups.iter().any(|group| group.has_checks(Provider::Consul)) {
         for warning in consul_warnings() {
-            say.fact("warning", &[], &warning);
+            say.fact(EventKind::Warning, &[], &warning);
         }
     }
     let mut groups = Vec::new();
@@ -195,7 +204,7 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
         if now.want(group) > 0 && now.live(&group.name).any(|alloc| record.settings.scope.covers(alloc)) {
             groups.push((group, observer.group(now, group)?));
         } else if say.verbose {
-            say.fact("skipped", &[], &format!("{}: nothing to restart in this group", group.name));
+            say.fact(EventKind::Skipped, &[], &format!("{}: nothing to restart in this group", group.name));
         }
     }
     record.consul |= observer.uses_consul();
@@ -213,22 +222,40 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     unreplaced.retain(|failed| !(record.settings.scope.replace && failed.needs_only_evaluation()));
     for (group, seen) in &groups {
         record.expect_readiness(seen);
-        let Plan { total, risks, dead_end } = plan_group(say, now, record, group, seen, &unreplaced)?;
+        let Plan { total, batches, least_time, risks, dead_end } =
+            plan_group(say, now, record, group, seen, &unreplaced)?;
         if total > 0
             && let Some(wait) = observer.drains.look(observer.api, now, group, record)?
             && !matches!(wait, DrainWait::NextStop)
         {
-            say.fact("warning", &[], &format!("the restart has to wait for {}", wait.subject(&group.name)));
+            say.fact(EventKind::Warning, &[], &format!("the restart has to wait for {}", wait.subject(&group.name)));
         }
         plan.total += total;
+        plan.batches = plan.batches.saturating_add(batches);
+        plan.least_time = plan.least_time.saturating_add(least_time);
         plan.dead_end = plan.dead_end.or(dead_end);
         plan.risks.extend(risks);
     }
     if observer.drains.lacks_nodes() {
-        say.fact("warning", &[], "the token cannot read nodes, so a drain shows only once it stops an allocation");
+        say.fact(
+            EventKind::Warning,
+            &[],
+            "the token cannot read nodes, so a drain shows only once it stops an allocation",
+        );
     }
     for key in record.excused() {
-        say.fact("warning", &[], &format!("readiness check {key} passes nowhere; it gates nothing until it does"));
+        say.fact(
+            EventKind::Warning,
+            &[],
+            &format!("readiness check {key} passes nowhere; it gates nothing until it does"),
+        );
+    }
+    if let Some(token) = observer.api.token_expiry() {
+        record.token_expires = Some(token.time);
+        if let Some(warning) = token.warning(plan.least_time.saturating_add(expiry::time_between(plan.batches, record)))
+        {
+            say.fact(EventKind::Warning, &[], &warning);
+        }
     }
     Ok(plan)
 }
@@ -259,7 +286,7 @@ fn plan_group(
     let text = format!(
         "{name}: {how} {count} allocation{plural}, {batch} at a time, keeping {floor} of {want} {word} ({up} now)"
     );
-    say.fact("plan", if say.json { &ids } else { &[] }, &text);
+    say.fact(EventKind::Plan, &ids, &text);
     let has_unseen_checks = seen.iter().any(|seen| seen.has_unseen_checks);
     let kinds = [
         (floor == 0 && !now.job.is_batch()).then_some(RiskKind::NoFloor),
@@ -267,16 +294,20 @@ fn plan_group(
         (!has_unseen_checks && !survey.is_checked).then_some(RiskKind::NoCheck(settings.min_healthy_time)),
     ];
     let risks: Vec<_> = kinds.into_iter().flatten().map(|kind| Risk { group: name.clone(), kind }).collect();
-    risks.iter().for_each(|risk| say.fact("warning", &[], &risk.in_plan()));
+    risks.iter().for_each(|risk| say.fact(EventKind::Warning, &[], &risk.in_plan()));
     for warning in shutdown_delay_warnings(group, &settings.scope) {
-        say.fact("warning", &[], &format!("{name}: {warning}; --replace avoids that"));
+        say.fact(EventKind::Warning, &[], &format!("{name}: {warning}; --replace avoids that"));
     }
     let is_due = |alloc: &Alloc| record.is_due(alloc);
     let dead_end = match survey.next(is_due) {
         Step::Restart(_) => None,
         _ => survey.dead_end_without(unreplaced::count_in(unreplaced, group), is_due),
     };
-    Ok(Plan { total: count, risks, dead_end })
+    let batches = u32::try_from(count.div_ceil(batch.max(1))).unwrap_or(u32::MAX);
+    // A replacement can start while the old allocation waits out its delay.
+    let delay = if settings.scope.replace { Duration::ZERO } else { group.shutdown_delay() };
+    let least_time = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay).saturating_mul(batches);
+    Ok(Plan { total: count, batches, least_time, risks, dead_end })
 }
 
 /// A restart in place honours neither kind of `shutdown_delay` in full.

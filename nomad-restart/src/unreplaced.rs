@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 
 use crate::api::Api;
+use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::{Alloc, Deployment, Evaluation, Group, Job};
 use crate::observe::JobNow;
@@ -113,7 +114,7 @@ impl Unreplaced<'_> {
 
     pub fn print(&self, say: &Say) {
         let ids = Vec::from_iter(self.allocs.iter().map(|alloc| &*alloc.id));
-        say.fact("unreplaced", if say.json { &ids } else { &[] }, &self.text(say));
+        say.fact(EventKind::Unreplaced, &ids, &self.text(say));
     }
 
     pub fn text(&self, say: &Say) -> String {

@@ -5,10 +5,12 @@
 
 #![cfg(unix)]
 
+mod attached;
 mod connections;
 mod consul_tls;
 mod detached;
 mod drains;
+mod expiry;
 mod live;
 mod options;
 mod overlaps;

@@ -94,9 +94,12 @@ fn a_clock_that_is_ahead_displaces_no_driver() {
     watcher.exits(4);
 }
 
-/// A cluster with a record that db9b751 wrote on a real server when it was interrupted at the second of three.
-fn with_released_record() -> Cluster {
-    let items: BTreeMap<String, String> = serde_json::from_str(include_str!("record-db9b751.json")).unwrap();
+/// Each of these releases wrote its record on a real server, when it was interrupted at the second of three allocations.
+const RELEASED_RECORDS: [&str; 3] =
+    [include_str!("record-db9b751.json"), include_str!("record-1ba3880.json"), include_str!("record-0e718cc9.json")];
+
+fn with_released_record(record: &str) -> Cluster {
+    let items: BTreeMap<String, String> = serde_json::from_str(record).unwrap();
     let cluster = Cluster::new("service", 3);
     let mut state = cluster.state();
     let (restarting, started) = items["restarting"].split_once('@').unwrap();
@@ -112,13 +115,16 @@ fn with_released_record() -> Cluster {
 
 #[test]
 fn a_released_record_is_attached_resumed_and_cancelled_by_its_id() {
-    let cluster = with_released_record();
-    let id = cluster.record()["id"].clone();
-    has(&run(&cluster, &format!("-attach={}", &id[..3])).exits(4), "paused, 1 of 3 restarted");
-    has(&run(&cluster, &format!("-resume {id}")).exits(0), "done: 3 of 3");
-    assert_eq!(cluster.state().calls.len(), 1);
+    for record in RELEASED_RECORDS {
+        let cluster = with_released_record(record);
+        let id = cluster.record()["id"].clone();
+        has(&run(&cluster, &format!("-attach={}", &id[..3])).exits(4), "paused, 1 of 3 restarted");
+        has(&run(&cluster, &format!("-resume {id}")).exits(0), "done: 3 of 3");
+        assert_eq!(cluster.state().calls.len(), 1);
+    }
 
-    let cluster = with_released_record();
+    let cluster = with_released_record(RELEASED_RECORDS[0]);
+    let id = cluster.record()["id"].clone();
     let mut other = cluster.record();
     other.extend([("id".into(), format!("{}xxxx", &id[..4])), ("job".into(), "api".into())]);
     cluster.state().put("nomad-restart/api", other);

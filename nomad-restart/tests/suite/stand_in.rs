@@ -49,6 +49,8 @@ pub struct Alloc {
     pub restart_delay: Option<Duration>,
     /// Its tasks have failed for good.
     pub has_failed: bool,
+    /// After its next restart, its task exits with this message and waits for a minute.
+    pub crash: Option<&'static str>,
     pub is_in_deployment: bool,
     is_complete: bool,
     next: Option<String>,
@@ -109,6 +111,7 @@ pub struct State {
     pub has_leader: bool,
     /// How many of the next requests are denied despite their token.
     pub denials: usize,
+    pub token_expires: Option<Timestamp>,
     /// Of the `Date` header.
     pub clock_ahead: Duration,
     /// The last `Authorization` header.
@@ -165,6 +168,7 @@ impl Alloc {
             is_unregistered: false,
             restart_delay: None,
             has_failed: false,
+            crash: None,
             is_in_deployment: true,
             is_complete: false,
             next: None,
@@ -201,6 +205,7 @@ impl Alloc {
         let is_over = self.is_stopped || self.is_complete || self.has_failed;
         let mut state = if is_over { "dead" } else { "running" };
         if let Some(delay) = self.restart_delay.filter(|_| !is_over) {
+            events.extend(self.crash.map(|text| event("Terminated", text, Timestamp::now())));
             let mut waiting = event("Restarting", "Exceeded allowed attempts, applying a delay", Timestamp::now());
             waiting["StartDelay"] = json!(delay.as_nanos() as i64);
             events.push(waiting);
@@ -250,6 +255,9 @@ impl State {
     pub fn restart(&mut self, i: usize) {
         self.allocs[i].starts.push(Timestamp::now() + self.shutdown_delay + KILL);
         self.allocs[i].is_unregistered = false;
+        if self.allocs[i].crash.is_some() {
+            self.allocs[i].restart_delay = Some(Duration::from_secs(60));
+        }
         if let Some(failing) = self.fails_at_restart {
             self.allocs[failing].has_failed = true;
         }
@@ -389,6 +397,7 @@ impl Cluster {
             pause_first: false,
             has_leader: true,
             denials: 0,
+            token_expires: None,
             clock_ahead: Duration::ZERO,
             login: None,
             deployment: None,
@@ -513,6 +522,10 @@ impl Cluster {
         if !state.has_leader {
             return refused(500, "No cluster leader");
         }
+        if state.token_expires.is_some_and(|time| time <= Timestamp::now()) {
+            let is_explained = matches!(parts[0], "acl" | "var");
+            return if is_explained { refused(500, "ACL token expired") } else { refused(403, "Permission denied") };
+        }
         if state.denials > 0 {
             state.denials -= 1;
             return refused(403, "Permission denied");
@@ -520,6 +533,9 @@ impl Cluster {
         state.advance_drain();
         state.measure();
         match (method, &parts[..]) {
+            ("GET", ["acl", "token", "self"]) => {
+                found(json!({ "SecretID": token, "ExpirationTime": state.token_expires }))
+            }
             ("GET", ["job", "web"]) => found(
                 json!({ "ID": "web", "Type": state.kind, "Stop": state.is_job_stopped, "TaskGroups": [state.group()] }),
             ),

@@ -19,7 +19,7 @@ fn closed_terminal(lab: &Lab) {
         terminal.child.stdin.as_mut().unwrap().write_all(b"y\n").unwrap();
         has(&terminal.exits(0), "Restart detached?");
         assert_eq!(status(), "running");
-        has(&lab.restart("--yes=false --attach detached").exits(0), "complete: 5 of 5");
+        has(&lab.restart("--yes=false --attach detached").exits(0), "done: 5 of 5");
     });
     assert_eq!(restart_counts(lab, "detached"), [1; 5]);
 }

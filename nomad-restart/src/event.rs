@@ -1,0 +1,200 @@
+//! The events of a restart. A driver prints them and keeps them in the record, from which `--attach` prints them again.
+
+use std::cmp::Reverse;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::record::Status;
+use crate::say::excerpt;
+
+/// Each write of the record puts all its events into the raft log again.
+const LOG_BYTES: usize = 32 << 10;
+const TEXT_BYTES: usize = 2000;
+/// This many of the newest events are the last to be dropped, because a follower may not have read them yet.
+const FRESH: u64 = 20;
+/// The record omits a longer list of allocations, which would displace the other events.
+const MOST_LISTED: usize = 100;
+
+/// The value of `event` in JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EventKind {
+    Abandoned,
+    Advice,
+    Attached,
+    Cancelled,
+    Complete,
+    Connected,
+    Detached,
+    Failed,
+    Gone,
+    Healthy,
+    Interrupted,
+    Overlap,
+    Paused,
+    Plan,
+    Repeated,
+    Restarting,
+    Resumed,
+    Running,
+    Skipped,
+    Started,
+    Stopped,
+    TakenOver,
+    TaskEvent,
+    Trouble,
+    Unreplaced,
+    Waiting,
+    Warning,
+    /// A kind from a later release is read as a note too.
+    #[serde(other)]
+    Note,
+}
+
+impl EventKind {
+    pub fn up(is_checked: bool) -> EventKind {
+        if is_checked { EventKind::Healthy } else { EventKind::Running }
+    }
+
+    /// Returns true if the text already counts or names the allocations, so that only JSON lists them.
+    pub fn describes_allocs(self) -> bool {
+        matches!(self, EventKind::Plan | EventKind::Unreplaced)
+    }
+
+    fn is_routine(self) -> bool {
+        matches!(self, EventKind::Restarting | EventKind::Waiting | EventKind::Healthy | EventKind::Running)
+    }
+}
+
+impl From<Status> for EventKind {
+    fn from(status: Status) -> EventKind {
+        match status {
+            Status::Running => EventKind::Running,
+            Status::Paused => EventKind::Paused,
+            Status::Cancelled => EventKind::Cancelled,
+            Status::Failed => EventKind::Failed,
+            Status::Complete => EventKind::Complete,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Event {
+    pub time: Timestamp,
+    #[serde(rename = "event")]
+    pub kind: EventKind,
+    pub allocs: Vec<String>,
+    pub text: String,
+}
+
+impl Event {
+    pub fn new(kind: EventKind, allocs: &[&str], text: &str) -> Event {
+        let now = Timestamp::now();
+        let time = now.round(jiff::Unit::Millisecond).unwrap_or(now);
+        Event { time, kind, allocs: allocs.iter().map(|id| (*id).to_owned()).collect(), text: text.to_owned() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NumberedEvent {
+    /// The events of a restart count from 1, across its drivers. A gap shows that some were dropped.
+    pub number: u64,
+    #[serde(flatten)]
+    pub event: Event,
+}
+
+impl NumberedEvent {
+    fn line(&self) -> String {
+        format!("{}\n", json!(self))
+    }
+}
+
+/// The events in a record, oldest first. It is empty if a release before 0.9.0 wrote the record last.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct EventLog(Vec<NumberedEvent>);
+
+impl EventLog {
+    /// A damaged line counts as dropped, because a restart can go on without it.
+    pub fn read(text: &str) -> EventLog {
+        EventLog(text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
+    }
+
+    /// Returns one line of JSON for each event that fits into `bytes`.
+    pub fn text(&self, bytes: usize) -> String {
+        self.within(bytes).into_iter().map(NumberedEvent::line).collect()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn last_number(&self) -> u64 {
+        self.0.last().map_or(0, |last| last.number)
+    }
+
+    pub fn after(&self, number: u64) -> impl Iterator<Item = &NumberedEvent> {
+        self.0.iter().filter(move |stored| stored.number > number)
+    }
+
+    /// Returns true if the last driver has reported this status.
+    pub fn reports(&self, status: Status) -> bool {
+        let kinds = self.0.iter().rev().map(|stored| stored.event.kind);
+        kinds.take_while(|kind| *kind != EventKind::Resumed).any(|kind| kind == status.into())
+    }
+
+    pub fn append(&mut self, events: Vec<Event>) {
+        if events.is_empty() {
+            return;
+        }
+        for mut event in events {
+            event.text = excerpt(&event.text, TEXT_BYTES);
+            if event.allocs.len() > MOST_LISTED {
+                event.allocs.clear();
+            }
+            self.0.push(NumberedEvent { number: self.last_number().saturating_add(1), event });
+        }
+        self.0 = self.within(LOG_BYTES).into_iter().cloned().collect();
+    }
+
+    /// Drops old routine events first, then the other old events, and fresh events last.
+    fn within(&self, mut bytes: usize) -> Vec<&NumberedEvent> {
+        let last_old = self.last_number().saturating_sub(FRESH);
+        let mut kept = Vec::from_iter(&self.0);
+        kept.sort_by_key(|stored| {
+            (stored.number <= last_old && stored.event.kind.is_routine(), Reverse(stored.number))
+        });
+        kept.retain(|stored| {
+            let Some(left) = bytes.checked_sub(stored.line().len()) else { return false };
+            bytes = left;
+            true
+        });
+        kept.sort_by_key(|stored| stored.number);
+        kept
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_log_drops_old_progress_and_keeps_warnings() {
+        let mut log = EventLog::default();
+        log.append(vec![Event::new(EventKind::Overlap, &["a"], "failed during a batch")]);
+        log.append(vec![Event::new(EventKind::Healthy, &["b"], "healthy"); 1000]);
+        let text = log.text(usize::MAX);
+        assert!(text.len() <= LOG_BYTES);
+        assert_eq!(EventLog::read(&text), log);
+        assert_eq!((log.0[0].number, log.last_number()), (1, 1001));
+        assert_eq!(log.after(901).count(), 100);
+    }
+
+    #[test]
+    fn damaged_lines_and_unknown_kinds_are_tolerated() {
+        let later = r#"{"number":2,"time":"2027-01-01T00:00:00Z","event":"new","allocs":[],"text":"a","more":1}"#;
+        let log = EventLog::read(&format!("{{\n{later}"));
+        assert_eq!(Vec::from_iter(log.after(0).map(|stored| stored.event.kind)), [EventKind::Note]);
+    }
+}

@@ -1,0 +1,111 @@
+//! At its end, the driver reports the result and repeats its warnings. It writes the record last, with all those events.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::{Driver, End, Halt, TICK};
+use crate::event::EventKind;
+use crate::http::Error;
+use crate::member::Member;
+use crate::record::{Record, Status};
+use crate::unreplaced::Unreplaced;
+
+/// How long a driver that has ended waits for its open requests.
+const LAST_CALLS: Duration = Duration::from_secs(3);
+
+impl Driver<'_> {
+    pub(super) fn end(mut self, halt: Halt) -> Result<End, Error> {
+        self.repeat_warnings();
+        let end = match halt {
+            Halt::Closed => Ok(self.release()),
+            Halt::Ended(end) => Ok(end),
+            Halt::Error(error) => {
+                self.record_error(&error);
+                Err(error)
+            }
+        };
+        if !self.lease.was_held() {
+            return end;
+        }
+        let since = Instant::now();
+        while self.members.iter().any(Member::is_calling) && since.elapsed() < LAST_CALLS {
+            thread::sleep(TICK / 10);
+        }
+        if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.record.is_over() {
+            self.say.how_to_go_on();
+        }
+        self.say.how_to_look_back();
+        end
+    }
+
+    fn record_error(&mut self, error: &Error) {
+        if !self.lease.was_held() {
+            return;
+        }
+        if self.record.status == Status::Running {
+            // Unlike a paused record, a failed one does not block the next start.
+            self.close(if error.may_pass() { Status::Paused } else { Status::Failed }, &error.to_string());
+        }
+        self.say.note_for_followers(&format!("error: {error}"));
+        self.release();
+    }
+
+    fn release(&mut self) -> End {
+        self.record.events.append(self.say.take_unrecorded());
+        if let Err(e) = self.lease.release(&mut self.record) {
+            self.say.aside(
+                EventKind::Trouble,
+                &[],
+                &format!("could not write the record, so it will look abandoned after 45 s: {e}"),
+            );
+        }
+        self.record.status.into()
+    }
+
+    pub(super) fn complete(&mut self) -> Halt {
+        if !self.record.skipped.is_empty() {
+            let ids: Vec<_> = self.record.skipped.iter().map(|intent| self.say.id(&intent.alloc)).collect();
+            return self.fail(&format!("{} did not come back", ids.join(", ")));
+        }
+        let others = match self.record.total.saturating_sub(self.record.restarted.len()) {
+            0 => String::new(),
+            others => format!("; {others} ended or replaced by others in between"),
+        };
+        self.repeat_warnings();
+        self.say.fact(EventKind::Complete, &[], &format!("done: {}{others}", self.record.progress()));
+        self.close(Status::Complete, "")
+    }
+
+    pub(super) fn fail(&mut self, why: &str) -> Halt {
+        self.say.fact(EventKind::Failed, &[], why);
+        self.stop(why)
+    }
+
+    pub(super) fn stop(&mut self, note: &str) -> Halt {
+        self.repeat_warnings();
+        let Record { total, restarted, restarting, skipped, .. } = &self.record;
+        let untouched = total.saturating_sub(restarted.len() + restarting.len() + skipped.len() + self.gone);
+        self.say.fact(EventKind::Stopped, &[], &format!("stopped: {}, {untouched} untouched", self.record.progress()));
+        self.close(Status::Failed, note)
+    }
+
+    /// Gives the record its last status. The note also gets the warnings, for `--resume` and for earlier releases.
+    pub(super) fn close(&mut self, status: Status, note: &str) -> Halt {
+        self.record.restarting.retain(|intent| !self.members.iter().any(|m| m.intent == *intent && m.is_untouched()));
+        let notes = [note].into_iter().chain(self.warnings.iter().map(String::as_str));
+        self.record.note = Vec::from_iter(notes.filter(|note| !note.is_empty())).join("; ");
+        self.record.status = status;
+        Halt::Closed
+    }
+
+    /// These warnings come first, because the note of the record is cut if it is too long.
+    pub(super) fn warn_of(&mut self, unreplaced: &[Unreplaced]) {
+        self.warnings.splice(..0, unreplaced.iter().map(|failed| failed.text(self.say)));
+    }
+
+    fn repeat_warnings(&mut self) {
+        if !std::mem::replace(&mut self.has_repeated_warnings, true) {
+            self.warnings.iter().for_each(|text| self.say.fact(EventKind::Warning, &[], &format!("warning: {text}")));
+        }
+    }
+}
