@@ -771,6 +771,24 @@ fn a_filter_is_in_doubt_unless_it_matches_as_many_as_the_leader_counted() {
     }
 }
 
+#[test]
+fn matches_that_a_page_token_skips_raise_no_doubt() {
+    for (last_limit, doubt) in [(2, None), (1, Some(ReplayDoubt::MoreMatches { limit: 1 }))] {
+        let mut server = Server::new("2.0.5");
+        let evals = Vec::from_iter((0..2 * 728 + 2).map(|i| json!({"ID": format!("{i:04}"), "JobID": "web"})));
+        let page = |limit: i64, token: &str| json!({"Filter": "JobID == web", "PerPage": limit, "NextToken": token});
+        server.apply(6, json!({"Evals": evals}));
+        server.apply(30, json!({"Config": {"PauseEvalBroker": true}}));
+        for token in ["", "1000"] {
+            server.apply(7, page(728, token));
+            assert_eq!(server.doubt(), None);
+        }
+        assert_eq!(server.fsm.state().evals().count(), 1000 - 728);
+        server.apply(7, page(last_limit, "0900"));
+        assert_eq!(server.doubt(), doubt.as_ref());
+    }
+}
+
 fn with_nine_versions(release: &str) -> Server {
     let mut server = Server::new(release);
     for _ in 0..9 {

@@ -51,24 +51,41 @@ impl Txn<'_> {
         for alloc in self.state.allocs() {
             allocs_of.entry(alloc.eval_id.clone()).or_default().push(alloc.clone());
         }
+        if request.next_token.is_empty() {
+            self.state.evals_left_by_page.clear();
+        }
+        let mut matching = 0;
         let mut deleted = 0;
         for eval in rows {
             if deleted >= limit && limit >= FULL_PAGE {
                 break;
             }
             let allocs = allocs_of.get(&eval.id).map(Vec::as_slice).unwrap_or_default();
-            if eval.id >= from && self.may_be_deleted(&eval, allocs) && self.matches(&eval, &filter, kept.as_deref()) {
-                if deleted >= limit {
-                    return self.in_doubt(ReplayDoubt::MoreMatches { limit });
-                }
+            if !self.may_be_deleted(&eval, allocs) || !self.matches(&eval, &filter, kept.as_deref()) {
+                continue;
+            }
+            matching += 1;
+            if eval.id >= from && deleted < limit {
                 self.state.put_eval(&eval.id, None);
                 deleted += 1;
             }
         }
-        if deleted < limit {
+        let expected = self.expected_matches(request);
+        self.state.evals_left_by_page.insert(self.index, limit.saturating_sub(deleted));
+        if deleted < limit && matching < expected {
             return self.in_doubt(ReplayDoubt::FewerMatches { deleted, limit });
         }
+        if limit < FULL_PAGE && matching > expected {
+            return self.in_doubt(ReplayDoubt::MoreMatches { limit });
+        }
         Ok(Outcome::applied_if(deleted > 0, "no evaluation matches"))
+    }
+
+    /// Returns the leader's count for this page, plus the matches that the request's earlier pages have left. A page
+    /// leaves matches because it skips all IDs before its token, although it walks the evaluations by age.
+    fn expected_matches(&self, request: &EvalDelete<'_>) -> i64 {
+        let earlier = self.state.evals_left_by_page.range(..self.index);
+        earlier.fold(request.per_page, |sum, (_, left)| sum.saturating_add(*left))
     }
 
     /// An error, such as an unknown field, spares the evaluation.

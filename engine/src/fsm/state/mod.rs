@@ -98,6 +98,9 @@ pub struct State {
     pub(super) nodes_with_volume_gc: Set<Id>,
     rescheduling: rescheduling::Rescheduling,
     pub(super) pruning: VersionPruning,
+    /// For each entry of the last `eval delete` with a filter, how many fewer evaluations it deleted than the leader
+    /// had counted. It is outside the journal, and decides only doubts.
+    pub(super) evals_left_by_page: BTreeMap<Index, i64>,
     /// True if the server may have claims on sticky volumes from before the snapshot.
     pub(super) may_lack_claims: bool,
     /// It is `None` until an entry depends on Nomad's edition, or shows it.
