@@ -167,25 +167,25 @@ switches! {
     /// A system job's Count of 0 stays 0, as before the switch system_count_filled.
     system_count_kept: [(1, 9, 4)], "";
     /// A stopped job without evaluations is dead, and ended allocations alone make none dead.
-    stop_is_dead: [(1, 9, 6), (1, 8, 10)], "#24974";
+    stop_is_dead: [(1, 9, 6), (1, 8, 10), (1, 7, 18)], "#24974";
     /// The row of a job's version follows its status.
-    version_row_follows_status: [(1, 9, 6), (1, 8, 10)], "#24974, #25081";
+    version_row_follows_status: [(1, 9, 6), (1, 8, 10), (1, 7, 18)], "#24974, #25081";
     /// Accessors of Vault and Consul tokens are ignored.
     accessors_ignored: [(1, 10, 0)], "";
     /// Task groups claim the host volumes that they stay with.
     sticky_volumes: [(1, 10, 0)], "";
     /// A reconnecting allocation cancels its follow-up evaluation.
-    reconnect_cancels_eval: [(1, 10, 2)], "#25923";
+    reconnect_cancels_eval: [(1, 10, 2), (1, 9, 10), (1, 8, 14)], "#25923";
     /// A plan's update keeps an allocation's NextAllocation.
-    next_allocation_kept: [(1, 10, 2)], "#25923";
+    next_allocation_kept: [(1, 10, 2), (1, 9, 10), (1, 8, 14)], "#25923";
     /// A stop disables the job's scaling policies.
-    stop_disables_scaling: [(1, 10, 2)], "";
+    stop_disables_scaling: [(1, 10, 2), (1, 9, 10), (1, 8, 14)], "#25911";
     /// A register's request to keep counts or resources is resolved by the FSM.
-    preserve_in_fsm: [(1, 11, 0)], "#26841";
+    preserve_in_fsm: [(1, 11, 0), (1, 10, 6)], "#26841";
     /// A node's status update carries the key that signed its identity.
     node_identity: [(1, 11, 0)], "";
     /// A plan applies updates before stops, ignores the old lists, and a stop overwrites AllocStates.
-    plan_updates_first: [(1, 11, 1)], "#27129";
+    plan_updates_first: [(1, 11, 1), (1, 10, 7), (1, 8, 19)], "#27129";
     /// A plan's new allocations of stopped or missing jobs are left out.
     allocs_of_stopped_jobs_skipped: [(1, 11, 2)], "#27419";
     /// A second dispatch with the same idempotency token has no effect.
@@ -195,28 +195,28 @@ switches! {
     /// A plan keeps the counters of a deployment that clients own, and may not take back a promotion.
     deployment_counters_merged: [(1, 11, 3)], "";
     /// A register with EnforceIndex is refused where the index does not fit.
-    enforce_index_in_fsm: [(2, 0, 1)], "#27832";
+    enforce_index_in_fsm: [(2, 0, 1), (1, 11, 5), (1, 10, 11)], "#27832";
     /// An active deployment keeps its job running.
-    deployment_keeps_running: [(2, 0, 1)], "#27852";
+    deployment_keeps_running: [(2, 0, 1), (1, 11, 5)], "#27852";
     /// A client update computes statuses once, after all its allocations, and forces none to running.
-    client_updates_batched: [(2, 0, 1)], "#27852";
+    client_updates_batched: [(2, 0, 1), (1, 11, 5)], "#27852";
     /// A version tag can name the latest version.
     tag_latest_version: [(2, 0, 1)], "";
     /// A deployment's status update starts its progress deadline anew.
-    status_update_resets_deadline: [(2, 0, 1)], "#27804";
+    status_update_resets_deadline: [(2, 0, 1), (1, 11, 5), (1, 10, 11)], "#27804";
     /// Only an update to running or paused does so.
-    deadline_reset_when_unfinished: [(2, 0, 5)], "#28225";
+    deadline_reset_when_unfinished: [(2, 0, 5), (1, 11, 9), (1, 10, 15)], "#28225";
 
     // A new field would break users of the library, so later switches are methods.
     methods {
         /// A CSI volume can be registered again while it is in use.
         claimed_volume_updated: [(1, 6, 3)], "#18359";
         /// A scaling policy targets the group that it is in, whatever it names.
-        scaling_target_rebuilt: [(1, 9, 0)], "#24065";
+        scaling_target_rebuilt: [(1, 9, 0), (1, 8, 5), (1, 7, 13)], "#24065";
         /// A deleted node takes its host volumes with it, if it has asked for that.
         volumes_end_with_node: [(1, 10, 2)], "";
         /// Service registrations outlast their node going down, and end when a plan writes their allocation as ended.
-        services_outlast_node: [(1, 10, 4)], "#26424";
+        services_outlast_node: [(1, 10, 4), (1, 9, 12), (1, 8, 16)], "#26424";
         /// A claim that takes a CSI volume is refused if it names no allocation.
         claim_needs_alloc: [(1, 0, 0)], "";
         /// An ACL policy can belong to a job, and is refused if it names only the job's namespace.
@@ -225,14 +225,18 @@ switches! {
         filter_allows_missing_key: [(1, 5, 4), (1, 4, 9)], "";
         /// The setting job_tracked_versions says how many versions of a job are kept.
         tracked_versions_configurable: [(1, 6, 2)], "";
-        /// Deleting a root key that does not exist is no error. The first such release lies between 1.10.0 and 1.11.3.
-        key_delete_skips_missing: [(1, 10, 0)], "";
+        /// Deleting a root key that does not exist is no error.
+        key_delete_skips_missing: [(1, 9, 0)], "#23977";
         /// An ACL policy can belong to all jobs of a namespace.
         policies_of_namespaces: [(1, 10, 2)], "";
+        /// A claim on a CSI volume is released when its allocation has ended, and not when it is told to stop.
+        claim_outlasts_stop: [(1, 11, 0)], "";
+        /// A new allocation claims only the sticky volumes of its own group, and takes over existing claims.
+        sticky_claim_taken_over: [(1, 11, 3)], "#27613";
         /// A host volume is in use if a request has its name as the source, and not as the label.
-        volume_in_use_by_source: [(2, 0, 4)], "";
+        volume_in_use_by_source: [(2, 0, 4), (1, 11, 8), (1, 10, 14)], "#28198, #28205";
         /// A claim on a sticky volume can be deleted only in its own namespace.
-        claim_delete_checks_namespace: [(2, 0, 4)], "";
+        claim_delete_checks_namespace: [(2, 0, 4), (1, 11, 8), (1, 10, 14)], "#28198, #28205";
     }
 }
 
@@ -380,6 +384,8 @@ mod tests {
         assert!(!rules("1.4.14").purge_cleans_up);
         assert!(rules("1.8.0").purge_cleans_up);
         assert!(rules("1.8.10").stop_is_dead && !rules("1.9.5").stop_is_dead && rules("1.9.6").stop_is_dead);
+        assert!(rules("1.11.5").deployment_keeps_running && !rules("2.0.0").deployment_keeps_running);
+        assert!(rules("1.10.7").plan_updates_first && !rules("1.11.0").plan_updates_first);
     }
 
     #[test]

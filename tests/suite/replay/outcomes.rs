@@ -41,6 +41,7 @@ fn an_entry_has_the_outcome_of_the_servers_reply() {
         ("policy-for-namespace", 10, "refused"),
         ("purge-with-volume-in-use", 17, "no_effect"),
         ("purge-with-volume-in-use", 20, "applied"),
+        ("root-key-deleted-twice", 12, "no_effect"),
         ("sticky-static-volume", 67, "refused"),
         ("two-default-auth-methods", 22, "refused"),
         ("uuids-in-capitals", 22, "applied"),
@@ -59,6 +60,12 @@ fn newer_versions_accept_what_older_ones_refuse() {
         let outcome = |rules| run(&["why", index, "--json", "--rules", rules, &log(case)]).json()["outcome"].take();
         assert_eq!([outcome(older), outcome(newer)], ["refused", "applied"], "{case}");
     }
+}
+
+#[test]
+fn since_1_9_a_missing_root_key_can_be_deleted() {
+    let told = run_to(0, &["why", "12", "--json", "--rules", "1.9.7", &log("root-key-deleted-twice")]).json();
+    assert_eq!(told["outcome"], "no_effect");
 }
 
 #[test]
@@ -82,6 +89,36 @@ fn an_update_in_place_leaves_a_sticky_claim_alone() {
     let state = run_to(0, &["state", "--json", "--tables", table, &log("sticky-update-in-place")]).json();
     assert_eq!(state[table][0]["AllocID"], "70400d63-e8b8-772d-b170-7df357e147bf");
     assert_eq!(state[table][0]["ModifyIndex"], 14);
+}
+
+fn sticky_claims(case: &str, rules: &str) -> Value {
+    let table = "TaskGroupHostVolumeClaims";
+    run_to(0, &["state", "--json", "--tables", table, "--rules", rules, &log(case)]).json()[table].take()
+}
+
+#[test]
+fn before_1_11_3_a_replacement_leaves_a_sticky_claim_alone() {
+    for (rules, holder) in [("1.11.2", "5fcbadc6"), ("1.11.3", "3308a2cf")] {
+        let claims = sticky_claims("sticky-replacement", rules);
+        assert!(claims[0]["AllocID"].as_str().unwrap().starts_with(holder), "{rules}");
+    }
+}
+
+#[test]
+fn before_1_11_3_an_allocation_claims_the_sticky_volumes_of_other_groups() {
+    let claims = sticky_claims("sticky-other-groups", "1.11.2");
+    assert_eq!([&claims[0]["TaskGroupName"], &claims[1]["TaskGroupName"]], ["cache", "db"]);
+    assert_eq!(claims[0]["AllocID"], "0bcf6d2e-f5af-96b1-de13-31f059db51d4");
+    assert_eq!(sticky_claims("sticky-other-groups", "1.11.3")[0], Value::Null);
+}
+
+#[test]
+fn before_1_11_a_csi_claim_is_released_once_its_allocation_is_told_to_stop() {
+    for (rules, state) in [("1.9.7", "unpublishing"), ("1.11.2", "taken")] {
+        let line = ["state", "--claims", "--json", "--last-index", "22", "--rules", rules, &log("csi-told-to-stop")];
+        let claims = run_to(0, &line).json();
+        assert_eq!([&claims[0]["JobID"], &claims[0]["State"]], ["a", state]);
+    }
 }
 
 #[test]

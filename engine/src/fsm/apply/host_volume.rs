@@ -111,10 +111,21 @@ impl Txn<'_> {
         Ok(())
     }
 
-    /// Since 1.10, a new allocation claims the sticky volumes of its group, or takes over its predecessor's claims.
+    /// Since 1.10, a new allocation claims the sticky volumes of its group. Before 1.11.3, it also claims those of the
+    /// job's other groups.
     pub(super) fn claim_sticky_volumes(&mut self, alloc: &Alloc) -> Done {
-        let mut sticky = requests(alloc).iter().filter(|volume| volume.sticky).peekable();
+        for group in alloc.job.iter().flat_map(|job| &job.groups) {
+            self.claim_for_group(alloc, group)?;
+        }
+        Ok(())
+    }
+
+    fn claim_for_group(&mut self, alloc: &Alloc, group: &TaskGroup) -> Done {
+        let mut sticky = group.host_volumes.iter().filter(|volume| volume.sticky).peekable();
         if sticky.peek().is_none() || alloc.is_terminal() || !self.switch(|r| r.sticky_volumes) {
+            return Ok(());
+        }
+        if group.name != alloc.task_group && self.switch(Rules::sticky_claim_taken_over) {
             return Ok(());
         }
         let Some(node) = self.state.node(&alloc.node_id).cloned() else { return Ok(()) };
@@ -123,22 +134,23 @@ impl Txn<'_> {
             if id.is_empty() {
                 refuse!("the sticky volume {name:?} cannot be claimed, because it is static and so has no ID");
             }
-            self.claim_host_volume(alloc, name, id);
+            self.claim_host_volume(alloc, group, name, id);
         }
         Ok(())
     }
 
-    fn claim_host_volume(&mut self, alloc: &Alloc, name: &Arc<str>, volume_id: &Arc<str>) {
-        let id = format!("{}/{}/{volume_id}", alloc.job_key.id, alloc.task_group);
+    fn claim_host_volume(&mut self, alloc: &Alloc, group: &TaskGroup, name: &Arc<str>, volume_id: &Arc<str>) {
+        let id = format!("{}/{}/{volume_id}", alloc.job_key.id, group.name);
         let key = RowKey::new(alloc.job_key.namespace.clone(), id);
         let claim = VolumeClaim {
             job_id: alloc.job_key.id.clone(),
-            task_group: alloc.task_group.clone(),
+            task_group: group.name.clone(),
             alloc_id: alloc.id.clone(),
             volume_id: volume_id.clone(),
             volume_name: name.clone(),
         };
-        if self.state.row(CLAIMS, &key).and_then(|row| row.volume_claim()) != Some(&claim) {
+        let existing = self.state.row(CLAIMS, &key).and_then(|row| row.volume_claim());
+        if existing.is_none_or(|existing| *existing != claim && self.rules.sticky_claim_taken_over()) {
             self.upsert_row(CLAIMS, &key, self.made(None, Detail::VolumeClaim(claim)));
             self.bump("task_volume");
         }
