@@ -106,16 +106,25 @@ fn holders(volume: &Volume) -> BTreeSet<&Id> {
     volume.read_allocs.iter().chain(&volume.write_allocs).chain(&volume.past_claims).collect()
 }
 
-/// An allocation holds a host volume while it is alive on the volume's node and asks for its name.
+/// An allocation holds a host volume while it is alive on the volume's node and asks for its name. The sticky
+/// claim of its group can be in the name of another allocation, which is then listed too.
 fn host_volume_users(state: &State, is_wanted: impl Fn(&RowKey) -> bool) -> Vec<(&RowKey, &Id)> {
     let rows = state.rows(TableName::HostVolumes).filter(|(key, _)| is_wanted(key));
     let volumes: HashMap<_, _> =
         rows.filter_map(|(key, row)| row.host_volume().map(|volume| ((&volume.node_id, &volume.name), key))).collect();
+    let sticky = state.rows(TableName::TaskGroupHostVolumeClaims).filter_map(|(_, row)| row.volume_claim());
+    let claimants: HashMap<_, _> =
+        sticky.map(|claim| ((&claim.volume_id, &claim.job_id, &claim.task_group), &claim.alloc_id)).collect();
     let mut users = BTreeSet::new();
     for alloc in state.allocs().filter(|alloc| !volumes.is_empty() && !alloc.is_terminal()) {
         let groups = alloc.job.iter().flat_map(|job| &job.groups).filter(|group| group.name == alloc.task_group);
         let asked = groups.flat_map(|group| &group.host_volumes);
-        users.extend(asked.filter_map(|asked| Some((*volumes.get(&(&alloc.node_id, &asked.source))?, &alloc.id))));
+        for volume in asked.filter_map(|asked| volumes.get(&(&alloc.node_id, &asked.source)).copied()) {
+            users.insert((volume, &alloc.id));
+            if let Some(claimant) = claimants.get(&(&volume.id, &alloc.job_key.id, &alloc.task_group)) {
+                users.insert((volume, *claimant));
+            }
+        }
     }
     users.into_iter().collect()
 }

@@ -101,6 +101,9 @@ fn before_1_11_3_a_replacement_leaves_a_sticky_claim_alone() {
     for (rules, holder) in [("1.11.2", "5fcbadc6"), ("1.11.3", "3308a2cf")] {
         let claims = sticky_claims("sticky-replacement", rules);
         assert!(claims[0]["AllocID"].as_str().unwrap().starts_with(holder), "{rules}");
+        let listed =
+            run_to(0, &["state", "--claims", "--until", "25", "--rules", rules, &log("sticky-replacement")]).stdout;
+        assert!(listed.contains(holder) && listed.contains("3308a2cf"), "{listed}");
     }
 }
 
