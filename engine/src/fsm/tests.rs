@@ -495,6 +495,17 @@ fn a_sticky_group_claims_its_volume_and_hands_the_claim_on() {
 }
 
 #[test]
+fn before_1_11_3_a_sticky_claim_stays_with_the_last_allocation_of_its_first_plan() {
+    let mut server = Server::new("1.11.2");
+    server.apply(0, node(true, &[]));
+    let job = job(json!({"Name": "g", "Volumes": {"v": {"Type": "host", "Source": "data", "Sticky": true}}}));
+    server.register(&job);
+    server.place(&job, &["a", "b"].map(|id| alloc(id, "shop", "g")));
+    server.place(&job, &[alloc("c", "shop", "g")]);
+    assert_eq!(server.printed(TableName::TaskGroupHostVolumeClaims)[0]["AllocID"], "b");
+}
+
+#[test]
 fn a_compare_and_set_of_a_configuration_needs_the_stored_index() {
     let mut server = Server::new("2.0.5");
     for kind in [24, 30] {

@@ -149,8 +149,9 @@ impl Txn<'_> {
             volume_id: volume_id.clone(),
             volume_name: name.clone(),
         };
-        let existing = self.state.row(CLAIMS, &key).and_then(|row| row.volume_claim());
-        if existing.is_none_or(|existing| *existing != claim && self.rules.sticky_claim_taken_over()) {
+        // In every version, the last allocation of the plan that makes a claim gets it.
+        let can_change = |row: &TableRow| self.rules.sticky_claim_taken_over() || row.indexes.create == self.index;
+        if self.state.row(CLAIMS, &key).is_none_or(|row| row.volume_claim() != Some(&claim) && can_change(row)) {
             self.upsert_row(CLAIMS, &key, self.made(None, Detail::VolumeClaim(claim)));
             self.bump("task_volume");
         }
