@@ -60,4 +60,11 @@ impl Fsm {
         let dissenting = self.rivals.extract_if(.., |rival| *rival.dissents.get_mut());
         Fsm::for_all(dissenting.map(|rival| rival.rules).collect(), || self.state.before(&step.changes))
     }
+
+    /// Takes over the versions of a state machine that has the same state.
+    pub(crate) fn rejoin(&mut self, other: Fsm) {
+        self.rivals.extend(other.rivals);
+        self.rivals.push(Rival { rules: other.rules, dissents: AtomicBool::new(false) });
+        self.rivals.sort_by_key(|rival| rival.rules.version);
+    }
 }

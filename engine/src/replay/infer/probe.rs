@@ -31,6 +31,14 @@ struct Branch {
     answers: Vec<Answer>,
 }
 
+impl Branch {
+    /// Returns true if the switches that separated two branches have made no difference.
+    fn is_twin_of(&self, other: &Branch) -> bool {
+        self.answers.iter().zip(&other.answers).all(|(ours, theirs)| ours.camp == theirs.camp)
+            && self.fsm.state().has_equal_rows(other.fsm.state())
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Probe {
     /// The first branch is the *lead*. It applies the likeliest rules, unless those have been ruled out.
@@ -89,6 +97,16 @@ impl Probe {
             self.note_disagreement(record.index, &steps);
         }
         Some((&self.branches.first()?.fsm, steps.into_iter().next()?))
+    }
+
+    /// Merges the lead with its twins. Many switches take another path to the same rows.
+    pub fn rejoin_twins(&mut self) {
+        for branch in std::mem::take(&mut self.branches) {
+            match self.branches.first_mut() {
+                Some(lead) if branch.is_twin_of(lead) => lead.fsm.rejoin(branch.fsm),
+                _ => self.branches.push(branch),
+            }
+        }
     }
 
     /// Keeps the branches that reproduce a snapshot. If none does, or after a doubt, all continue from it.

@@ -22,6 +22,9 @@ use crate::types::{Index, Version};
 /// A longer log is probed only as far as something in it can rule out a version. Default servers keep fewer entries.
 const LONG_LOG: u64 = 32_768;
 
+/// Rejoining branches compares whole states, so it is tried only after this many entries, and whenever they double.
+const FIRST_REJOIN: u64 = 4096;
+
 /// A probe with its place in the log.
 pub(super) struct ProbeRun {
     pub probe: Probe,
@@ -145,8 +148,15 @@ impl Inference<'_> {
             return Ok(());
         }
         let log = &*self.evidence.log;
+        // A snapshot can also tell two branches apart by the switches on which the probe does not branch.
+        let may_rejoin = self.snapshot_after(run.at).is_none();
+        let base = run.base.map_or(run.at, Base::index);
         ahead::scan(log, from..=to, &run.rules, &mut |scanned, message| match scanned {
             Scanned::Entry(record) => {
+                let passed = run.at.0.saturating_sub(base.0);
+                if may_rejoin && passed >= FIRST_REJOIN && passed.is_power_of_two() {
+                    run.probe.rejoin_twins();
+                }
                 run.at = record.index;
                 match run.probe.entry(&record, message, &LogLookup::new(log, &self.evidence.snapshots)) {
                     Some((fsm, step)) => observe(ProbedEntry { record: &record, message, step: &step, fsm }),
