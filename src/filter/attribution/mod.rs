@@ -16,8 +16,9 @@ pub mod roster;
 mod survey;
 
 use std::borrow::Cow;
-use std::collections::HashSet;
 use std::sync::Arc;
+
+use foldhash::HashSet;
 
 use super::{EntryType, Facts, JobFact, carried, launcher};
 use crate::acts::decode;
@@ -147,7 +148,7 @@ struct FoundJobs<'a, 's> {
 impl<'a, 's> FoundJobs<'a, 's> {
     /// Starts with the jobs that the entry names, and fills in their parents.
     fn new(mut facts: Facts<'a>, attribution: &'s Attribution, state: Option<&'s State>) -> Self {
-        let mut keys = HashSet::new();
+        let mut keys = HashSet::default();
         for job in &mut facts.jobs {
             let Some(key) = key_of(job) else { continue };
             job.parent.get_or_insert_with(|| attribution.parent(&key, state).to_owned().into());
@@ -159,7 +160,8 @@ impl<'a, 's> FoundJobs<'a, 's> {
     fn add(&mut self, job: &JobKey) {
         if job.namespace.is_empty() {
             self.add(&key_in("", &job.id));
-        } else if !job.id.is_empty() && self.keys.insert(job.clone()) {
+        } else if !job.id.is_empty() && !self.keys.contains(job) {
+            self.keys.insert(job.clone());
             self.add_child_of(self.attribution.parent(job, self.state), job);
         }
     }

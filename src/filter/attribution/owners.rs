@@ -1,7 +1,8 @@
 //! Remembers which job an allocation, evaluation or deployment belongs to, where no state can be asked.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+
+use foldhash::HashMap;
 
 use crate::acts::{carried_evals, decode};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
