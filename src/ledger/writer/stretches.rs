@@ -14,7 +14,7 @@ use crate::acts::{Act, RestartSummary};
 use crate::history::SummedUp;
 use crate::history::revisions::{SummaryRevision, SummaryRevisions};
 use crate::ledger::act_row::{self, ActRow, ActTable};
-use crate::ledger::sql::{CachedQueries, indexes, stored};
+use crate::ledger::sql::{CachedQueries, stored};
 use crate::restarts::RestartStatus;
 use crate::types::{Index, JobKey};
 
@@ -80,7 +80,7 @@ impl StretchWriter {
         // The rest of this run can still remove rows, so they are not kept in memory before the first commit.
         let jobs = match &self.jobs {
             Some(jobs) => jobs,
-            None => &read_stored(run)?,
+            None => &read_stored(run, Some(run.ranges.base))?,
         };
         for revision in superseded {
             let mut parts = jobs.get(&job_key(&revision.act)).into_iter().flat_map(|job| &job.parts);
@@ -102,7 +102,7 @@ impl StretchWriter {
             found.push(Stretch { known: revisions.known_since(&summary.act), summary, lasts: true });
         }
         found.retain(|found| found.summary.last <= run.ranges.end && !run.ranges.is_undone(found.summary.last));
-        let mut jobs = self.jobs.take().map_or_else(|| read_stored(run), Ok)?;
+        let mut jobs = self.jobs.take().map_or_else(|| read_stored(run, None), Ok)?;
         for stretch in found {
             jobs.entry(job_key(&stretch.summary.act)).or_default().found.push(stretch);
         }
@@ -155,14 +155,9 @@ impl JobStretches {
         let mut due = Vec::from_iter(joined.into_iter().map(|stretch| due_row(stretch, parts_can_change)));
         due.extend(found.into_iter().map(|stretch| DueRow { can_change: stretch.lasts, existing: None, stretch }));
         if !self.parts.is_empty() {
-            let summaries = due.iter().map(|row| &row.stretch.summary);
-            let restarts = Vec::from_iter(summaries.filter(|summary| summary.restart().is_some()).cloned());
-            due.retain(|row| !restarts.iter().any(|restart| restart.covers_shortfall(&row.stretch.summary)));
+            remove_covered_shortfalls(&mut due);
         }
-        for row in &mut due {
-            row.existing = self.rows.extract_if(.., |old| old.stretch.summary.act == row.stretch.summary.act).next();
-        }
-        for old in std::mem::take(&mut self.rows) {
+        for old in assign_existing(&mut due, std::mem::take(&mut self.rows)) {
             let is_part = self.parts.iter().any(|part| part.first() == old.stretch.first());
             let successor = due.iter().find(|row| is_part && row.stretch.first() == old.stretch.first());
             old.remove(run, successor.and_then(|row| row.stretch.known))?;
@@ -172,6 +167,36 @@ impl JobStretches {
         }
         Ok(due)
     }
+}
+
+/// Removes the shortfalls that began during a restart.
+fn remove_covered_shortfalls(due: &mut Vec<DueRow>) {
+    let summaries = due.iter().map(|row| &row.stretch.summary);
+    let mut restarts = Vec::from_iter(summaries.filter(|summary| summary.restart().is_some()).cloned());
+    restarts.sort_by_key(|restart| restart.act.index());
+    // Once no restart lies within an earlier one, the last to begin before a shortfall is also the last to end.
+    restarts.dedup_by(|later, earlier| later.last <= earlier.last);
+    due.retain(|row| {
+        let begun = restarts.partition_point(|restart| restart.act.index() <= row.stretch.first());
+        !restarts[..begun].last().is_some_and(|restart| restart.covers_shortfall(&row.stretch.summary))
+    });
+}
+
+/// Gives each stored row to a due row with the same act, and returns the stored rows that are left.
+fn assign_existing(due: &mut [DueRow], rows: Vec<StretchRow>) -> Vec<StretchRow> {
+    let mut by_first: BTreeMap<Index, Vec<&mut DueRow>> = BTreeMap::new();
+    for row in due {
+        by_first.entry(row.stretch.first()).or_default().push(row);
+    }
+    let mut left = Vec::new();
+    for old in rows {
+        let mut candidates = by_first.get_mut(&old.stretch.first()).into_iter().flatten();
+        match candidates.find(|row| row.existing.is_none() && row.stretch.summary.act == old.stretch.summary.act) {
+            Some(row) => row.existing = Some(old),
+            None => left.push(old),
+        }
+    }
+    left
 }
 
 /// Moves each `chosen` stretch out of `found` if it belongs to some of the parts, which then become one.
@@ -303,19 +328,20 @@ fn insert_revision(run: &Run<'_>, revision: &SummaryRevision) -> Sqlite<()> {
 }
 
 /// Reads the stretches that reach past the run's base, and the earlier restarts that had not ended for good by then.
-fn read_stored(run: &Run<'_>) -> Sqlite<StretchesByJob> {
+/// With `begun_by`, it skips those that begin after that entry.
+fn read_stored(run: &Run<'_>, begun_by: Option<Index>) -> Sqlite<StretchesByJob> {
     let mut jobs = StretchesByJob::new();
     if run.ranges.ledger_last.is_none() {
         return Ok(jobs);
     }
     let columns = act_row::COLUMNS;
     let sql = format!(
-        "SELECT {columns}, lasts FROM event WHERE until_idx > ?1
+        "SELECT {columns}, lasts FROM event WHERE until_idx > ?1 AND (?2 IS NULL OR idx <= ?2)
           UNION ALL
          SELECT {columns}, lasts FROM event WHERE verb = 'restarted' AND +until_idx <= ?1
             AND (known_idx > ?1 OR coalesce(facts ->> '$.details.status', '') NOT IN ('complete', 'cancelled'))"
     );
-    let rows = run.conn().rows(&sql, indexes([run.ranges.base]), |row| {
+    let rows = run.conn().rows(&sql, params![stored(run.ranges.base), begun_by.map(stored)], |row| {
         Ok((act_row::read(row)?, row.get::<_, Option<bool>>("lasts")?))
     })?;
     for (ActRow { id, act, until, known }, lasts) in rows {
