@@ -382,7 +382,8 @@ fn a_key_that_becomes_active_moves_the_others_on() {
     server.apply(62, key("four", "active", true));
     assert_eq!([state(&server, "one"), state(&server, "three")], [("rekeying".into(), 14), ("rekeying".into(), 14)]);
     assert_eq!(server.apply(52, json!({"KeyID": "none"})), "no_effect");
-    assert_eq!(Server::new("1.9.7").apply(52, json!({"KeyID": "none"})), "refused");
+    assert_eq!(Server::new("1.9.7").apply(52, json!({"KeyID": "none"})), "no_effect");
+    assert_eq!(Server::new("1.8.4").apply(52, json!({"KeyID": "none"})), "refused");
     assert_eq!(server.apply(52, json!({"KeyID": "ONE"})), "applied");
     assert_eq!(server.table("root_keys"), 16);
     let mut old = Server::new("1.6.2");
