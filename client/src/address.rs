@@ -2,6 +2,37 @@
 
 use ureq::http::Uri;
 
+const NOMAD_PAGES: &[&str] = &[
+    "access-control",
+    "administration",
+    "allocations",
+    "clients",
+    "csi",
+    "evaluations",
+    "exec",
+    "jobs",
+    "optimize",
+    "policies",
+    "servers",
+    "settings",
+    "storage",
+    "topology",
+    "variables",
+];
+/// These follow the name of a datacenter.
+const CONSUL_PAGES: &[&str] = &[
+    "acls",
+    "intentions",
+    "kv",
+    "namespaces",
+    "nodes",
+    "overview",
+    "partitions",
+    "peers",
+    "routing-config",
+    "services",
+];
+
 /// Returns `None` unless the text has a host, and a valid port or none. The default scheme is `http`.
 pub(crate) fn parse(text: &str) -> Option<Uri> {
     let scheme = if text.contains("://") { "" } else { "http://" };
@@ -16,13 +47,21 @@ pub(crate) fn parse(text: &str) -> Option<Uri> {
 /// Returns the part of a path that comes before `/v1/` in a request. People copy addresses from the web UI and from
 /// `curl` commands, but any other path can be the prefix of a reverse proxy.
 pub(crate) fn api_prefix(path: &str) -> &str {
-    if let Some((prefix, _page)) = path.split_once("/ui/") {
-        return prefix.trim_end_matches('/');
-    }
     let path = path.trim_end_matches('/');
-    match path.rsplit_once('/') {
-        Some((prefix, "ui" | "v1")) => prefix.trim_end_matches('/'),
-        _ => path,
+    let mut splits = path.match_indices('/').map(|(at, _)| path.split_at(at));
+    match splits.find(|(_, rest)| *rest == "/v1" || is_ui_page(rest)) {
+        Some((prefix, _)) => prefix.trim_end_matches('/'),
+        None => path,
+    }
+}
+
+fn is_ui_page(path: &str) -> bool {
+    let segments = Vec::from_iter(path.split('/').skip(1));
+    match segments.as_slice() {
+        ["ui"] => true,
+        ["ui", page, ..] if NOMAD_PAGES.contains(page) => true,
+        ["ui", _datacenter, page, ..] => CONSUL_PAGES.contains(page),
+        _ => false,
     }
 }
 
@@ -32,8 +71,9 @@ mod tests {
 
     #[test]
     fn only_the_api_version_and_pages_of_the_ui_are_removed() {
-        for prefix in ["", "/nomad", "/api/v1/nomad", "/gui", "/uix", "/v10"] {
-            for end in ["", "/", "/v1", "/v1/", "/ui", "/ui/", "/ui/jobs/v1", "/ui/jobs/ui/a@default?x=/y#z"] {
+        for prefix in ["", "/nomad", "/api/v1/nomad", "/gui", "/uix", "/v10", "/ui/nomad", "/tools/ui/nomad"] {
+            let pages = ["/ui/jobs/v1", "/ui/jobs/ui/a@default?x=/y#z", "/ui/dc1/services/web"];
+            for end in ["", "/", "/v1", "/v1/", "/ui", "/ui/"].into_iter().chain(pages) {
                 let uri = parse(&format!("nomad.test:4646{prefix}{end}")).unwrap();
                 assert_eq!(api_prefix(uri.path()), prefix, "{uri}");
             }

@@ -25,7 +25,10 @@ pub fn for_address(uri: &Uri) -> Result<Option<ChosenProxy>, String> {
     for name in names {
         let Some(address) = variable(name) else { continue };
         let proxy = parse(&address).ok_or_else(|| {
-            format!("{name} is not the address of a supported proxy; try http://HOST:PORT, https:// or socks5://")
+            format!(
+                "{name} is not the address of a supported proxy; use http://, https:// or socks5://, followed by \
+                 HOST:PORT"
+            )
         })?;
         return Ok(Some(ChosenProxy { proxy, variable: name }));
     }
