@@ -6,6 +6,7 @@ mod costs;
 mod equals_nomad;
 mod every_table;
 mod growth;
+mod lazy_inference;
 mod outcomes;
 mod properties;
 mod recorded_answers;
