@@ -76,7 +76,7 @@ impl fmt::Display for ReplayDoubt {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct DoubtfulEntry {
     pub index: Index,
     pub doubt: ReplayDoubt,

@@ -17,6 +17,9 @@ use crate::support::synth::cluster::{ClusterSize, write_cluster};
 /// The keys of this log suggest 1.11.3, but its first snapshot shows that 1.11.2 wrote the entries up to 17.
 const HIDDEN_UPGRADE: &str = "replay/versions/1.11.2-to-1.11.3/raft.tar.xz";
 
+/// The keys of this log fit 1.0.4 too, but its snapshot at index 90 has the counts of 1.0.3.
+const OLD_RULES: &str = "oracles/compacted_old_rules";
+
 /// Counts the entries that all scans deliver.
 struct CountingLog {
     log: Box<dyn Log>,
@@ -79,10 +82,11 @@ fn confirmed_rules_need_one_replay() {
 
 #[test]
 fn a_state_has_the_rules_that_only_later_evidence_shows() {
-    let log = fixture(HIDDEN_UPGRADE);
-    for index in ["3", "14", "16"] {
+    let log = fixture(OLD_RULES);
+    for index in ["12", "20", "89"] {
         let state = |rules| run_to(0, &["state", "--last-index", index, "--rules", rules, &log]).stdout;
-        assert_eq!(state("auto"), state("1.11.2"), "{index}");
+        assert_eq!(state("auto"), state("1.0.3"), "{index}");
+        assert_ne!(state("auto"), state("1.0.4"), "{index}");
     }
 }
 
@@ -101,6 +105,7 @@ fn logs_prints_no_row_of_a_refuted_trial() {
     let log = fixture(HIDDEN_UPGRADE);
     let table = |rules| run_to(0, &["logs", "--resolve", "--until", "17", "--rules", rules, &log]).stdout;
     assert_eq!(table("auto"), table("1.11.2"));
+    assert_ne!(table("auto"), table("1.11.3"));
 }
 
 #[test]

@@ -126,7 +126,9 @@ impl Txn<'_> {
     /// Adds a past claim for each allocation that has ended or is gone. Before 1.11, being told to stop is enough.
     fn release_ended(&self, volume: &mut Volume) {
         let allocs = volume.read_allocs.iter().chain(&volume.write_allocs);
-        let has_ended = if self.rules.claim_outlasts_stop() { Alloc::is_client_terminal } else { Alloc::is_terminal };
+        let has_ended = |alloc: &Alloc| {
+            alloc.is_client_terminal() || (alloc.is_terminal() && !self.switch(Rules::claim_outlasts_stop))
+        };
         let ended = allocs.filter(|id| self.state.alloc(id).is_none_or(|alloc| has_ended(alloc)));
         volume.past_claims.extend(ended.cloned());
     }

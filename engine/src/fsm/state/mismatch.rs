@@ -68,7 +68,7 @@ impl State {
         (!tables.is_empty()).then_some(StateMismatch { snapshot, tables })
     }
 
-    /// Returns true if two replays from the same base agree in every field of every row.
+    /// Returns true if two replays from the same base agree in every field of every row, and in their doubts.
     pub(crate) fn has_equal_rows(&self, other: &State) -> bool {
         self.table_indexes == other.table_indexes
             && self.differing_slots(other, State::job, Job::eq).is_empty()
@@ -79,6 +79,7 @@ impl State {
             && self.deployments == other.deployments
             && self.nodes == other.nodes
             && self.rows == other.rows
+            && self.doubts == other.doubts
     }
 
     /// Copies the tables that snapshots lack. A server that takes a snapshot keeps them.

@@ -35,7 +35,7 @@ impl WantedState {
 }
 
 impl Inference<'_> {
-    /// Advances the probe until the versions that fit agree on the state, and makes that its end.
+    /// Advances the probe until the versions that fit agree on the state, and stops it there.
     pub(super) fn probe_for(
         &mut self,
         era: &Era,

@@ -54,7 +54,7 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    /// `candidates` are sorted by version.
+    /// `candidates` must be sorted by version.
     pub fn new(mut candidates: Vec<Rules>, likeliest: Version, first: Index) -> Self {
         // A state machine applies the last of its rules.
         candidates.sort_by_key(|rules| rules.version == likeliest);

@@ -30,7 +30,7 @@ pub(super) struct ProbeRun {
     pub probe: Probe,
     /// The entries whose version is sought.
     pub stretch: RangeInclusive<Index>,
-    /// The rules of the version that was the likeliest at the start. The probe's lead branch applies them.
+    /// The rules of the version that was the likeliest at the start. The lead branch applies them while they fit.
     pub rules: Rules,
     /// The versions that cannot read a snapshot. The probe starts without them.
     pub unable_to_read: Vec<Exclusion>,
@@ -148,7 +148,8 @@ impl Inference<'_> {
             return Ok(());
         }
         let log = &*self.evidence.log;
-        // A snapshot can also tell two branches apart by the switches on which the probe does not branch.
+        // A snapshot can also tell two branches apart by the switches on which the probe does not branch, so
+        // branches rejoin only after the last snapshot.
         let may_rejoin = self.snapshot_after(run.at).is_none();
         let base = run.base.map_or(run.at, Base::index);
         ahead::scan(log, from..=to, &run.rules, &mut |scanned, message| match scanned {

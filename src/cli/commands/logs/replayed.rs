@@ -18,6 +18,7 @@ use crate::cli::args::selection::Selection;
 use crate::cli::output::terminal::Reporter;
 
 /// A trial of the rules ends once it holds this many rows, so that a long table takes little memory and begins soon.
+/// The rows before the base are all held, however many there are.
 const MAX_HELD_ROWS: usize = 4096;
 
 /// The log to list, with a replay at its base if the command needs one.
@@ -92,11 +93,12 @@ impl ListedLog {
         }
         let has_counts = listing.pass.counts.is_some();
         listing.catch_up(to.min(base))?;
-        if listing.needs_entries(to) {
+        let needs_entries = listing.needs_entries(to);
+        if needs_entries {
             let mut progress = reporter.progress("replaying", replay.reached.index.next(), to);
             replay.run_to(to, &mut [&mut progress, &mut listing])?;
         }
-        if replay.reached.index > base {
+        if needs_entries || replay.reached.index > base {
             if has_counts && !is_replay_asked_for {
                 self.notes.report(replay, reporter);
             }
