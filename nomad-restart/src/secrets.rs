@@ -11,6 +11,23 @@ use crate::model::Group;
 const MARKER: &str = "[hidden]";
 /// These words in a name suggest that its value is a credential.
 const LABELS: &str = "pass|pwd|secret|token|key|credential|authorization|cookie";
+/// The end of such a name in a text. `pass` and `key` also begin ordinary words, such as `passing` and `keycloak`.
+const NAME_END: &str = concat!(
+    r"(?:(?:pass(?:w|phrase|code)|pwd|secret|token|credential|authorization|cookie)\w*",
+    r"|(?:pass|keys?)(?-i:[A-Z\d_]\w*)?)",
+);
+/// The forms of a value. A closing quote is optional, because the text may have been cut off.
+const VALUES: [&str; 5] = [
+    r#""(?:\\.|[^"\\])*"?"#,
+    r"'(?:\\.|[^'\\])*'?",
+    // A string inside another string has escaped quotes. If it is nested more deeply, the rest of the line is hidden.
+    r#"\\"(?:\\{3}.|\\[^"]|[^\\])*(?:\\")?"#,
+    r#"\\+["'].*"#,
+    r"(?:bearer |basic )?\S+",
+];
+/// After a label and a colon, these words begin the cause of an error.
+const CAUSES: &str = "access|cannot|connection|context|could|dial|eof|error|expired|failed|forbidden|invalid|missing|\
+                      no|not|open|permission|rpc|timeout|unable|unauthorized|unexpected|unknown";
 /// A shorter value of the environment could be part of an ordinary word.
 const SHORTEST_VALUE: usize = 6;
 
@@ -18,30 +35,55 @@ static PATTERNS: LazyLock<Result<Patterns, regex_lite::Error>> = LazyLock::new(P
 
 struct Patterns {
     label: Regex,
-    /// Each of these matches a credential between the groups `before` and `after`.
+    /// Each of these matches a credential as the group `value`.
     credentials: Vec<Regex>,
+    /// This recognizes a match that is the reason for a failure, although it looks like a labelled value.
+    reason: Regex,
     long_word: Regex,
 }
 
 impl Patterns {
     fn new() -> Result<Patterns, regex_lite::Error> {
-        let value = r#"(?:"[^"]*"|'[^']*'|(?:bearer |basic )?\S+)"#;
+        let value = format!("(?<value>{})", VALUES.join("|"));
+        let separator = r#"\\*["']?\s*[:=]\s*"#;
         let credentials = vec![
-            Regex::new(r"(?<before>://)[^\s/]+(?<after>@)")?,
-            Regex::new(r"(?<before>\w:)[^\s/]+(?<after>@)")?,
-            Regex::new(r#"(?<before>://[^\s?]+\?)[^\s"']+"#)?,
-            Regex::new(&format!(r#"(?i)(?<before>(?:{LABELS})\w*\\?["']?\s*[:=]\s*){value}"#))?,
-            Regex::new(&format!(r"(?i)(?<before>\s-[\w-]*(?:{LABELS})\w* |bearer ){value}"))?,
+            Regex::new(r#"://(?<value>[^\s/:@\[]*:\d*[^\s\d/?"]\S*|[^\s/]+)@"#)?,
+            Regex::new(r"\w:(?<value>[^\s/]+)@")?,
+            Regex::new(r"\w:(?<value>\S+)@(?:tcp|unix)\(")?,
+            Regex::new(r#"://[^\s?]+\?(?<value>[^\s"']+)"#)?,
+            // A password can look like a port and a path. Queries are hidden first, because they can contain `@` too.
+            Regex::new(r#"://(?<value>[^\s/:@]*:[^\s"]*)@"#)?,
+            Regex::new(&format!(r"(?i)(?:authorization|cookies?){separator}(?<value>[^\r\n]+)"))?,
+            Regex::new(&format!("(?i){NAME_END}{separator}{value}"))?,
+            Regex::new(&format!(r"(?i)(?:\s-[\w-]*{NAME_END} |bearer ){value}"))?,
         ];
         Ok(Patterns {
             label: Regex::new(&format!("(?i){LABELS}"))?,
             credentials,
+            reason: Regex::new(&format!(r"^\w+(?:(?:Error|Exception): |: (?i:{CAUSES})[:,.]?(?:\s|$))"))?,
             long_word: Regex::new(r"[\w+-]{20,}")?,
         })
     }
+
+    fn hide_matches(&self, pattern: &Regex, mut rest: &str) -> String {
+        let mut shown = String::new();
+        while let Some(found) = pattern.captures(rest)
+            && let Some(value) = found.name("value")
+        {
+            shown += &rest[..value.start()];
+            if self.reason.is_match(&found[0]) {
+                // The reason itself can contain a credential.
+                rest = &rest[value.start()..];
+            } else {
+                shown += MARKER;
+                rest = &rest[value.end()..];
+            }
+        }
+        shown + rest
+    }
 }
 
-/// `group` is that of the allocation from which the text comes.
+/// Hides the credentials in an allocation's text, including those that its task group sets in `env`.
 pub fn hide(text: &str, group: &Group) -> String {
     let Ok(patterns) = &*PATTERNS else { return MARKER.to_owned() };
     let labelled = group.environment().filter(|(name, _)| patterns.label.is_match(name));
@@ -50,7 +92,7 @@ pub fn hide(text: &str, group: &Group) -> String {
     values.sort_by_key(|value| Reverse(value.len()));
     let mut text = values.into_iter().fold(text.to_owned(), |text, value| text.replace(value, MARKER));
     for pattern in &patterns.credentials {
-        text = pattern.replace_all(&text, format!("${{before}}{MARKER}${{after}}")).into_owned();
+        text = patterns.hide_matches(pattern, &text);
     }
     let hide_if_random = |word: &Captures| if looks_random(&word[0]) { MARKER.to_owned() } else { word[0].to_owned() };
     patterns.long_word.replace_all(&text, hide_if_random).into_owned()
@@ -76,13 +118,35 @@ mod tests {
             ("me:otter@tcp(db) is down", "me:[hidden]@tcp(db) is down"),
             (r#"{"api_key": "an otter", "up": false}"#, r#"{"api_key": [hidden], "up": false}"#),
             ("Authorization: Basic otter", "Authorization: [hidden]"),
+            ("Authorization: Token otter", "Authorization: [hidden]"),
+            ("Cookie: a=1; session=otter\nrefused", "Cookie: [hidden]\nrefused"),
+            ("postgres://me:ab/cd@host", "postgres://[hidden]@host"),
+            ("postgres://me:12/cd@host", "postgres://[hidden]@host"),
+            ("postgres://me:a/b?c@host", "postgres://[hidden]@host"),
+            ("me:ab/cd@tcp(db)", "me:[hidden]@tcp(db)"),
+            ("http://host:80/a?to=a@b&sig=otter", "http://host:80/a?[hidden]"),
+            (r#"\"password\":\"river otter\",1"#, r#"\"password\":[hidden],1"#),
+            (r#"\"password\":\"a\\\"b c\",1"#, r#"\"password\":[hidden],1"#),
+            (r#""password":"a\"bc",1"#, r#""password":[hidden],1"#),
+            (r#""password":"river ott"#, r#""password":[hidden]"#),
+            ("KeyError: password=otter", "KeyError: password=[hidden]"),
+            ("bad token: no-otter here", "bad token: [hidden] here"),
+            ("DB_PASS=invalid keyData: otter", "DB_PASS=[hidden] keyData: [hidden]"),
             ("app --db-password otter failed", "app --db-password [hidden] failed"),
             ("sea otter was refused", "[hidden] was refused"),
             ("unknown 03a4a6d2-d996-2cf3-87d5-ea12d680a12b", "unknown [hidden]"),
         ] {
             assert_eq!(hide(text, &group), shown);
         }
-        for text in ["Exit Code: 9", "Get \"http://127.0.0.1:80/up\": EOF", "cannot pull shop-backend-service-v2:1.2"] {
+        for text in [
+            "Exit Code: 9",
+            "Get \"http://127.0.0.1:80/up\": EOF",
+            "cannot pull shop-backend-service-v2:1.2",
+            "KeyError: 'DB_HOST'",
+            "failed to derive vault token: permission denied",
+            "dial tcp keycloak:8080",
+            "passing: 0",
+        ] {
             assert_eq!(hide(text, &group), text);
         }
     }
