@@ -12,8 +12,10 @@ use crate::say::excerpt;
 /// Each write of the record puts all its events into the raft log again.
 const LOG_BYTES: usize = 32 << 10;
 const TEXT_BYTES: usize = 2000;
-/// This many of the newest events are the last to be dropped, because a follower may not have read them yet.
+/// This many of the newest events outlast the older ones, because a follower may not have read them yet.
 const FRESH: u64 = 20;
+/// This many of the newest events about failures outlast even those. Without a limit, they could fill the log for good.
+const REASONS: usize = 20;
 /// The record omits a longer list of allocations, which would displace the other events.
 const MOST_LISTED: usize = 100;
 
@@ -61,6 +63,10 @@ impl EventKind {
     /// Returns true if the text already counts or names the allocations, so that only JSON lists them.
     pub fn describes_allocs(self) -> bool {
         matches!(self, EventKind::Plan | EventKind::Unreplaced)
+    }
+
+    fn explains_failure(self) -> bool {
+        matches!(self, EventKind::Failed | EventKind::TaskEvent | EventKind::Advice)
     }
 
     fn is_routine(self) -> bool {
@@ -158,12 +164,16 @@ impl EventLog {
         self.0 = self.within(LOG_BYTES).into_iter().cloned().collect();
     }
 
-    /// Drops old routine events first, then the other old events, and fresh events last.
+    /// Drops old routine events first, then the other old events, then fresh events, and the reasons for failures last.
+    /// The newest event outlasts them all, because the next number follows from it.
     fn within(&self, mut bytes: usize) -> Vec<&NumberedEvent> {
         let last_old = self.last_number().saturating_sub(FRESH);
+        let reasons = self.0.iter().rev().filter(|stored| stored.event.kind.explains_failure()).take(REASONS);
+        let essential = Vec::from_iter(reasons.chain(self.0.last()).map(|stored| stored.number));
         let mut kept = Vec::from_iter(&self.0);
         kept.sort_by_key(|stored| {
-            (stored.number <= last_old && stored.event.kind.is_routine(), Reverse(stored.number))
+            let is_old_routine = stored.number <= last_old && stored.event.kind.is_routine();
+            (!essential.contains(&stored.number), is_old_routine, Reverse(stored.number))
         });
         kept.retain(|stored| {
             let Some(left) = bytes.checked_sub(stored.line().len()) else { return false };
@@ -189,6 +199,23 @@ mod tests {
         assert_eq!(EventLog::read(&text), log);
         assert_eq!((log.0[0].number, log.last_number()), (1, 1001));
         assert_eq!(log.after(901).count(), 100);
+    }
+
+    #[test]
+    fn warnings_do_not_displace_the_reason_for_a_failure() {
+        let reasons = [EventKind::Failed, EventKind::TaskEvent, EventKind::Advice];
+        let mut log = EventLog::default();
+        log.append(reasons.map(|kind| Event::new(kind, &["a"], "its tasks failed")).into());
+        log.append(vec![Event::new(EventKind::Warning, &[], "again"); 1000]);
+        assert_eq!(Vec::from_iter(log.after(0).take(3).map(|stored| stored.event.kind)), reasons);
+    }
+
+    #[test]
+    fn many_failures_do_not_displace_fresh_progress() {
+        let mut log = EventLog::default();
+        log.append(vec![Event::new(EventKind::Failed, &["a"], "failed"); 1000]);
+        log.append(vec![Event::new(EventKind::Healthy, &["b"], "healthy"); 5]);
+        assert_eq!(log.after(1000).count(), 5);
     }
 
     #[test]
