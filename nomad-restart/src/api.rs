@@ -70,6 +70,8 @@ pub struct Variable {
     pub index: u64,
     /// How long ago somebody wrote it, by the server's clock or ours, whichever says less.
     pub age: Duration,
+    /// When somebody wrote it, by the server's clock.
+    pub written: Timestamp,
 }
 
 pub enum Write {
@@ -282,7 +284,7 @@ impl Api {
         let answer: VariableAnswer = self.client.read(&path, &answer)?;
         let written = Timestamp::from_nanosecond(answer.modify_time.into()).unwrap_or(time);
         let age = Duration::try_from(time.duration_since(written)).unwrap_or_default().min(elapsed(written));
-        Ok(Some(Variable { items: answer.items, index: answer.modify_index, age }))
+        Ok(Some(Variable { items: answer.items, index: answer.modify_index, age, written }))
     }
 
     /// Writes a record if its last version is still `index`; 0 stands for a variable that does not exist.

@@ -38,7 +38,7 @@ pub fn attach(api: &Api, say: &Say, mut stored: StoredRecord, options: &Options,
     if let Some(option) = options.scope.conflict(&stored.record.settings.scope) {
         return Err(Error::Other(format!("{option} cannot change during a restart; use --cancel and start again")));
     }
-    print_past(say, &stored.record, resume);
+    print_past(say, &stored, resume);
     let was_running = stored.record.status == Status::Running;
     let has_changes = options.over(&stored.record.settings) != stored.record.settings;
     if has_changes && (!resume || stored.record.is_over()) {
@@ -61,7 +61,7 @@ pub fn attach(api: &Api, say: &Say, mut stored: StoredRecord, options: &Options,
             break;
         }
         let Some(newer) = next_version(api, say, &stored)? else {
-            let expired = expiry::clause_about_driver(&stored.record);
+            let expired = expiry::clause_about_driver(&stored);
             say.aside(EventKind::Abandoned, &[], &format!("{driver} has stopped writing the record{expired}"));
             break;
         };
@@ -128,10 +128,11 @@ fn same_restart(known: &Record, stored: Option<StoredRecord>) -> Result<StoredRe
 }
 
 /// Prints the state of a restart and its events so far. Somebody who resumes it gets only the reason why it stopped.
-fn print_past(say: &Say, record: &Record, resume: bool) {
+fn print_past(say: &Say, stored: &StoredRecord, resume: bool) {
+    let record = &stored.record;
     let mut text = format!("restart {}: {}, {}", record.id, record.status.name(), record.progress());
     if !record.driver.is_empty() {
-        text += &format!(", driven by {}{}", record.driver, expiry::clause_about_driver(record));
+        text += &format!(", driven by {}{}", record.driver, expiry::clause_about_driver(stored));
     }
     say.print_with_status(&Event::new(EventKind::Attached, &[], &text), Some(record.status));
     if !resume && !record.events.is_empty() {

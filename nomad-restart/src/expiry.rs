@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use crate::lookup::StoredRecord;
 use crate::model::elapsed;
 use crate::record::Record;
 use crate::settings::{BatchWait, Period};
@@ -28,22 +29,36 @@ impl TokenExpiry {
     }
 }
 
-/// Returns the time that `--batch-wait` adds to the remaining batches.
-pub fn time_between(batches: u32, record: &Record) -> Duration {
-    let BatchWait::Fixed(Period(wait)) = record.settings.batch_wait else { return Duration::ZERO };
-    let Some(later_batches) = batches.checked_sub(1) else { return Duration::ZERO };
-    let before_first = match record.batch_ended {
-        _ if !record.restarting.is_empty() => wait,
-        Some(ended) => wait.saturating_sub(elapsed(ended)),
-        None => Duration::ZERO,
-    };
-    wait.saturating_mul(later_batches).saturating_add(before_first)
+/// What a group's remaining batches take if their tasks start at once.
+pub struct GroupTime {
+    /// The first batch does not begin until the driver has watched the job for this long.
+    pub watch: Duration,
+    pub batches: u32,
+    pub per_batch: Duration,
 }
 
-/// Returns a clause to append to a sentence about the record's driver. It is empty unless its token has expired.
-pub fn clause_about_driver(record: &Record) -> String {
-    match record.token_expires {
-        Some(time) if time <= Timestamp::now() => format!("; its token expired at {time:.0}"),
-        _ => String::new(),
+/// Returns the least time that the batch under way and then these groups take.
+pub fn least_time(groups: &[GroupTime], record: &Record) -> Duration {
+    let wait = match record.settings.batch_wait {
+        BatchWait::Fixed(Period(wait)) => wait,
+        BatchWait::Ask => Duration::ZERO,
+    };
+    let (mut time, mut next_wait) = match record.batch_ended {
+        // A new driver has to see for itself that the batch under way stays up.
+        _ if !record.restarting.is_empty() => (record.settings.min_healthy_time.0, wait),
+        Some(ended) => (Duration::ZERO, wait.saturating_sub(elapsed(ended))),
+        None => (Duration::ZERO, Duration::ZERO),
+    };
+    for group in groups {
+        for _ in 0..group.batches {
+            time = time.saturating_add(next_wait).max(group.watch).saturating_add(group.per_batch);
+            next_wait = wait;
+        }
     }
+    time
+}
+
+/// Returns a clause to append to a sentence about the record's driver. It is empty unless an expiry stopped the driver.
+pub fn clause_about_driver(stored: &StoredRecord) -> String {
+    stored.fatal_expiry().map(|time| format!("; its token expired at {time:.0}")).unwrap_or_default()
 }

@@ -3,6 +3,8 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
+use jiff::Timestamp;
+
 use crate::api::Api;
 use crate::http::Error;
 use crate::model::JobName;
@@ -18,6 +20,7 @@ pub struct StoredRecord {
     pub namespace: String,
     pub index: u64,
     age: Duration,
+    written: Timestamp,
 }
 
 impl StoredRecord {
@@ -26,12 +29,24 @@ impl StoredRecord {
         let Some(variable) = api.variable(path, newer_than)? else { return Ok(None) };
         let record = Record::read(&variable.items)
             .map_err(|e| Error::Other(format!("the record {path} cannot be read: {e}")))?;
-        Ok(Some(StoredRecord { record, namespace: api.namespace.clone(), index: variable.index, age: variable.age }))
+        Ok(Some(StoredRecord {
+            record,
+            namespace: api.namespace.clone(),
+            index: variable.index,
+            age: variable.age,
+            written: variable.written,
+        }))
     }
 
     /// Only a hint, since it compares clocks.
     pub fn looks_driven(&self) -> bool {
         !self.record.driver.is_empty() && self.age < DEAD
+    }
+
+    /// Returns when the driver's token expired, unless that is still to come or the driver was already dead by then.
+    pub fn fatal_expiry(&self) -> Option<Timestamp> {
+        let dead_since = self.written.checked_add(DEAD).ok()?;
+        self.record.token_expires.filter(|time| *time <= dead_since.min(Timestamp::now()))
     }
 }
 

@@ -26,6 +26,8 @@ mod batch;
 mod between;
 mod ending;
 
+pub use between::time_to_watch;
+
 pub const TICK: Duration = Duration::from_millis(500);
 const STOPPED: &str = "somebody stopped the job";
 const PURGED: &str = "somebody purged the job";

@@ -11,7 +11,7 @@ use crate::consul;
 use crate::delay::RestartDelay;
 use crate::drain::DrainWait;
 use crate::event::EventKind;
-use crate::expiry;
+use crate::expiry::{self, GroupTime};
 use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
@@ -22,7 +22,7 @@ use crate::parent;
 use crate::plan::{GroupNow, Step};
 use crate::record::{self, Record, Status};
 use crate::risk::{Risk, RiskKind};
-use crate::run::{Driver, End, TICK};
+use crate::run::{Driver, End, TICK, time_to_watch};
 use crate::say::{Say, has_terminal};
 use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
 use crate::unreplaced::{self, NOTHING_RUNS, Unreplaced};
@@ -96,12 +96,12 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
 /// Why an earlier restart has to end first.
 fn obstacle(earlier: &StoredRecord, job: &Job) -> Option<String> {
     let (Record { job: id, driver, status, .. }, progress) = (&earlier.record, earlier.record.progress());
-    let expired = expiry::clause_about_driver(&earlier.record);
+    let expired = expiry::clause_about_driver(earlier);
     match status {
         _ if !earlier.record.is_of(job) => None,
         Status::Paused => Some(format!("a restart of {id} is paused ({progress}); use --resume or --cancel")),
-        Status::Running if earlier.looks_driven() => {
-            Some(format!("{driver} is restarting {id} ({progress}){expired}; use --attach to follow it"))
+        Status::Running if earlier.looks_driven() && earlier.fatal_expiry().is_none() => {
+            Some(format!("{driver} is restarting {id} ({progress}); use --attach to follow it"))
         }
         Status::Running => Some(format!(
             "a restart of {id} seems to have lost its driver ({progress}){expired}; use --resume or --cancel"
@@ -184,9 +184,7 @@ fn check_evaluation(api: &Api, job: &Job, record: &Record) -> Result<(), Error> 
 struct Plan {
     /// The number of allocations to restart.
     total: usize,
-    batches: u32,
-    /// How long the batches take if their tasks start at once, without the waits between them.
-    least_time: Duration,
+    times: Vec<GroupTime>,
     risks: Vec<Risk>,
     /// Why failed allocations keep the restart from beginning.
     dead_end: Option<String>,
@@ -222,8 +220,7 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     unreplaced.retain(|failed| !(record.settings.scope.replace && failed.needs_only_evaluation()));
     for (group, seen) in &groups {
         record.expect_readiness(seen);
-        let Plan { total, batches, least_time, risks, dead_end } =
-            plan_group(say, now, record, group, seen, &unreplaced)?;
+        let Plan { total, times, risks, dead_end } = plan_group(say, now, record, group, seen, &unreplaced)?;
         if total > 0
             && let Some(wait) = observer.drains.look(observer.api, now, group, record)?
             && !matches!(wait, DrainWait::NextStop)
@@ -231,8 +228,7 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
             say.fact(EventKind::Warning, &[], &format!("the restart has to wait for {}", wait.subject(&group.name)));
         }
         plan.total += total;
-        plan.batches = plan.batches.saturating_add(batches);
-        plan.least_time = plan.least_time.saturating_add(least_time);
+        plan.times.extend(times);
         plan.dead_end = plan.dead_end.or(dead_end);
         plan.risks.extend(risks);
     }
@@ -252,8 +248,7 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     }
     if let Some(token) = observer.api.token_expiry() {
         record.token_expires = Some(token.time);
-        if let Some(warning) = token.warning(plan.least_time.saturating_add(expiry::time_between(plan.batches, record)))
-        {
+        if let Some(warning) = token.warning(expiry::least_time(&plan.times, record)) {
             say.fact(EventKind::Warning, &[], &warning);
         }
     }
@@ -306,8 +301,10 @@ fn plan_group(
     let batches = u32::try_from(count.div_ceil(batch.max(1))).unwrap_or(u32::MAX);
     // A replacement can start while the old allocation waits out its delay.
     let delay = if settings.scope.replace { Duration::ZERO } else { group.shutdown_delay() };
-    let least_time = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay).saturating_mul(batches);
-    Ok(Plan { total: count, batches, least_time, risks, dead_end })
+    // The driver sleeps for a tick before it can see a batch up, and for another before it begins the next one.
+    let per_batch = (settings.min_healthy_time.0 + 2 * TICK).saturating_add(delay);
+    let time = GroupTime { watch: time_to_watch(floor, seen), batches, per_batch };
+    Ok(Plan { total: count, times: vec![time], risks, dead_end })
 }
 
 /// A restart in place honours neither kind of `shutdown_delay` in full.

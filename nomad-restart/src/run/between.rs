@@ -19,6 +19,15 @@ use crate::unreplaced::{self, NOTHING_RUNS};
 /// How long to watch a job before the first batch. This gives clients time to report restarts that began just before.
 const REPORT_LAG: Duration = Duration::from_secs(2);
 
+/// Returns how long a driver has to watch a job before it begins a batch in a group with this floor.
+pub fn time_to_watch(floor: usize, seen: &[Observation]) -> Duration {
+    if floor == 0 { Duration::ZERO } else { hidden_delay(seen).saturating_add(REPORT_LAG) }
+}
+
+fn hidden_delay(seen: &[Observation]) -> Duration {
+    seen.iter().map(Observation::hidden_delay).max().unwrap_or_default()
+}
+
 impl Driver<'_> {
     pub(super) fn next_batch(&mut self, now: &JobNow) -> Result<(), Halt> {
         let has_due =
@@ -89,10 +98,10 @@ impl Driver<'_> {
 
     /// Whether a restart that somebody requested before this driver began could still be invisible.
     fn watches_first(&mut self, now: &JobNow, group: &Group, seen: &[Observation]) -> bool {
-        let delay = seen.iter().map(Observation::hidden_delay).max().unwrap_or_default();
-        if self.record.settings.floor(now.want(group)) == 0 || now.watched_for >= delay.saturating_add(REPORT_LAG) {
+        if now.watched_for >= time_to_watch(self.record.settings.floor(now.want(group)), seen) {
             return false;
         }
+        let delay = hidden_delay(seen);
         if delay.is_zero() {
             self.next_look = Instant::now() + REPORT_LAG.saturating_sub(now.watched_for);
         } else {
@@ -116,7 +125,8 @@ impl Driver<'_> {
                         return Err(self.close(Status::Paused, "the next batch was declined"));
                     }
                     (_, Ok(wait)) => self.record.settings.batch_wait = wait,
-                    (_, Err(e)) => self.say.fact(EventKind::Warning, &[], &e),
+                    // The error quotes the answer, which could be a password that was meant for another window.
+                    (_, Err(e)) => self.say.aside(EventKind::Warning, &[], &e),
                 }
             }
             _ => {

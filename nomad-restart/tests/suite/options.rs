@@ -194,8 +194,9 @@ fn a_person_is_asked_between_batches() {
         let mut driver = Running::new(command);
         driver.child.stdin.as_mut().unwrap().write_all(answers.as_bytes()).unwrap();
         let questions = driver.exits(code).matches("next batch?").count();
+        lacks(&format!("{:?}", cluster.record()), "hunter");
         (questions, cluster.state().calls.len())
     };
     assert_eq!(answered("y\n\nn\n", 4), (2, 2));
-    assert_eq!(answered("y\nwhat\n1s\n", 0), (2, 4));
+    assert_eq!(answered("y\nhunter\n1s\n", 0), (2, 4));
 }
