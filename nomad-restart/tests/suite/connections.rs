@@ -6,6 +6,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::unix::ffi::OsStrExt;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
+use std::time::Duration;
 
 use crate::program::{Running, has, lacks};
 use crate::scenarios::command;
@@ -52,23 +53,50 @@ fn relay(mut from: TcpStream, mut to: TcpStream) {
     thread::spawn(move || io::copy(&mut from, &mut to).and_then(|_| to.shutdown(Shutdown::Write)));
 }
 
-/// Returns the next message, and leaves it in the stream.
+/// Waits for a whole TLS record or the whole head of an HTTP request. Returns it, and leaves it in the stream.
 fn peek(client: &mut TcpStream) -> String {
     let mut bytes = [0; 8192];
-    let length = client.peek(&mut bytes).unwrap();
-    String::from_utf8_lossy(&bytes[..length]).into_owned()
+    loop {
+        let length = client.peek(&mut bytes).unwrap();
+        let is_whole = match &bytes[..length] {
+            [] => true,
+            [0x16, _, _, high, low, body @ ..] => body.len() >= usize::from(u16::from_be_bytes([*high, *low])),
+            head => head.windows(4).any(|end| end == b"\r\n\r\n"),
+        };
+        if is_whole {
+            return String::from_utf8_lossy(&bytes[..length]).into_owned();
+        }
+        thread::sleep(Duration::from_millis(5));
+    }
 }
 
-/// Accepts a SOCKS5 handshake with a login (RFC 1928 and RFC 1929), and returns the client's part of it.
+fn read_bytes(client: &mut TcpStream, count: u8) -> Vec<u8> {
+    let mut bytes = vec![0; count.into()];
+    client.read_exact(&mut bytes).unwrap();
+    bytes
+}
+
+/// Reads a field whose first byte is its length.
+fn read_field(client: &mut TcpStream) -> String {
+    let length = read_bytes(client, 1)[0];
+    String::from_utf8_lossy(&read_bytes(client, length)).into_owned()
+}
+
+/// Accepts a SOCKS5 handshake with a login (RFC 1928 and RFC 1929), and returns the login and the host.
 fn socks(client: &mut TcpStream) -> String {
-    let mut sent = String::new();
-    for reply in [&[5, 2][..], &[1, 0], &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]] {
-        let mut bytes = [0; 512];
-        let length = client.read(&mut bytes).unwrap();
-        sent += &String::from_utf8_lossy(&bytes[..length]);
-        client.write_all(reply).unwrap();
-    }
-    sent
+    assert_eq!(read_bytes(client, 1), [5]);
+    let _methods = read_field(client);
+    client.write_all(&[5, 2]).unwrap();
+
+    assert_eq!(read_bytes(client, 1), [1]);
+    let (user, password) = (read_field(client), read_field(client));
+    client.write_all(&[1, 0]).unwrap();
+
+    assert_eq!(read_bytes(client, 4), [5, 1, 0, 3], "the client must ask for a host by its name");
+    let host = read_field(client);
+    let _port = read_bytes(client, 2);
+    client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).unwrap();
+    format!("{user}:{password}@{host}")
 }
 
 #[test]
@@ -178,5 +206,17 @@ fn a_key_under_the_wrong_label_is_refused() {
         std::fs::write(&path, include_str!("throwaway-client.pem").replace("PRIVATE KEY", label)).unwrap();
         let variables = [("NOMAD_ADDR", &*address), ("NOMAD_CLIENT_CERT", file), ("NOMAD_CLIENT_KEY", file)];
         has(&plan(&Cluster::new("service", 2), &variables), error);
+    }
+}
+
+#[test]
+fn a_proxy_that_closes_each_connection_is_named() {
+    let cluster = Cluster::new("service", 2);
+    let proxy = listen(None, |_| String::new());
+    for scheme in ["socks5", "socks5h", "https"] {
+        let address = format!("{scheme}://me:hush@{}", proxy.address);
+        let text = plan(&cluster, &[("NOMAD_ADDR", REMOTE), ("HTTP_PROXY", &address)]);
+        has(&text, "(through HTTP_PROXY)");
+        lacks(&text, "hush");
     }
 }

@@ -49,7 +49,8 @@ pub struct Alloc {
     pub restart_delay: Option<Duration>,
     /// Its tasks have failed for good.
     pub has_failed: bool,
-    /// After its next restart, its task exits with this message and waits for a minute.
+    /// Its task exits with this message and waits for an hour. That happens as soon as a record has it in a batch,
+    /// because a short deadline could pass before the request for its restart arrives.
     pub crash: Option<&'static str>,
     pub is_in_deployment: bool,
     is_complete: bool,
@@ -255,9 +256,6 @@ impl State {
     pub fn restart(&mut self, i: usize) {
         self.allocs[i].starts.push(Timestamp::now() + self.shutdown_delay + KILL);
         self.allocs[i].is_unregistered = false;
-        if self.allocs[i].crash.is_some() {
-            self.allocs[i].restart_delay = Some(Duration::from_secs(60));
-        }
         if let Some(failing) = self.fails_at_restart {
             self.allocs[failing].has_failed = true;
         }
@@ -317,6 +315,11 @@ impl State {
 
     pub fn put(&mut self, path: &str, items: BTreeMap<String, String>) -> u64 {
         self.index += 1;
+        for alloc in &mut self.allocs {
+            if alloc.crash.is_some() && items.get("restarting").is_some_and(|batch| batch.contains(&alloc.id)) {
+                alloc.restart_delay = Some(Duration::from_secs(3600));
+            }
+        }
         let variable = Variable { items, index: self.index, written: Timestamp::now() };
         self.variables.insert(path.to_owned(), variable);
         self.index

@@ -143,9 +143,11 @@ fn a_proxy_gets_plain_requests_and_is_named_in_errors() {
     };
     through(&cluster.address).expect_code(0);
     assert!(cluster.requests().iter().all(|request| request.starts_with("GET http://nomad.test:4646/v1/")));
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let broken_proxy = listener.local_addr().unwrap();
+    std::thread::spawn(move || listener.incoming().for_each(drop));
     for scheme in ["socks5", "socks5h", "https", "ftp"] {
-        // Nothing can listen on port 0.
-        let told = through(&format!("{scheme}://me:hush@127.0.0.1:0")).expect_code(2).stderr;
+        let told = through(&format!("{scheme}://me:hush@{broken_proxy}")).expect_code(2).stderr;
         assert!(told.contains("HTTP_PROXY") && !told.contains("hush"), "{told}");
     }
 }
