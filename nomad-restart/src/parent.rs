@@ -22,7 +22,7 @@ pub fn explain(api: &Api, say: &Say) -> String {
             format!("restart one of its runs with `nomad-restart {place}RUN`: {names}")
         }
         Err(e) if e.is_denied() => {
-            "restart one of its runs, but listing them needs the capability list-jobs".to_owned()
+            "restart one of its runs; to list them, the token needs the capability list-jobs".to_owned()
         }
         Err(e) => format!("restart one of the runs that {status} lists; they could not be read: {e}"),
     };

@@ -70,7 +70,7 @@ impl Say {
         self.unrecorded.borrow_mut().push(event);
     }
 
-    /// Prints a fact that does not belong in the record, because it concerns only this command or comes from there.
+    /// Prints a fact without recording it, because it concerns only this command or is already in the record.
     pub fn aside(&self, kind: EventKind, allocs: &[&str], text: &str) {
         self.print(&Event::new(kind, allocs, text));
     }
