@@ -249,8 +249,9 @@ fn every_example_that_needs_no_cluster_gets_an_answer() {
         if !is_complete || !runs_alone(&arguments) {
             continue;
         }
-        // These pages write a ledger of another cluster than the scene's.
-        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name));
+        // These pages write a ledger of another cluster than the scene's, except in the nightly audit.
+        let has_own_ledger = ["README.md", "docs/counts.md"].iter().any(|name| page == root().join(name))
+            && !arguments.iter().any(|word| word == "$NOMAD_DATA");
         let in_scene = |word: &String| match word.strip_prefix("fixtures/") {
             Some(name) => fixture(name),
             None if has_own_ledger && word == "ledger.db" => "own-ledger.db".to_owned(),

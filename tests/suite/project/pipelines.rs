@@ -135,8 +135,8 @@ fn the_script_fails_once_for_each_fault_if_asked_to() {
 }
 
 fn shell_examples() -> Vec<String> {
-    let page = fs::read_to_string(root().join("docs/ci.md")).unwrap();
-    page.split("```sh\n").skip(1).map(|rest| rest.split("\n```").next().unwrap().to_owned()).collect()
+    let pages = ["docs/counts.md", "docs/ci.md"].map(|page| fs::read_to_string(root().join(page)).unwrap()).concat();
+    pages.split("```sh\n").skip(1).map(|rest| rest.split("\n```").next().unwrap().to_owned()).collect()
 }
 
 #[test]
