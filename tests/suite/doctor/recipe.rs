@@ -1,4 +1,5 @@
-//! Fails if a step of "Add a check" in CONTRIBUTING.md was forgotten, and neither the compiler nor a scenario would.
+//! Fails if a step of docs/internals/recipes.md#add-a-check was forgotten, and neither the compiler nor a
+//! scenario would.
 
 use std::collections::BTreeSet;
 use std::fs;
