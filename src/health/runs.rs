@@ -188,9 +188,22 @@ impl HealthRecord {
         }
         let state = KnownState::new(state);
         let is_done = state.known(|| {
-            state.unfinished_evals(&job.key).all(|eval| eval.triggered_by == "max-disconnect-timeout")
-                && state.allocs_of(&job.key).all(|alloc| alloc.is_client_terminal())
-                && state.allocs_of(&job.key).any(|alloc| alloc.alloc_modify_index > job.job_modify_index)
+            let allocs = || state.allocs_of(&job.key);
+            let current = || allocs().filter(|alloc| alloc.alloc_modify_index > job.job_modify_index);
+            let has_done_its_work = || {
+                job.job_type() == JobType::Batch
+                    && job.groups.iter().all(|group| {
+                        let own = current().filter(|alloc| {
+                            alloc.task_group == group.name && alloc.next.is_empty() && !alloc.is_server_terminal()
+                        });
+                        own.filter(|alloc| alloc.client_status() == ClientStatus::Complete).count() as i64
+                            >= group.count
+                    })
+            };
+            current().next().is_some()
+                && allocs().all(|alloc| alloc.is_client_terminal())
+                && (state.unfinished_evals(&job.key).all(|eval| eval.triggered_by == "max-disconnect-timeout")
+                    || has_done_its_work())
         });
         is_done == Some(true)
     }

@@ -64,7 +64,8 @@ impl Check for DrainUnfinished {
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        (!self.holders.is_empty()).then(|| format!("it still {} {}", tense.pick("runs", "ran"), self.holders))
+        (!self.holders.is_empty())
+            .then(|| format!("{} {}", tense.pick("it still runs", "at first, it still ran"), self.holders))
     }
 
     fn phrase(&self, wording: Wording) -> SymptomPhrase {

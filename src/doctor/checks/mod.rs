@@ -1,4 +1,4 @@
-//! The checks, one file each. "Add a check" in CONTRIBUTING.md has the steps for a new one.
+//! The checks, one file each. "Add a check" in docs/internals/recipes.md has the steps for a new one.
 
 mod allocs_lost;
 pub mod awaiting_promotion;

@@ -335,9 +335,12 @@ impl Episode {
         for stage in &mut ended.stages {
             stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
         }
-        // A job that has only just started did not have its final count during the problem.
-        let is_new = self.outage.as_ref().is_some_and(OutageReading::omits_first_start);
-        let fewest = self.fewest_running.clone().filter(|supply| supply.is_short() || !is_new);
+        let fewest = self.fewest_running.clone().filter(|supply| match &self.outage {
+            // A job that has only just started did not have its final count during the problem.
+            Some(outage) => supply.is_short() || !outage.omits_first_start(),
+            // A shortfall belongs to the job's outage, which also knows how long it lasted.
+            None => !supply.is_short(),
+        });
         let mut problem = ended.problem(&lead.worst, described, fewest);
         problem.open = false;
         problem.until = Some(until);

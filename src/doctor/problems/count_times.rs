@@ -42,7 +42,7 @@ impl Problem {
     /// Returns `since 12:32:31` or `for 12 s`, if the count has held for only a part of the problem.
     pub(super) fn own_time_at(&self, supply: &Supply, wording: Wording) -> Option<String> {
         let measure = self.lowest(supply.group.as_deref())?;
-        let is_lowest = measure.capacity.level() == supply.capacity().level();
+        let is_lowest = measure.capacity.is_same_count(supply.capacity());
         if !self.open {
             return if is_lowest { self.time_at_lowest(measure) } else { None };
         }

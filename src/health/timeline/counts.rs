@@ -100,6 +100,11 @@ impl Capacity {
         self.wanted.saturating_sub(self.working).saturating_sub(self.unknown).max(0)
     }
 
+    /// Returns true if the time at one count also stands for the other. A job that is down is so whatever it wants.
+    pub fn is_same_count(self, other: Self) -> bool {
+        self.level() == other.level() && (self.working == 0 || self.wanted == other.wanted)
+    }
+
     /// Sorts the lowest count first. A count that is known to be low is lower than one that may be.
     pub fn level(self) -> impl Ord + use<> {
         (self.working.saturating_add(self.unknown), self.working)

@@ -53,7 +53,7 @@ pub struct OutageMeasure {
     /// The length of the ended periods in which no more were known to work, although more may have worked.
     #[serde(default, skip_serializing_if = "is_zero")]
     doubtful_nanos: i64,
-    /// The present count, if it is short but above the lowest.
+    /// The present count, if it is short but not the lowest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     higher: Option<CountSince>,
     /// The evidence does not show the whole outage, so it may have been worse or longer.
@@ -122,8 +122,11 @@ impl OutageMeasure {
         }
         let earlier = OutageMeasure { is_partial, states, ..earlier.ended(at) };
         Some(match capacity.level().cmp(&earlier.capacity.level()) {
-            Ordering::Greater => OutageMeasure { higher: Some(CountSince { at, capacity }), ..earlier },
-            Ordering::Equal => OutageMeasure { since: Some(at), ..earlier },
+            _ if capacity.is_same_count(earlier.capacity) => OutageMeasure { since: Some(at), ..earlier },
+            Ordering::Greater | Ordering::Equal => {
+                OutageMeasure { higher: Some(CountSince { at, capacity }), ..earlier }
+            }
+
             Ordering::Less if capacity.working < earlier.capacity.working => lower,
             Ordering::Less => OutageMeasure { doubtful_nanos: earlier.most_nanos_by(at), ..lower },
         })
@@ -138,14 +141,16 @@ impl OutageMeasure {
     /// Returns since when this count has held without a break, or `None` if it is not the present one.
     pub fn start_of_count(self, count: Capacity) -> Option<Mark> {
         match self.higher {
-            Some(higher) if higher.capacity == count => Some(higher.at),
-            None if self.capacity == count => self.since,
+            Some(higher) if higher.capacity.is_same_count(count) => Some(higher.at),
+            None if self.capacity.is_same_count(count) => self.since,
             _ => None,
         }
     }
 
     fn doubtful_nanos_by(self, end: Mark) -> i64 {
-        let current = self.higher.filter(|higher| higher.capacity.working <= self.capacity.working);
+        let current = self.higher.filter(|CountSince { capacity, .. }| {
+            capacity.working <= self.capacity.working && capacity.unknown > self.capacity.unknown
+        });
         self.doubtful_nanos.saturating_add(current.map_or(0, |current| nanos_between(current.at, end)))
     }
 

@@ -56,7 +56,7 @@ fn lowest(depth: &OutageDepth, group: Option<&str>) -> (i64, i64) {
 fn a_count_is_no_older_than_the_number_that_the_job_wants() {
     let timeline = timeline([step(10, &[[2, 1, 0]]), step(500, &[[5, 1, 0]])]);
     let measure = timeline.depth(Index(10), Index(500)).measure.unwrap().job;
-    assert_ne!(measure.start_of_count(timeline.capacity().unwrap()), Some(at(10)));
+    assert_eq!(measure.start_of_count(timeline.capacity().unwrap()), Some(at(500)));
 }
 
 #[test]

@@ -47,11 +47,12 @@ fn rows_of_problem(problem: &Problem, incident: usize) -> impl Iterator<Item = P
     })
 }
 
-/// Returns the rows of an incident. They always include its first event.
+/// Returns the rows of an incident. They include its first event, unless that is its cause, which has a row anyway.
 pub(super) fn rows(one: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
     let mut rows = if one.rank == IncidentRank::Rest { Vec::new() } else { notable_rows(one) };
     if let Some(first) = one.incident.problems.iter().min_by_key(|problem| (problem.since.time, problem.since.index))
         && rows.iter().all(|row| row.at.is_after(first.since))
+        && one.incident.cause.is_none_or(|cause| cause.index != first.since.index)
     {
         rows.extend(rows_of_problem(first, one.number).next());
     }

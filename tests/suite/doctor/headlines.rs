@@ -25,8 +25,8 @@ fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
         ("payments/card-api", "is down: 0 of 2 running for 6 min"),
         ("shop/storefront", "has a group down: 0 of 1 running in group worker"),
         ("shop/pricing", "is degraded: 1 of 3 running for 7 min"),
-        // It had 2 running when its problem began, so the length of the problem is not that of this count.
-        ("platform/sentinel", "is degraded: 3 of 5 running"),
+        // It had 2 running only in the first seconds of its problem.
+        ("platform/sentinel", "is degraded: 3 of 5 running for 5 min"),
         // Nomad calls the allocation running, but its sidecar waits for a restart.
         ("shop/cart", "is down: 0 of 1 working"),
         ("payments/invoices", "was down: at worst 0 of 1 running"),

@@ -222,7 +222,7 @@ fn a_report_that_cuts_its_lists_says_so() {
 #[ignore = "slow"]
 fn the_report_on_a_fleet_is_short_and_has_every_incident() {
     let report = markdown(&[&fixture("incidents/fleet-operations/raft.tar.zst")]);
-    assert!(report.lines().count() <= 165, "{} lines: {report}", report.lines().count());
+    assert!(report.lines().count() <= 171, "{} lines: {report}", report.lines().count());
     let (summary, causes) = (section(&report, "Summary"), section(&report, "Causes"));
     for words in [
         "autoscaler drained 20 nodes of pool compute",

@@ -24,7 +24,7 @@ const DAY: f64 = 86_400.0;
 
 static COUNT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(concat!(
-        r"(^|[:;] )(at worst |at times only |at most )?([a-z ]+ on )?(?<working>\d+) of (?<wanted>\d+)",
+        r"(^|[:;] )(?<worst>at worst |at times only |at most )?([a-z ]+ on )?(?<working>\d+) of (?<wanted>\d+)",
         r"(?<state> running| working| known to work| nodes?)?( in group (?<group>[^ ;,]+))?",
         r"(, and none in one group)?( for (?<length>[^;]+)| since [^;]*(?<since>\d\d:\d\d:\d\d))?",
     ))
@@ -150,7 +150,8 @@ impl JobJudge<'_> {
             (TIMED, end - start - 1.0..=end - start)
         } else if let Some(length) = said.name("length") {
             let length = read_length(length.as_str());
-            if problem.lead.until.is_none() {
+            // The time of the present count reaches up to now, but that of the worst count is a sum.
+            if problem.lead.until.is_none() && said.name("worst").is_none() {
                 start = start.max(end - length.end()).min(end - length.start());
             }
             (TIMED, length)

@@ -51,7 +51,9 @@ fn check_start(case: &PostMortem, problem: &Problem, score: &mut Score) {
             case.describe(problem, &format!("it is dated {since}, but its row is from entry {index}"))
         });
     };
+    // A problem of several registrations cites only one, which need not be its first.
     if lead.check == "stale_service"
+        && !problem.text.contains("the same goes for")
         && let Some(registered) = first_registration(case, problem)
     {
         check(SERVICE, lead.since, registered);

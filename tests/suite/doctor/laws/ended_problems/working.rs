@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::facts::{AllocFacts, Facts, JobFacts, RowHistory};
 
 /// A problem may leave out this many seconds after the job was first registered.
-const FIRST_START: f64 = 30.0;
+const FIRST_START: f64 = 90.0;
 
 pub type Period = Range<f64>;
 

@@ -41,6 +41,7 @@ pub struct Problem {
     pub lead: Stage,
     #[serde(default)]
     pub stages: Vec<Stage>,
+    pub text: String,
     pub severity: String,
     pub outage: bool,
     pub outside_log: Option<String>,
