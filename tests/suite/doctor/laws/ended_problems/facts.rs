@@ -89,10 +89,16 @@ impl JobFacts {
     }
 }
 
+#[derive(PartialEq)]
+pub struct NodeFacts {
+    pub is_ready: bool,
+    pub is_eligible: bool,
+}
+
 #[derive(Default)]
 pub struct Facts {
     pub jobs: BTreeMap<JobKey, JobFacts>,
-    pub is_node_ready: BTreeMap<String, RowHistory<bool>>,
+    pub nodes: BTreeMap<String, RowHistory<NodeFacts>>,
     /// The entry that created each deployment.
     pub deployments: BTreeMap<String, u64>,
     /// The ID of the allocation to which each registration points.
@@ -223,8 +229,10 @@ impl Collector<'_> {
     }
 
     fn note_node(&mut self, id: &Id, state: &State) {
-        let is_ready = state.node(id).map(|node| node.status == "ready");
-        self.facts.is_node_ready.entry(id.to_string()).or_default().write(self.index, is_ready);
+        let node = state
+            .node(id)
+            .map(|node| NodeFacts { is_ready: node.status == "ready", is_eligible: node.eligibility == "eligible" });
+        self.facts.nodes.entry(id.to_string()).or_default().write(self.index, node);
     }
 
     fn note_registration(&mut self, key: &RowKey, state: &State) {

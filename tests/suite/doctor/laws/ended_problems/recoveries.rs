@@ -78,7 +78,7 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &
         case.describe(problem, &format!("entry {act} gets the credit, but {ids:?} ended the problem at entry {end}"))
     };
     score.check(ORDER, !working.is_empty(), describe);
-    let nodes = case.facts.is_node_ready.iter().filter(|(_, node)| node.0.contains_key(&act));
+    let nodes = case.facts.nodes.iter().filter(|(_, node)| node.0.contains_key(&act));
     let nodes = Vec::from_iter(nodes.map(|(id, _)| id.clone()));
     if !nodes.is_empty() && problem.causes().all(|cause| cause.through.is_none()) {
         score.check(NODE, working.iter().any(|one| nodes.contains(&one.alloc.row.node_id.to_string())), describe);

@@ -55,7 +55,7 @@ pub fn stretches(job: &JobFacts, facts: &Facts) -> Vec<Stretch> {
     let mut indexes = BTreeSet::from_iter(job.rows.0.keys().copied());
     for alloc in job.allocs.values() {
         indexes.extend(alloc.0.keys());
-        if let Some(node) = facts.is_node_ready.get(&alloc.first().row.node_id.to_string()) {
+        if let Some(node) = facts.nodes.get(&alloc.first().row.node_id.to_string()) {
             indexes.extend(node.0.keys());
         }
     }
@@ -123,7 +123,10 @@ impl<'a> AllocBounds<'a> {
             history.values().find(|one| one.row.deployment_id == row.deployment_id && one.healthy().is_some());
         let is_healthy = verdict.map_or(row.deployment_id.is_empty(), |verdict| verdict.healthy() == Some(true));
         let is_doubtful = !is_healthy || history.values().any(|one| one.has_doubtful_past);
-        let is_ready = facts.is_node_ready.get(&row.node_id.to_string()).and_then(|node| node.at(index)) == Some(&true);
+        let node = facts.nodes.get(&row.node_id.to_string()).and_then(|node| node.at(index));
+        // Both numbers of a system job count only the nodes that take work, although it goes on running during a drain.
+        let is_system = row.job.as_ref().is_some_and(|job| job.system);
+        let is_ready = node.is_some_and(|node| node.is_ready && (node.is_eligible || !is_system));
         let is_unseen = row.client_status == "unknown" || (row.client_status == "lost" && report.is_some());
         Some(AllocBounds {
             now,
