@@ -1,7 +1,7 @@
 //! Hides credentials in the output of checks and in task events. The record repeats those texts, and a token that can
 //! read the record may not be allowed to read the job.
 
-use std::cmp::Reverse;
+use std::ops::Range;
 use std::sync::LazyLock;
 
 use regex_lite::{Captures, Regex};
@@ -25,7 +25,9 @@ const VALUES: [&str; 5] = [
     r#"\\+["'].*"#,
     r"(?:bearer |basic )?\S+",
 ];
-/// After a label and a colon, these words begin the cause of an error.
+/// Errors often report a failure to fetch one of these. A password is not listed, because it can be any word.
+const FETCHED: &str = "secret|token|key|credential|authorization|cookie";
+/// After a label in [`FETCHED`] and a colon, these words begin the cause of an error.
 const CAUSES: &str = "access|cannot|connection|context|could|dial|eof|error|expired|failed|forbidden|invalid|missing|\
                       no|not|open|permission|rpc|timeout|unable|unauthorized|unexpected|unknown";
 /// A shorter value of the environment could be part of an ordinary word.
@@ -51,35 +53,39 @@ impl Patterns {
             Regex::new(r"\w:(?<value>[^\s/]+)@")?,
             Regex::new(r"\w:(?<value>\S+)@(?:tcp|unix)\(")?,
             Regex::new(r#"://[^\s?]+\?(?<value>[^\s"']+)"#)?,
-            // A password can look like a port and a path. Queries are hidden first, because they can contain `@` too.
-            Regex::new(r#"://(?<value>[^\s/:@]*:[^\s"]*)@"#)?,
+            // A password can look like a port and a path.
+            Regex::new(r#"://(?<value>[^\s/:]*:[^\s"]*)@"#)?,
             Regex::new(&format!(r"(?i)(?:authorization|cookies?){separator}(?<value>[^\r\n]+)"))?,
             Regex::new(&format!("(?i){NAME_END}{separator}{value}"))?,
+            Regex::new(&format!(r"(?i)(?:{LABELS})\w*={value}"))?,
             Regex::new(&format!(r"(?i)(?:\s-[\w-]*{NAME_END} |bearer ){value}"))?,
         ];
         Ok(Patterns {
             label: Regex::new(&format!("(?i){LABELS}"))?,
             credentials,
-            reason: Regex::new(&format!(r"^\w+(?:(?:Error|Exception): |: (?i:{CAUSES})[:,.]?(?:\s|$))"))?,
+            reason: Regex::new(&format!(
+                r"^(?:\w+(?:Error|Exception): |(?i:(?:{FETCHED})\w*: (?:{CAUSES}))[:,.]?(?:\s|$))"
+            ))?,
             long_word: Regex::new(r"[\w+-]{20,}")?,
         })
     }
 
-    fn hide_matches(&self, pattern: &Regex, mut rest: &str) -> String {
-        let mut shown = String::new();
-        while let Some(found) = pattern.captures(rest)
+    /// Returns the ranges of the credentials that a pattern finds.
+    fn find(&self, pattern: &Regex, text: &str) -> Vec<Range<usize>> {
+        let mut ranges = Vec::new();
+        let mut position = 0;
+        while let Some(found) = pattern.captures_at(text, position)
             && let Some(value) = found.name("value")
         {
-            shown += &rest[..value.start()];
             if self.reason.is_match(&found[0]) {
                 // The reason itself can contain a credential.
-                rest = &rest[value.start()..];
+                position = value.start();
             } else {
-                shown += MARKER;
-                rest = &rest[value.end()..];
+                ranges.push(value.range());
+                position = value.end();
             }
         }
-        shown + rest
+        ranges
     }
 }
 
@@ -87,15 +93,28 @@ impl Patterns {
 pub fn hide(text: &str, group: &Group) -> String {
     let Ok(patterns) = &*PATTERNS else { return MARKER.to_owned() };
     let labelled = group.environment().filter(|(name, _)| patterns.label.is_match(name));
-    let mut values = Vec::from_iter(labelled.map(|(_, value)| value).filter(|value| value.len() >= SHORTEST_VALUE));
-    // One value can contain another.
-    values.sort_by_key(|value| Reverse(value.len()));
-    let mut text = values.into_iter().fold(text.to_owned(), |text, value| text.replace(value, MARKER));
-    for pattern in &patterns.credentials {
-        text = patterns.hide_matches(pattern, &text);
-    }
+    let values = labelled.map(|(_, value)| value).filter(|value| value.len() >= SHORTEST_VALUE);
+    // Every search reads the original text, because hiding one credential can remove the label of another.
+    let known = values.flat_map(|value| text.match_indices(value)).map(|(start, value)| start..start + value.len());
+    let matched = patterns.credentials.iter().flat_map(|pattern| patterns.find(pattern, text));
+    let text = hide_ranges(text, known.chain(matched).collect());
     let hide_if_random = |word: &Captures| if looks_random(&word[0]) { MARKER.to_owned() } else { word[0].to_owned() };
     patterns.long_word.replace_all(&text, hide_if_random).into_owned()
+}
+
+/// Replaces each range with a marker. Ranges that overlap share one.
+fn hide_ranges(text: &str, mut ranges: Vec<Range<usize>>) -> String {
+    ranges.sort_by_key(|range| range.start);
+    let mut shown = String::new();
+    let mut position = 0;
+    for range in ranges {
+        if range.start >= position {
+            shown += &text[position..range.start];
+            shown += MARKER;
+        }
+        position = position.max(range.end);
+    }
+    shown + &text[position..]
 }
 
 /// A generated token, such as a UUID, has digits in more places than a name does.
@@ -122,9 +141,14 @@ mod tests {
             ("Cookie: a=1; session=otter\nrefused", "Cookie: [hidden]\nrefused"),
             ("postgres://me:ab/cd@host", "postgres://[hidden]@host"),
             ("postgres://me:12/cd@host", "postgres://[hidden]@host"),
-            ("postgres://me:a/b?c@host", "postgres://[hidden]@host"),
+            ("postgres://me:a/b?c@host", "postgres://[hidden]"),
+            ("postgres://me@srv:ab/cd@db", "postgres://[hidden]@db"),
+            ("postgres://me:pw@db/x?user=a@b&sig=otter", "postgres://[hidden]"),
+            (r#"{"db":"postgres://me:pw@db","password":"p@ssword"}"#, r#"{"db":"postgres://[hidden]}"#),
+            ("password: open", "password: [hidden]"),
+            ("keydata=otter passhash=otter", "keydata=[hidden] passhash=[hidden]"),
             ("me:ab/cd@tcp(db)", "me:[hidden]@tcp(db)"),
-            ("http://host:80/a?to=a@b&sig=otter", "http://host:80/a?[hidden]"),
+            ("http://host:80/a?to=a@b&sig=otter", "http://[hidden]"),
             (r#"\"password\":\"river otter\",1"#, r#"\"password\":[hidden],1"#),
             (r#"\"password\":\"a\\\"b c\",1"#, r#"\"password\":[hidden],1"#),
             (r#""password":"a\"bc",1"#, r#""password":[hidden],1"#),
