@@ -333,7 +333,6 @@ impl AffectedJob<'_> {
             };
             format!("had {outages}, with nothing running{place}{}", down.after("for"))
         } else {
-            let short = outages.sum_of(None, now, |_| true, OutageMeasure::short_nanos_by);
             let (state, time) = match self.worst_state() {
                 ServiceState::Down => ("down", down),
                 ServiceState::Unknown => {
@@ -341,7 +340,7 @@ impl AffectedJob<'_> {
                         |own: OutageMeasure, end| own.times_by(end).map_or(own.nanos_by(end), |times| times.unknown);
                     ("of unknown health", outages.sum_of(None, now, |_| true, unknown))
                 }
-                _ => ("degraded", short),
+                _ => ("degraded", outages.sum_of(None, now, |_| true, OutageMeasure::short_nanos_by)),
             };
             match count {
                 1 => format!("was {state}{}", time.after("for")),
