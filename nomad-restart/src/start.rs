@@ -289,7 +289,9 @@ fn plan_group(
         (!has_unseen_checks && !survey.is_checked).then_some(RiskKind::NoCheck(settings.min_healthy_time)),
     ];
     let risks: Vec<_> = kinds.into_iter().flatten().map(|kind| Risk { group: name.clone(), kind }).collect();
-    risks.iter().for_each(|risk| say.fact(EventKind::Warning, &[], &risk.in_plan()));
+    for risk in &risks {
+        say.fact(EventKind::Warning, &[], &risk.in_plan());
+    }
     for warning in shutdown_delay_warnings(group, &settings.scope) {
         say.fact(EventKind::Warning, &[], &format!("{name}: {warning}; --replace avoids that"));
     }

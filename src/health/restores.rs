@@ -22,7 +22,7 @@ pub struct LastRestore {
     /// The revived runs of each parent that have not ended again.
     #[serde(with = "crate::acts::pairs")]
     unfinished: BTreeMap<JobKey, BTreeSet<JobKey>>,
-    /// The parents of which a run had succeeded.
+    /// The parents that had a successful run before the restore.
     successful_parents: BTreeSet<JobKey>,
 }
 

@@ -130,7 +130,7 @@ impl NumberedIncident<'_> {
             sentences.push(format!("Affected: {}", self.view.names.join(", ")));
         }
         if self.view.cause_in_headline.is_none() {
-            // Neither a mere suspect nor the cause of a lesser stage can stand in for the error.
+            // The error is omitted only if the main stage has a proven cause.
             if !self.view.attributions.first().and_then(|first| first.act()).is_some_and(|cause| cause.is_proven()) {
                 sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
             }

@@ -115,7 +115,9 @@ impl Driver<'_> {
     }
 
     pub(super) fn drop_batch(&mut self, why: &str) {
-        self.batch().iter().for_each(|id| self.gone(id, why));
+        for id in self.batch() {
+            self.gone(&id, why);
+        }
     }
 
     fn finish(&mut self, id: &str, is_checked: bool, text: &str) {

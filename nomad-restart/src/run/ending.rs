@@ -105,7 +105,9 @@ impl Driver<'_> {
 
     fn repeat_warnings(&mut self) {
         if !std::mem::replace(&mut self.has_repeated_warnings, true) {
-            self.warnings.iter().for_each(|text| self.say.fact(EventKind::Warning, &[], &format!("warning: {text}")));
+            for text in &self.warnings {
+                self.say.fact(EventKind::Warning, &[], &format!("warning: {text}"));
+            }
         }
     }
 }

@@ -150,7 +150,7 @@ fn job_undone(key: &JobKey, how: Rollback, after: &State) -> Action {
     Action::Job(JobTarget { key: key.clone(), parent }, JobAction::Restored { how, version })
 }
 
-/// Returns the acts on the batch jobs that had ended, and of which the backup has the same version as unfinished.
+/// Returns an act for each batch job that had ended, but is unfinished at the same version in the backup.
 fn revived_runs([before, after]: [&State; 2]) -> Vec<Action> {
     let is_revived = |job: &Job| {
         let earlier = before.job(&job.key).filter(|earlier| earlier.job_modify_index == job.job_modify_index);

@@ -33,7 +33,7 @@ pub struct Outage {
     pub depth: OutageDepth,
     /// `None` while too few allocations work.
     pub recovery: Option<Recovery>,
-    /// The recovery before the current shortfall, if the job has only asked for more since. That is no relapse.
+    /// The previous recovery, if the job is short again only because it now wants more allocations.
     pub(super) before_growth: Option<Recovery>,
     /// `None` while the job lacks nothing.
     pub(super) shortfall: Option<Shortfall>,
