@@ -1,8 +1,8 @@
 //! The account of one parent, which decides when each of its counters is wrong, and why.
 //!
-//! A counter's error is the stored count minus the children that exist. Each event that moves the error away from zero
-//! is a cause. A counter can only be negative while its error is, so the event that took the error below zero also
-//! caused the negative count, however much later that shows.
+//! A counter's error is the stored count minus the children that exist. An entry that moves the error away from zero
+//! gives the counter at most one cause: its first event in that direction. A counter can only be negative while its
+//! error is, so the event that took the error below zero also caused the negative count, however much later that shows.
 //!
 //! In a compacted log, a number can be unknown for a while. A symptom then stays as it was until the evidence decides.
 
@@ -175,7 +175,7 @@ impl BalanceChange<'_> {
         moves.map(|moved| moved.error).sum::<ChildCounts>()[counter].sign()
     }
 
-    /// Finds the first event that moved the error in the direction in which the whole entry did.
+    /// Returns the cause of the first event that moved the error in the same direction as the whole entry, if it is known.
     fn cause(&self, counter: Counter) -> Option<CountCause> {
         let direction = self.direction(counter).filter(|direction| direction.is_ne())?;
         let fits = |shift: ChildCounts| shift[counter].sign() == Some(direction);

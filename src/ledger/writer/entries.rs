@@ -36,6 +36,7 @@ pub(super) struct EntryRow {
 /// How an entry of the log relates to the ledger.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum EntryMatch {
+    /// The ledger lacks the entry, or the comparison has just removed the one that it replaces.
     New,
     Same,
     /// The same leader wrote it, but the bytes differ: one copy is damaged, or was printed as JSON.

@@ -3,6 +3,8 @@
 //! Counts are the same from every copy that can replay an entry, so they are only ever filled in. Acts have more detail
 //! if their copy began earlier. The copy with the older state supplies them, and then the one with the older first
 //! entry. That ranking does not depend on the order in which copies arrive, so the ledger's acts do not either.
+//!
+//! `replay.rs` overrides the plan for an entry that differs from the ledger's, and after a correction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -1,4 +1,5 @@
-//! Hands each entry and snapshot of a replay to the writers, as the plan says.
+//! Compares each entry of a replay with the ledger's, and hands entries and snapshots to the writers. The plan decides
+//! only for entries that are the same in both.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
