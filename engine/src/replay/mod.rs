@@ -75,6 +75,8 @@ pub use infer::trial::TrialOutcome;
 #[doc(hidden)]
 pub use steps::UncomparedSnapshots;
 pub use steps::apply;
+#[doc(hidden)]
+pub use steps::preceded_by;
 pub use steps::{Checkpoints, Reached, Rebased, Replayed, Subscriber, replay};
 
 /// Opens the evidence that `path` names, as [`evidence::open`] does.

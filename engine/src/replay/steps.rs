@@ -392,7 +392,8 @@ pub(super) fn stop_if_done(subscribers: &[&mut dyn Subscriber]) -> ControlFlow<(
     if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }
 
-pub(super) fn preceded_by<'s>(
+#[doc(hidden)]
+pub fn preceded_by<'s>(
     first: &'s mut dyn Subscriber,
     others: &'s mut [&mut dyn Subscriber],
 ) -> Vec<&'s mut dyn Subscriber> {

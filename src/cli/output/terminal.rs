@@ -8,7 +8,7 @@ use std::rc::Rc;
 use raftscope::error::Error;
 use raftscope::render::text::{hanging, visible};
 use raftscope::replay::notes::{Level, Notes};
-use raftscope::replay::{Replay, Subscriber, TrialOutcome};
+use raftscope::replay::{Replay, Subscriber, TrialOutcome, preceded_by};
 use raftscope::types::Index;
 
 use super::exit::Exit;
@@ -175,7 +175,7 @@ impl Reporter {
             return Ok(TrialOutcome::Confirmed);
         }
         let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
-        let outcome = replay.try_rules(replay.range.1, &mut with(&mut progress, subscribers))?;
+        let outcome = replay.try_rules(replay.range.1, &mut preceded_by(&mut progress, subscribers))?;
         drop(progress);
         replay.explain_rules(self);
         Ok(outcome)
@@ -184,7 +184,7 @@ impl Reporter {
     /// Replays to the end of the range, with the progress shown.
     pub fn run(&self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
-        replay.run(&mut with(&mut progress, subscribers))?;
+        replay.run(&mut preceded_by(&mut progress, subscribers))?;
         drop(progress);
         replay.warn_of_mismatches(self);
         if !self.is_unsure() && salvage::can_help(replay) {
@@ -209,7 +209,7 @@ impl Reporter {
     /// Replays up to and with `to`, with the progress shown; a further run goes on from there.
     pub fn run_to(&self, replay: &mut Replay, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), to);
-        replay.run_to(to, &mut with(&mut progress, subscribers))?;
+        replay.run_to(to, &mut preceded_by(&mut progress, subscribers))?;
         drop(progress);
         replay.warn_of_mismatches(self);
         Ok(())
@@ -280,14 +280,6 @@ impl Reporter {
         let painted = || text.replacen(word, &format!("\x1b[{color}m{word}\x1b[0m"), 1);
         say(&if self.color { painted() } else { text });
     }
-}
-
-fn with<'s>(progress: &'s mut Progress, others: &'s mut [&mut dyn Subscriber]) -> Vec<&'s mut dyn Subscriber> {
-    let mut all: Vec<&mut dyn Subscriber> = vec![progress];
-    for other in others {
-        all.push(&mut **other);
-    }
-    all
 }
 
 impl Notes for &Reporter {
