@@ -1,6 +1,6 @@
 //! States the verdict of an audit together with what it has checked. Every format takes its sentences from here.
 
-use super::report::{AuditReport, NothingChecked};
+use super::report::{AuditReport, MissingEntries, NothingChecked};
 use super::scope::AuditScope;
 use super::words::{job_name, list, number, upgrade_advice};
 use crate::evidence::coverage::PartialSource;
@@ -218,7 +218,14 @@ impl ScopedVerdict<'_> {
             return None;
         }
         let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));
-        Some(stopped.unwrap_or_default() + "Some entries are missing or unreadable, so a fault could hide there.")
+        // A ledger can have every entry, and still lack the states after some of them.
+        let is_reconstructed = |gap: &MissingEntries| scope.reconstructed.contains(gap.first_index);
+        let lack = if report.evidence.gaps.iter().any(is_reconstructed) {
+            "could not be replayed"
+        } else {
+            "are missing or unreadable"
+        };
+        Some(format!("{}Some entries {lack}, so a fault could hide there.", stopped.unwrap_or_default()))
     }
 }
 

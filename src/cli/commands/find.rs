@@ -142,7 +142,11 @@ impl FindCommand {
             Some(error) => return Err(error),
             None => out.write_all(search.hits.iter().take(self.selection.max_rows()))?,
         }
-        if !search.hits.is_empty() {
+        if let Some(first) = search.hits.first() {
+            let base = replay.base.index();
+            if first.at.index == base && evidence.log.bounds().is_some_and(|(oldest, _)| oldest <= base) {
+                reporter.note(format!("the state at index {base} already matches; to search the entries before it, give an older backup with --backup FILE"));
+            }
             return Ok(Exit::Success);
         }
         Ok(match self.replay.judge_tables(replay, has_tables, reporter) {

@@ -111,10 +111,18 @@ fn the_nightly_audit_counts_on_from_the_ledger() {
     for (night, exit) in [("night-1.tar.xz", 1), ("night-2.tar.xz", 1), ("night-2.tar.xz", 0)] {
         run_to(exit, &["audit", "--quiet", "--db", &ledger, "--fail-on", "new", &purge(night)]);
     }
+    let verdict = run_to(1, &["audit", &ledger]).stdout;
+    assert!(verdict.contains("Some entries could not be replayed"), "{verdict}");
     let conn = Connection::open(ledger).unwrap();
     let sql = "SELECT running FROM v_children WHERE parent = 'etl' AND from_idx <= ?1 AND coalesce(until_idx > ?1, 1)";
     let running = [70, 71, 91].map(|index| conn.query_row(sql, [index], |row| row.get::<_, i64>(0)).unwrap());
     assert_eq!(running, [-1, 0, -3]);
+}
+
+#[test]
+fn find_says_if_its_first_match_may_be_older_than_the_snapshot() {
+    let notes = run_to(0, &["find", ".JobSummaries[] | .Children.Running < 0", &purge("raft.tar.xz")]).stderr;
+    assert!(notes.contains("index 69 already matches") && notes.contains("--backup"), "{notes}");
 }
 
 #[test]
