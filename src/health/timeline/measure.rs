@@ -140,11 +140,11 @@ impl OutageMeasure {
 
     /// Returns since when this count has held without a break, or `None` if it is not the present one.
     pub fn start_of_count(self, count: Capacity) -> Option<Mark> {
-        match self.higher {
-            Some(higher) if higher.capacity.is_same_count(count) => Some(higher.at),
-            None if self.capacity.is_same_count(count) => self.since,
-            _ => None,
-        }
+        self.present_count().filter(|present| present.capacity.is_same_count(count)).map(|present| present.at)
+    }
+
+    fn present_count(self) -> Option<CountSince> {
+        self.higher.or(self.since.map(|at| CountSince { at, capacity: self.capacity }))
     }
 
     fn doubtful_nanos_by(self, end: Mark) -> i64 {
@@ -191,12 +191,12 @@ impl OutageMeasure {
 
     pub fn and_then(self, later: Self) -> Self {
         let lowest = match later.capacity.level().cmp(&self.capacity.level()) {
-            Ordering::Greater => self,
-            Ordering::Equal => OutageMeasure {
+            _ if later.capacity.is_same_count(self.capacity) => OutageMeasure {
                 nanos: self.nanos.saturating_add(later.nanos),
                 doubtful_nanos: self.doubtful_nanos.saturating_add(later.doubtful_nanos),
                 ..later
             },
+            Ordering::Greater | Ordering::Equal => OutageMeasure { higher: later.present_count(), ..self },
             Ordering::Less => later,
         };
         let states = self.states.zip(later.states).map(|(earlier, later)| earlier.and_then(later));

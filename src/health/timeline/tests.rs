@@ -60,6 +60,15 @@ fn a_count_is_no_older_than_the_number_that_the_job_wants() {
 }
 
 #[test]
+fn joined_stretches_keep_the_times_of_different_counts_apart() {
+    let earlier = timeline([step(10, &[[2, 1, 0]]), step(30, &[[2, 2, 0]])]);
+    let later = timeline([step(500, &[[5, 1, 0]])]);
+    let joined = earlier.depth(Index(10), Index(30)).and_then(&later.depth(Index(500), Index(500)));
+    assert_eq!(lowest(&joined, None), (1, 20));
+    assert_eq!(joined.measure.unwrap().job.start_of_count(later.capacity().unwrap()), Some(at(500)));
+}
+
+#[test]
 fn a_node_that_arrives_after_a_recovery_does_not_move_it() {
     let recovery = Step { probation: SignedDuration::from_secs(30), ..step(20, &[[2, 2, 0]]) };
     let timeline = timeline([step(10, &[[2, 1, 0]]), recovery, step(30, &[[3, 2, 0]]), step(32, &[[3, 3, 0]])]);
