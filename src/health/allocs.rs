@@ -44,6 +44,9 @@ pub struct TrackedAlloc {
     pub healthy: Option<Mark>,
     /// When its client called it unhealthy because of its checks, unless it has called it healthy since.
     pub failed_checks: Option<Box<Mark>>,
+    /// The version in which an allocation that it replaces failed its checks, unless one has been healthy since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unhealthy_version: Option<u64>,
     #[serde(skip)]
     pub check_verdict: CheckVerdict,
     pub ports: Box<[HeldPort]>,
@@ -109,9 +112,20 @@ impl TrackedAlloc {
                 || (is_recent(updated) && checks.unsound().all(|check| check.response.is_empty())))
     }
 
-    /// When its tasks will have shown that they pass the check that stopped them; `None` if no check has stopped one.
+    /// Returns when it will have shown whether it passes the checks that it, or an allocation before it, has failed.
     pub(super) fn end_of_trial(&self, now: Mark) -> Option<Mark> {
+        if self.version_with_failed_checks() == Some(self.version) {
+            return Some(now.after(DEFAULT_HEALTHY_DEADLINE.unsigned_abs()));
+        }
         self.steady_from(now, |name| self.tasks.iter().any(|task| *task.name == *name && task.check_window().is_some()))
+    }
+
+    fn version_with_failed_checks(&self) -> Option<u64> {
+        match (&self.failed_checks, self.healthy) {
+            (Some(_), _) => Some(self.version),
+            (None, None) => self.unhealthy_version,
+            (None, Some(_)) => None,
+        }
     }
 
     /// When its essential tasks will have run long enough to count as steady; `None` if none of them has failed.
@@ -258,7 +272,29 @@ impl HealthRecord {
     fn place(&mut self, id: Id, previous: &Id, at: Mark) -> &mut TrackedAlloc {
         let before = self.alloc(previous);
         let tasks = before.tasks.iter().map(|task| task.handed_down(before.placed.index, before.stopped, at)).collect();
-        self.allocs.entry(id).or_insert(TrackedAlloc { placed: at, tasks, ..TrackedAlloc::default() })
+        let unhealthy_version = before.version_with_failed_checks();
+        self.allocs.entry(id).or_insert(TrackedAlloc {
+            placed: at,
+            tasks,
+            unhealthy_version,
+            ..TrackedAlloc::default()
+        })
+    }
+
+    /// A replacement does not continue the failures of an earlier outage. That matters for a system job, which can
+    /// recover while a node is drained, and replaces the allocation there only when the node returns.
+    fn place_replacement(&mut self, id: Id, previous: &Id, job: &JobKey) -> &mut TrackedAlloc {
+        let stopped = self.alloc(previous).stopped;
+        let outage = self.job(job).timeline.outage();
+        let has_recovered_since =
+            outage.zip(stopped).is_some_and(|(outage, stopped)| stopped.index < outage.since.index);
+        let tracked = self.place(id, previous, self.now);
+        if has_recovered_since {
+            for task in &mut tracked.tasks {
+                task.run = None;
+            }
+        }
+        tracked
     }
 
     /// Nomad does not link a failed allocation to a replacement that had to wait for room.
@@ -335,7 +371,7 @@ impl HealthRecord {
                     let job = job_key(&body.namespace, &body.job_id);
                     let previous =
                         self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
-                    self.place(Id::new(&body.id), &previous, now)
+                    self.place_replacement(Id::new(&body.id), &previous, &job)
                 }
                 false => self.allocs.entry(Id::new(&body.id)).or_default(),
             };

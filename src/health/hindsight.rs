@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | working | calls it unhealthy, because its checks have not passed | not working since its start or its update |
 //! | working | stops it for a check, as soon as that check allows | not working since that start |
-//! | working after a stop for a check | ends it in another way, before it has run steadily | unknown since that start |
+//! | working after a failed check | ends it in another way, before it is healthy or has run steadily | unknown since that start |
 //! | working or unknown | could not restore a task after its own restart | not working since that restart |
 //! | unknown | reports a failure from the time without contact | not working from then until its next start |
 //! | lost | reports that it ran on | unknown until it ended |
@@ -28,7 +28,7 @@ use crate::model::statuses::{ClientStatus, HasAllocStatus};
 pub struct Doubt {
     pub since: Mark,
     counted_as: AllocStanding,
-    /// Set if a check stopped the allocation or its predecessor. Only a run that lasts until then is known to work.
+    /// Set if the allocation or its predecessor failed a check. Only a run that lasts until then is known to work.
     end_of_trial: Option<Mark>,
 }
 

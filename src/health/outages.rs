@@ -119,7 +119,7 @@ impl HealthRecord {
         node.is_some_and(|id| allocs.working_on.contains_key(id) && self.nodes.get(id).is_some_and(|node| node.is_down))
     }
 
-    /// Measures the job's outage, with the runs that a check may yet stop as unknown. `None` if it has no such run.
+    /// Measures the job's outage, with the runs that may yet fail a check as unknown. `None` if it has no such run.
     pub fn depth_with_trials(&self, job: &JobKey, from: Index, state: &State) -> Option<OutageDepth> {
         let (tracked, now) = (self.job(job), self.now);
         let doubts = tracked.allocs.doubts.iter().filter(|(_, doubt)| doubt.is_on_trial(now));
