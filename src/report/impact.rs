@@ -93,7 +93,9 @@ impl<'p> JobImpact<'p> {
         let mut counts = self.jobs.iter().flat_map(|(_, job)| &job.problems).filter_map(|problem| problem.supply());
         let ran_without_working = counts.any(|supply| supply.running == 0 && supply.counts_working);
         let adjective = if ran_without_working { "working" } else { self.basis.adjective() };
-        let is_bound = self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
+        // A log shows failed health checks only until an allocation has been healthy once.
+        let lacks_checks = ran_without_working && self.basis != ReportBasis::Live;
+        let is_bound = lacks_checks || self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
             (_, 0) => format!("{affected}."),

@@ -157,6 +157,11 @@ impl ProblemCause {
         Mark { index: self.index, time: self.time, or_earlier: false }
     }
 
+    /// Returns the moment for people to read, which is only a bound if the entry merely noticed the cause.
+    pub(crate) fn shown_at(&self) -> Mark {
+        Mark { or_earlier: self.is_missed_heartbeat(), ..self.at() }
+    }
+
     pub fn is_proven(&self) -> bool {
         self.basis == CauseBasis::Proven
     }

@@ -12,6 +12,9 @@ pub struct CrashLoop {
     restarts: u64,
     /// The failures in a row, in this allocation and those before it.
     failures: usize,
+    /// The job has other allocations, whose restarts are not counted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_other_allocs: bool,
 }
 
 impl CrashLoop {
@@ -39,8 +42,13 @@ impl Check for CrashLoop {
             Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| !failing.run.failure.is_at_start()));
         let first = *tasks.iter().find(|failing| is_looping(job, failing))?;
         found(move || {
-            let (failure, scope) = (first.facts(), job.scope_of(first, &tasks));
-            let symptom = CrashLoop { failure, scope, restarts: first.task.restarts, failures: first.run.count };
+            let symptom = CrashLoop {
+                failure: first.facts(),
+                scope: job.scope_of(first, &tasks),
+                restarts: first.task.restarts,
+                failures: first.run.count,
+                has_other_allocs: job.wanted() > 1 || job.is_on_every_node(),
+            };
             job.diagnose_failures(first, &tasks, symptom).extent(first.run.count)
         })
     }
@@ -55,8 +63,11 @@ impl Check for CrashLoop {
 
     fn reason(&self, wording: Wording) -> Option<String> {
         let often = match self.restarts {
-            restarts if restarts.saturating_add(1) >= self.failures as u64 => counted(restarts, "restart"),
-            _ => format!("{} failures in a row", self.failures),
+            restarts if restarts.saturating_add(1) < self.failures as u64 => {
+                format!("{} failures in a row", self.failures)
+            }
+            restarts if self.has_other_allocs => format!("at least {}", counted(restarts, "restart")),
+            restarts => counted(restarts, "restart"),
         };
         Some(format!("{}, {often}", wording.failure(&self.failure)))
     }

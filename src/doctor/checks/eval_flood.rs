@@ -25,7 +25,7 @@ impl Check for EvalFlood {
         found(move || {
             let nanos = newest.since(flood.since).unwrap_or(0);
             let symptom = EvalFlood::OfJob { count: flood.count, nanos, trigger: flood.trigger.clone() };
-            Diagnosis::new(flood.since, symptom).extent(flood.count).next_nomad(
+            Diagnosis::new(flood.since, symptom).extent(flood.count).last_seen(newest).next_nomad(
                 "job status -evals",
                 &job.row.key.namespace,
                 &job.row.key.id,

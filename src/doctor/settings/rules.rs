@@ -101,7 +101,7 @@ rules! {
     RestartsAfterInterval: Restarts { failures, .. }
         if job.is(RestartMode, "delay") && failures > job.number(RestartAttempts)
         => [RestartAttempts, RestartInterval, RestartMode],
-        "so the client waits out the interval and starts the task again, and Nomad never moves it to another node";
+        "so the client keeps restarting the task, and Nomad never moves it to another node";
     AttemptsNeverSpent: Restarts { failures, longest_run, .. }
         if failures > job.number(RestartAttempts) && fails_too_seldom(job, longest_run)
         => [RestartAttempts, RestartInterval],

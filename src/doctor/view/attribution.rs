@@ -135,9 +135,12 @@ impl<'p> CauseAttribution<'p> {
             if at.or_earlier { format!("{moment} or earlier") } else { moment }
         };
         let symptom = self.stage.map(|stage| {
+            // Nomad notices a lost node only some time after it has failed.
+            let is_noticed_late = stage.cause.as_ref().is_some_and(ProblemCause::is_missed_heartbeat);
+            let since = moment(if is_noticed_late { stage.since.at_the_latest() } else { stage.since });
             let period = match stage.until {
-                Some(until) => format!("from {} until {}", moment(stage.since), moment(until)),
-                None => format!("since {}", moment(stage.since)),
+                Some(until) => format!("from {since} until {}", moment(until)),
+                None => format!("since {since}"),
             };
             format!("the {} ({period})", check_words(&stage.check))
         });
@@ -191,7 +194,7 @@ impl<'p> CauseAttribution<'p> {
             CauseFinding::NotShared => (label, capitalized(&clause)),
         };
         let at = match self.finding {
-            CauseFinding::Act(cause) | CauseFinding::ActsOfSender { first: cause, .. } => Some(cause.at()),
+            CauseFinding::Act(cause) | CauseFinding::ActsOfSender { first: cause, .. } => Some(cause.shown_at()),
             CauseFinding::Exposure(exposure) => Some(exposure.at),
             CauseFinding::Room(room) => Some(room.at),
             _ => None,

@@ -38,8 +38,10 @@ impl<'p> EndingView<'p> {
     }
 
     fn holds_for(self, other: &Problem) -> bool {
-        let entry = |ending: &ProblemEnding| ending.act.as_ref().map(|act| act.at.index);
-        other.ending.as_ref().is_some_and(|own| own.kind == self.ending.kind && entry(own) == entry(self.ending))
+        let entries = |ending: &ProblemEnding| {
+            [ending.act.as_ref().map(|act| act.at.index), ending.retry.as_ref().map(|act| act.at.index)]
+        };
+        other.ending.as_ref().is_some_and(|own| own.kind == self.ending.kind && entries(own) == entries(self.ending))
     }
 
     /// Returns true if a reader of this sentence knows how the other problem ended.

@@ -53,7 +53,7 @@ pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, parts: us
     if !drained.is_empty() {
         let nodes = counted(drained.len(), "node");
         text += &format!(
-            "\nThe routine draining of {nodes} is left out: it ended, and it is not the known cause of any problem.\n"
+            "\nThe routine draining of {nodes} is left out: it ended, and no problem is known to have begun with it.\n"
         );
     }
     text

@@ -138,7 +138,7 @@ fn key_acts<'p>(
             known.incidents.extend((kind == known.kind).then_some(*number));
         };
         for cause in causes(mortem, incident) {
-            add(cause.at(), if cause.is_proven() { RowKind::Cause } else { RowKind::Suspect }, &cause.text);
+            add(cause.shown_at(), if cause.is_proven() { RowKind::Cause } else { RowKind::Suspect }, &cause.text);
         }
         let mut endings = Vec::from_iter(view.ending.map(|view| view.ending));
         let problems = incident.notable_problems();

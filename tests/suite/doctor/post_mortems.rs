@@ -90,6 +90,9 @@ fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
         "other incidents: ledger, mailer, search",
         "| 522 | problem began | cedar",
         "| 459 | problem began | ledger",
+        "loss of allocations (from 01:07:52 or earlier",
+        "stopped sending heartbeats (01:07:52, entry 522 or earlier)",
+        "down for 41 s, and unknown for 2 min",
         "in a canary. What came before: ci-deploy updated storefront",
     ];
     check("overlapping-faults", REPORT, &present, &["| 746 | problem ended | probe"]);

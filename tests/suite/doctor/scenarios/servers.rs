@@ -54,6 +54,17 @@ pub fn eval_flood(check: &mut Scenario) {
     check.ends(&story, "had a flood");
 }
 
+#[test]
+fn a_flood_ends_with_its_last_evaluation() {
+    let mut story = Story::new();
+    story.run(&service("web"));
+    for _ in 0..50 {
+        story.evaluate("web").complete_evals("web");
+    }
+    let report = story.wait(10.minutes()).ask(&["doctor", "--all", "--json"]).json();
+    assert!(report["problems"][0]["seconds"].as_i64().unwrap() < 60, "{report}");
+}
+
 pub fn evals_failing(check: &mut Scenario) {
     let mut story = Story::new();
     story.run(&service("web"));

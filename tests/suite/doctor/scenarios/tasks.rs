@@ -95,6 +95,39 @@ fn restarts_with_several_reasons_are_not_all_given_the_last_one() {
     assert!(text.contains("restarted 4 times") && text.contains("the last time because"), "{text}");
 }
 
+#[test]
+fn the_templates_that_break_and_repair_a_task_are_part_of_its_crash_loop() {
+    let mut story = Story::new();
+    let web = story.run(&service("web"));
+    for _ in 0..2 {
+        story.restart_for_template(web).crash_and_restart(web).crash_and_restart(web);
+    }
+    let text = story.restart_for_template(web).wait(1.minute()).ask(&["doctor", "--all", "web"]).stdout;
+    assert!(text.contains("was crash-looping") && !text.contains("restarting"), "{text}");
+}
+
+#[test]
+fn the_restarts_of_one_allocation_are_a_lower_bound_for_its_job() {
+    let mut story = Story::new();
+    let first = story.run(&service("web").count(2));
+    let second = story.place_number("web", 1, "birch");
+    story.start(second).crash_and_restart(first).crash_and_restart(second).crash_and_restart(first);
+    let text = story.ask(&["doctor", "web"]).stdout;
+    assert!(text.contains("at least 2 restarts"), "{text}");
+}
+
+#[test]
+fn a_node_that_returns_does_not_revive_the_crash_loop_of_a_system_job() {
+    let mut story = Story::new();
+    let old = story.run(&system("agent"));
+    let other = story.place("agent", "birch");
+    story.start(other).crash_and_restart(old).crash_and_restart(old);
+    story.drain("ash", 1.minute()).evict_by_drain(old).finish_drain("ash").wait(2.minutes());
+    let new = story.make_eligible("ash").replace(old, "ash");
+    let text = story.start(new).ask(&["doctor", "--all", "agent"]).stdout;
+    assert!(text.contains("was crash-looping") && !text.contains("is crash-looping"), "{text}");
+}
+
 pub fn still_running(check: &mut Scenario) {
     let mut story = Story::new();
     let web = story.run(&service("web"));
