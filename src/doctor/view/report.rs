@@ -176,10 +176,11 @@ impl DoctorReport {
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
-        let mut members = by_incident(self.distinct_problems().filter(|problem| problem.open == open));
+        let mut members = by_incident(self.problems.iter().filter(|problem| problem.open == open));
         let mut incidents =
             Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
         incidents.extend(members.into_values().flatten().map(Incident::alone));
+        self.drop_repeated_problems(&mut incidents);
         if !open {
             incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
         }
@@ -188,13 +189,15 @@ impl DoctorReport {
 
     /// Each incident once, with all its listed problems: the open incidents by rank, then the others by start.
     pub(crate) fn whole_incidents(&self) -> Vec<Incident<'_>> {
-        let mut members = by_incident(self.distinct_problems());
+        let mut members = by_incident(self.problems.iter());
         let whole = self.incidents.iter().filter_map(|summary| {
             let mut incident = summary.with(members.remove(&*summary.id)?);
             incident.problems.sort_by_key(|problem| !problem.open);
             Some(incident)
         });
-        whole.collect()
+        let mut incidents = Vec::from_iter(whole);
+        self.drop_repeated_problems(&mut incidents);
+        incidents
     }
 
     /// The `incidents` of the JSON document: each that has a listed problem.
@@ -215,13 +218,26 @@ impl DoctorReport {
 
     /// Returns the problems that a person reads. A failure of a run appears once, with its parent if that is listed.
     pub(super) fn distinct_problems(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().filter(self.distinct_filter())
+    }
+
+    fn distinct_filter(&self) -> impl Fn(&&Problem) -> bool {
         let of_parents = self.problems.iter().filter(|problem| problem.check == CheckId::RunsFailing.name());
         let by_start = BTreeMap::from_iter(of_parents.map(|own| ((&own.namespace, &own.object, own.since.index), own)));
-        self.problems.iter().filter(move |problem| {
+        move |problem| {
             let Some(until) = problem.until else { return true };
             let [first, last] = [Index(0), until.index].map(|entry| (&problem.namespace, &problem.object, entry));
             by_start.range(first..=last).next_back().is_none_or(|(_, parent)| !problem.is_continued_by(parent))
-        })
+        }
+    }
+
+    /// Leaves only the distinct problems in each incident. Unlike a filter, that does not make an incident partial.
+    fn drop_repeated_problems(&self, incidents: &mut Vec<Incident<'_>>) {
+        let is_distinct = self.distinct_filter();
+        incidents.retain_mut(|incident| {
+            incident.problems.retain(&is_distinct);
+            !incident.problems.is_empty()
+        });
     }
 
     /// Keeps the problems that match. `index`, `term` and `type` are those of a problem's first entry, and `by` is the
