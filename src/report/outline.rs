@@ -7,6 +7,7 @@ use super::postmortem::{PostMortem, ReportSubject};
 use super::title;
 use crate::diagnosis::open_and_ended;
 use crate::doctor::{EndingView, Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
+use crate::health::thresholds::TIME_TO_START;
 use crate::words::{first_of, times};
 
 /// If a report has more incidents than this, only the serious ones get a section.
@@ -159,10 +160,18 @@ fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<Nu
     incidents.into_iter().zip(1..).map(number).collect()
 }
 
-/// An incident is serious if it has had an error or still has a fault, and not only in jobs that have never worked.
+/// An incident is serious if it has had an error or more downtime than a start takes, or still has a fault. Jobs that
+/// have never worked do not count.
 fn is_serious(incident: &Incident<'_>) -> bool {
-    let mut problems = incident.problems.iter().filter(|problem| !problem.never_worked);
-    problems.any(|problem| problem.severity == ProblemSeverity::Error || (problem.open && problem.links.is_fault))
+    let was_down_for_long = |problem: &Problem| {
+        let downtime = problem.lowest(None).zip(problem.until).map_or(0, |(lowest, end)| lowest.downtime_by(end));
+        i128::from(downtime) > TIME_TO_START.as_nanos()
+    };
+    incident.problems.iter().filter(|problem| !problem.never_worked).any(|problem| {
+        problem.severity == ProblemSeverity::Error
+            || was_down_for_long(problem)
+            || (problem.open && problem.links.is_fault)
+    })
 }
 
 /// Sorts the open problems first, and then by the share and the number of missing allocations in their headlines.

@@ -11,6 +11,9 @@ use crate::fsm::row::Job;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LaunchesBlocked {
     count: usize,
+    /// The job was updated during the run, so the launches that were due before that are not counted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_partial: bool,
     /// The last part of the ID of the run that is in the way.
     run: String,
     status: String,
@@ -56,7 +59,8 @@ impl Check for LaunchesBlocked {
             let since = if has_finished_before(child, cluster) { live_since.unwrap_or(since) } else { since };
             let status = if ended.is_some() { "under way".to_owned() } else { child.status.to_string() };
             let schedule = Some(WrittenSchedule::of(periodic));
-            let symptom = LaunchesBlocked { count, run: name.to_owned(), status, schedule };
+            let is_partial = job.tracked.submitted.time > Some(start);
+            let symptom = LaunchesBlocked { count, is_partial, run: name.to_owned(), status, schedule };
             let pause = cluster
                 .tracker
                 .scheduler
@@ -76,7 +80,8 @@ impl Check for LaunchesBlocked {
     }
 
     fn words(&self, _: Tense) -> String {
-        format!("skipped {}", launches_missed::launches(self.count))
+        let bound = if self.is_partial && self.count < launches_missed::MOST_COUNTED { "at least " } else { "" };
+        format!("skipped {bound}{}", launches_missed::launches(self.count))
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {

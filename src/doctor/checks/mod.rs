@@ -287,6 +287,15 @@ impl Symptom {
             _ => None,
         }
     }
+
+    pub fn scope_mut(&mut self) -> Option<&mut FailureScope> {
+        match self {
+            Symptom::CannotStart(facts) => Some(&mut facts.scope),
+            Symptom::CrashLoop(facts) => Some(&mut facts.scope),
+            Symptom::TaskFailed(facts) => Some(&mut facts.scope),
+            _ => None,
+        }
+    }
 }
 
 impl CheckId {

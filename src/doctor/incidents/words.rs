@@ -212,7 +212,7 @@ impl<'a> Story<'a> {
         let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
         // The problems of a few jobs are listed, and each says more than their error does.
-        let reason = || harm::reason(&jobs, None, of_all, with_error.first().copied());
+        let reason = || harm::reason(&jobs, None, of_all, with_error.iter().copied().min_by_key(|job| job.rank));
         let reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
         let clauses = Vec::from_iter(reason.into_iter().chain(self.uncounted_harm(cause)));
         brief.reason = (!clauses.is_empty()).then(|| clauses.join("; "));

@@ -27,7 +27,7 @@ pub(crate) struct FailureScope {
     /// Set if only some of a service's allocations fail.
     share: Option<FailingShare>,
     /// Empty for a crash loop that can move from node to node.
-    nodes: NameList,
+    pub nodes: NameList,
     pub next_attempt: Option<Timestamp>,
     /// The task is known to have run steadily until the first failure, so that even a snapshot has its true time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

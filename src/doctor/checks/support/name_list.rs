@@ -22,6 +22,17 @@ impl<T: Ord> NameList<T> {
     }
 }
 
+impl NameList {
+    /// Adds the names of another list. If either has dropped names, their union is unknown, and the longer one stands.
+    pub fn include(&mut self, other: &Self) {
+        if self.more == 0 && other.more == 0 {
+            *self = NameList::of(self.shown().chain(other.shown()).cloned());
+        } else if other.len() > self.len() {
+            self.clone_from(other);
+        }
+    }
+}
+
 impl<T> NameList<T> {
     pub fn len(&self) -> usize {
         self.first.len() + self.more
