@@ -34,8 +34,7 @@ impl HealthRecord {
         let is_repeat = allocs.recurrence.as_ref().is_some_and(|recurrence| recurrence.is_repeated_at(now));
         let (groups, is_by_node) = (allocs.group_counts(job), job.job_type() == JobType::System);
         let is_registration = job.indexes.create == now.index;
-        let mut step =
-            Step { at: now, groups, is_by_node, is_registration, loss, is_repeat, probation: SignedDuration::ZERO };
+        let mut step = Step { at: now, groups, is_by_node, is_registration, loss, is_repeat, ..Step::default() };
         let has_restarted = take(&mut allocs.has_restarted);
         if step.state() == ServiceState::Whole {
             let whole_since = allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now);

@@ -50,6 +50,9 @@ pub struct Step {
     pub loss: Option<Loss>,
     /// The loss repeats the one that began the last outage, so that outage had not ended after all.
     pub is_repeat: bool,
+    /// A client has reported that an allocation which was lost at this moment ran on.
+    #[serde(default)]
+    pub has_run_on: bool,
     /// If the job lacks nothing, this is how long after its recovery it must go on working to end an outage.
     pub probation: SignedDuration,
 }
@@ -195,10 +198,7 @@ impl Timeline {
 
     /// Returns true if some allocations of a node that the job lost from this entry on may have gone on working.
     pub fn has_allocs_that_ran_on(&self, since: Index) -> bool {
-        self.steps.iter().filter(|step| step.at.index >= since).any(|step| {
-            step.loss.as_ref().is_some_and(|loss| loss.kind == LossKind::LostNode)
-                && step.groups.iter().any(|group| group.unknown > 0)
-        })
+        self.steps.iter().any(|step| step.has_run_on && step.at.index >= since)
     }
 
     /// Returns the states from a moment on.
@@ -291,6 +291,7 @@ impl Timeline {
         }
         let first = steps.first_mut()?;
         first.loss = correction.loss.clone().or(first.loss.take());
+        first.has_run_on |= correction.was == AllocStanding::NotWorking && correction.is == AllocStanding::Unknown;
         Some(first.at)
     }
 
@@ -311,7 +312,14 @@ impl Timeline {
         let index = self.steps.get(next).map_or(at.index, |next| at.index.min(next.at.index)).max(before.at.index);
         self.steps.insert(
             next,
-            Step { at: Mark { index, ..at }, loss: None, is_repeat: false, is_registration: false, ..before.clone() },
+            Step {
+                at: Mark { index, ..at },
+                loss: None,
+                is_repeat: false,
+                has_run_on: false,
+                is_registration: false,
+                ..before.clone()
+            },
         );
         Some(next)
     }

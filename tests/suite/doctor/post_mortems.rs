@@ -95,7 +95,7 @@ fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
         "down for 41 s, and unknown for 2 min",
         "in a canary. What came before: ci-deploy updated storefront",
     ];
-    check("overlapping-faults", REPORT, &present, &["| 746 | problem ended | probe"]);
+    check("overlapping-faults", REPORT, &present, &["| 746 | problem ended | probe", "lost contact"]);
 }
 
 #[test]
