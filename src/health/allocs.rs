@@ -112,9 +112,10 @@ impl TrackedAlloc {
                 || (is_recent(updated) && checks.unsound().all(|check| check.response.is_empty())))
     }
 
-    /// Returns when it will have shown whether it passes the checks that it, or an allocation before it, has failed.
+    /// Returns when it will have run long enough to pass the checks that it or a predecessor failed; `None` if none failed.
     pub(super) fn end_of_trial(&self, now: Mark) -> Option<Mark> {
         if self.version_with_failed_checks() == Some(self.version) {
+            // Outside a deployment, the deadline of the group's `update` block does not apply.
             return Some(now.after(DEFAULT_HEALTHY_DEADLINE.unsigned_abs()));
         }
         self.steady_from(now, |name| self.tasks.iter().any(|task| *task.name == *name && task.check_window().is_some()))
@@ -282,14 +283,14 @@ impl HealthRecord {
     }
 
     /// A replacement does not continue the failures of an earlier outage. That matters for a system job, which can
-    /// recover while a node is drained, and replaces the allocation there only when the node returns.
+    /// recover while a node is drained, and replaces the allocation there only when the node returns. The job
+    /// is short of that node then, so a new outage has begun.
     fn place_replacement(&mut self, id: Id, previous: &Id, job: &JobKey) -> &mut TrackedAlloc {
         let stopped = self.alloc(previous).stopped;
         let outage = self.job(job).timeline.outage();
-        let has_recovered_since =
-            outage.zip(stopped).is_some_and(|(outage, stopped)| stopped.index < outage.since.index);
+        let is_later_outage = outage.zip(stopped).is_some_and(|(outage, stopped)| stopped.index < outage.since.index);
         let tracked = self.place(id, previous, self.now);
-        if has_recovered_since {
+        if is_later_outage {
             for task in &mut tracked.tasks {
                 task.run = None;
             }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::series::EventSeries;
 use super::tasks::FailureRun;
-use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS, STEADY_RUN, TIME_TO_START};
+use super::thresholds::{RESTARTS, ROUTINE_TEMPLATE_RESTARTS, TIME_TO_START};
 use crate::acts::tasks::RestartReason;
 use crate::acts::trouble::Trouble;
 use crate::model::memory::TaskMemory;
@@ -43,7 +43,7 @@ pub struct UnrequestedRestarts {
     /// True if all restarts of the series had the reason of the last.
     pub has_one_reason: bool,
     /// The length of the series without routine restarts by a template. A crash loop, which is a problem of its own,
-    /// counts once, together with the restarts by a template that begin or interrupt it.
+    /// counts once, together with the restarts by a template that interrupt it.
     occasions: usize,
 }
 
@@ -94,8 +94,7 @@ impl RestartTrigger {
             let interrupts_crash_loop = previous.is_repeated_failure && follows_within(TIME_TO_START);
             return follows_within(ROUTINE_TEMPLATE_RESTARTS) && !interrupts_crash_loop;
         }
-        let fails_with_new_template = previous.reason == RestartReason::Template && follows_within(STEADY_RUN);
-        !self.is_repeated_failure && !fails_with_new_template
+        !self.is_repeated_failure
     }
 
     /// The clause that follows "because".

@@ -94,8 +94,8 @@ impl<'p> JobImpact<'p> {
         let ran_without_working = counts.any(|supply| supply.running == 0 && supply.counts_working);
         let adjective = if ran_without_working { "working" } else { self.basis.adjective() };
         // A log shows failed health checks only until an allocation has been healthy once.
-        let lacks_checks = ran_without_working && self.basis != ReportBasis::Live;
-        let is_bound = lacks_checks || self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
+        let may_miss_failed_checks = ran_without_working && self.basis != ReportBasis::Live;
+        let is_bound = may_miss_failed_checks || self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
             (_, 0) => format!("{affected}."),

@@ -144,7 +144,9 @@ impl FindCommand {
         }
         if let Some(first) = search.hits.first() {
             let base = replay.base.index();
-            if first.at.index == base && evidence.log.bounds().is_some_and(|(oldest, _)| oldest <= base) {
+            let has_skipped_entries =
+                search.from < base && evidence.log.bounds().is_some_and(|(oldest, _)| oldest <= base);
+            if first.at.index == base && has_skipped_entries && !self.changes {
                 reporter.note(format!("the state at index {base} already matches; to search the entries before it, give an older backup with --backup FILE"));
             }
             return Ok(Exit::Success);

@@ -108,7 +108,8 @@ impl Stage {
         }
     }
 
-    /// Returns the nodes that have had the failure at any time, if the description is of the same one as the worst.
+    /// Returns the nodes that have had the failure at any time, if the description has the subject and the reason of
+    /// the stage's worst moment.
     fn failing_nodes_with(&self, description: &Description) -> Option<NameList> {
         let earlier = &self.worst.finding.symptom.scope()?.nodes;
         let mut nodes = description.finding.symptom.scope()?.nodes.clone();

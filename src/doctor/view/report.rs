@@ -231,7 +231,7 @@ impl DoctorReport {
         }
     }
 
-    /// Leaves only the distinct problems in each incident. Unlike a filter, that does not make an incident partial.
+    /// Leaves only the distinct problems in each incident. This comes last, so that no incident looks filtered.
     fn drop_repeated_problems(&self, incidents: &mut Vec<Incident<'_>>) {
         let is_distinct = self.distinct_filter();
         incidents.retain_mut(|incident| {
