@@ -105,10 +105,12 @@ impl<'e> CheckedJob<'e> {
         let share =
             FailingShare { failing: allocs, wanted, are_canaries, group: group.map(|group| group.name.to_string()) };
         let are_nodes_known = self.is_on_every_node() || first.run.count == 1 || first.run.failure.is_at_start();
-        let on_known_nodes = if are_nodes_known { tasks } else { &[] };
+        // A replacement on another node inherits the failures, which say nothing about that node.
+        let on_known_nodes =
+            tasks.iter().filter(|failing| are_nodes_known && (failing.task.has_failed_here || self.is_on_every_node()));
         FailureScope {
             share: (is_partial || are_canaries).then_some(share),
-            nodes: NameList::of(on_known_nodes.iter().map(|failing| self.cluster.host_of(failing.alloc.row))),
+            nodes: NameList::of(on_known_nodes.map(|failing| self.cluster.host_of(failing.alloc.row))),
             next_attempt: self.next_attempt(tasks),
             follows_steady_run: first.run.follows_steady_run(),
         }

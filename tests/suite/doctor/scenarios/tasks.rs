@@ -128,6 +128,15 @@ fn a_node_that_returns_does_not_revive_the_crash_loop_of_a_system_job() {
     assert!(text.contains("was crash-looping") && !text.contains("is crash-looping"), "{text}");
 }
 
+#[test]
+fn a_failure_does_not_name_the_node_of_a_replacement() {
+    let mut story = Story::new();
+    let old = story.run(&service("web").without_restarts());
+    let new = story.fail(old).wait(30.seconds()).replace(old, "birch");
+    let text = story.start(new).wait(15.minutes()).ask(&["doctor", "--all", "web"]).stdout;
+    assert!(text.contains("exit code 1; on ash\n"), "{text}");
+}
+
 pub fn still_running(check: &mut Scenario) {
     let mut story = Story::new();
     let web = story.run(&service("web"));
