@@ -196,7 +196,9 @@ pub(super) fn merge(
         is_merged(row.get_ref(3)?.as_str()?).then(|| ProblemRow::read(row)).transpose()
     })?;
     let mut accounts: HashMap<_, Accounts> = HashMap::new();
-    for row in kept.into_iter().flatten() {
+    // This run knows nothing of a problem that lies wholly in the gap after it.
+    let is_in_gap = |row: &ProblemRow| row.found > run.ranges.end && end.is_some_and(|end| !row.holds_at(end.idx));
+    for row in kept.into_iter().flatten().filter(|row| !is_in_gap(row)) {
         // What an older schema stored as a problem of its own can be a stage of an outage now.
         let id = || row.problem.clone().identified().id;
         let adopted =
@@ -225,6 +227,20 @@ pub(super) fn merge(
     changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, row.problem.key()));
     changed.into_iter().try_for_each(|row| insert_problem(conn, row))?;
     Unrecorded::Problems.filled(conn, from, run.ranges.end)
+}
+
+/// Adds the wrong counts that began and healed among the entries before `base`, for which the ledger has no state.
+pub(super) fn add_reconstructed(conn: &Connection, ended: Vec<Problem>, base: Index) -> Sqlite<()> {
+    let last_known = state_before(conn, base)?;
+    let sql = "SELECT 1 FROM problem WHERE check_name = ? AND namespace IS ? AND object = ? AND until_idx = ?";
+    for problem in ended {
+        let Problem { check, namespace, object, since, until, .. } = &problem;
+        let values = params![check, namespace, object, until.map(|until| stored(until.index))];
+        if check == Problem::WRONG_COUNT && since.index > last_known && !conn.has(sql, values)? {
+            insert_problem(conn, &ProblemRow { id: None, found: since.index, problem })?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the problems that have ended most recently.

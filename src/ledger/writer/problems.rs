@@ -158,11 +158,15 @@ impl ProblemWriter {
         self.finish_observations(run)?;
         let Some(from) = self.replaced_after(run) else { return Ok(()) };
         self.ended.weigh_with(run.conn(), &mut problems, from)?;
-        problems.retain(|problem| outlasts(problem, from) && problem.since.index <= run.ranges.end);
+        problems.retain(|problem| problem.since.index <= run.ranges.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
         for problem in &mut problems {
             (problem.seconds, problem.shortfall, problem.availability) = (None, None, None);
+        }
+        let ended_before = Vec::from_iter(problems.extract_if(.., |problem| !outlasts(problem, from)));
+        if self.saved.is_none() && is_base_new(run) {
+            problem_rows::add_reconstructed(run.conn(), ended_before, from)?;
         }
         let changed = match &self.saved {
             // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.

@@ -120,6 +120,20 @@ fn the_nightly_audit_counts_on_from_the_ledger() {
 }
 
 #[test]
+fn a_ledger_lists_the_problems_that_healed_before_the_snapshot() {
+    for copies in [["night-1.tar.xz", "healed.tar.xz"], ["healed.tar.xz", "night-1.tar.xz"]] {
+        let folder = tempfile::tempdir().unwrap();
+        let ledger = path_in(folder.path(), "ledger.db");
+        for copy in copies {
+            run_to(0, &["audit", "--exit-zero", "--db", &ledger, &purge(copy)]);
+        }
+        let sql = "SELECT group_concat(idx ORDER BY idx) FROM problem WHERE check_name = 'wrong_count' AND NOT lasts";
+        let starts: String = Connection::open(ledger).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
+        assert_eq!(starts, "62,86", "{copies:?}");
+    }
+}
+
+#[test]
 fn find_says_if_its_first_match_may_be_older_than_the_snapshot() {
     let notes = run_to(0, &["find", ".JobSummaries[] | .Children.Running < 0", &purge("raft.tar.xz")]).stderr;
     assert!(notes.contains("index 69 already matches") && notes.contains("--backup"), "{notes}");
