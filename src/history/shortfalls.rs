@@ -25,7 +25,7 @@ pub(super) struct ShortfallLine {
     /// `None` while the last shortfall lasts.
     pub until: Option<Stamp>,
     pub fewest: Supply,
-    /// More than the fewest worked for a part of the time.
+    /// The job had another count for a part of the time.
     pub has_varied: bool,
     /// It can have begun before `from`.
     pub is_partial: bool,
@@ -97,7 +97,7 @@ impl ShortfallLine {
     fn append_to(self, lines: &mut Vec<ShortfallLine>) {
         let Some(last) = lines.last_mut().filter(|last| last.is_continued_by(&self)) else { return lines.push(self) };
         let is_unbroken = last.until == Some(self.from);
-        last.has_varied |= self.has_varied || !is_unbroken || self.fewest.running != last.fewest.running;
+        last.has_varied |= self.has_varied || !is_unbroken || self.fewest.varies_from(&last.fewest);
         (last.until, last.times) = (self.until, last.times + usize::from(!is_unbroken));
         last.lasted = Some(last.lasted.unwrap_or(0).saturating_add(self.lasted.unwrap_or(0)));
         if self.fewest.is_worse_than(&last.fewest) {
@@ -208,6 +208,10 @@ impl<'b> Shortfalls<'b> {
             let (from, until) = stamps(&one);
             ShortfallLine::of(one, from, until)
         }));
+        // A correction can also join a line to the one before it.
+        if let Some(first) = new.first() {
+            lines.recent.retain(|line| line.until.is_some_and(|until| until.index <= first.from.index));
+        }
         match new.last() {
             Some(last) if last.until.is_none() && !was_short => {
                 self.add_edge(&job, &ShortfallLine { from: now, ..last.clone() })

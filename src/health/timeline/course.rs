@@ -55,7 +55,7 @@ pub struct Shortfall {
     pub until: Option<Mark>,
     /// The counts at the first moment at which the fewest allocations worked.
     pub fewest: Supply,
-    /// More than the fewest have worked for a part of the time.
+    /// The job has had another count for a part of the time.
     pub has_varied: bool,
     /// `None` if no allocation was lost, and the job only waits for what it asked for.
     pub loss: Option<Loss>,
@@ -121,7 +121,7 @@ impl Outage {
         if let Some(current) = self.shortfall.as_mut().filter(|current| current.goes_on(step, &supply)) {
             if supply.is_worse_than(&current.fewest) {
                 current.fewest = supply;
-            } else if current.has_varied || supply.running <= current.fewest.running {
+            } else if current.has_varied || !supply.varies_from(&current.fewest) {
                 return;
             }
             current.has_varied = true;

@@ -60,6 +60,12 @@ fn a_count_is_no_older_than_the_number_that_the_job_wants() {
 }
 
 #[test]
+fn a_shortfall_varies_with_the_number_that_the_job_wants() {
+    let news = timeline([step(10, &[[2, 1, 0]])]).advance(step(500, &[[3, 1, 0]]), &[]);
+    assert!(news.shortfalls.last().unwrap().has_varied);
+}
+
+#[test]
 fn joined_stretches_keep_the_times_of_different_counts_apart() {
     let earlier = timeline([step(10, &[[2, 1, 0]]), step(30, &[[2, 2, 0]])]);
     let later = timeline([step(500, &[[5, 1, 0]])]);

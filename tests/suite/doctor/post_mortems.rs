@@ -57,6 +57,11 @@ fn the_loss_of_a_node_says_what_its_figures_leave_out() {
 }
 
 #[test]
+fn a_correction_that_joins_two_shortfalls_counts_their_time_once() {
+    check("finished-run-called-starting", "history brief", &["0 of 1 known to work for 20 s"], &[]);
+}
+
+#[test]
 fn a_run_ends_with_its_allocations() {
     check("finished-run-called-starting", "doctor sync", &["0 runs under way", "succeeded at"], &[]);
     check("dead-sysbatch-old-reason", "doctor rotate/periodic-1798805550", &["never ran"], &[]);
