@@ -66,7 +66,10 @@ impl Check for CrashLoop {
             restarts if restarts.saturating_add(1) < self.failures as u64 => {
                 format!("{} failures in a row", self.failures)
             }
-            restarts if self.has_other_allocs => format!("at least {}", counted(restarts, "restart")),
+            // Once the loop has ended, a reader takes the number for the total.
+            restarts if self.has_other_allocs && wording.tense == Tense::Past => {
+                format!("at least {}", counted(restarts, "restart"))
+            }
             restarts => counted(restarts, "restart"),
         };
         Some(format!("{}, {often}", wording.failure(&self.failure)))

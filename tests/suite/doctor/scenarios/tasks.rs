@@ -112,7 +112,7 @@ fn the_restarts_of_one_allocation_are_a_lower_bound_for_its_job() {
     let first = story.run(&service("web").count(2));
     let second = story.place_number("web", 1, "birch");
     story.start(second).crash_and_restart(first).crash_and_restart(second).crash_and_restart(first);
-    let text = story.ask(&["doctor", "web"]).stdout;
+    let text = story.wait(15.minutes()).ask(&["doctor", "--all", "web"]).stdout;
     assert!(text.contains("at least 2 restarts"), "{text}");
 }
 
