@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use raftscope::replay::Purpose;
 
 use super::support::answer::{Answer, Moment, Problem, Proof, command};
@@ -13,6 +13,7 @@ use super::support::recording::{Effort, Recording, recordings};
 use super::support::score::{Rule, Score};
 use crate::follow::recordings::Playback;
 use crate::support::recordings::open;
+use crate::support::synth::history::Entry;
 
 const EXACT_START: Rule = Rule { text: "an exact start is that of the whole log", minimum: 20 };
 const BOUND: Rule = Rule { text: "a bound contains the start in the whole log", minimum: 20 };
@@ -59,9 +60,21 @@ pub(super) fn is_no_later(moment: Moment, bound: Moment) -> bool {
     }
 }
 
+/// A client cannot report while there is no leader. If an election came just before the entry at `reported`, the event
+/// can thus be as old as the last entry of the previous term.
+fn earliest_event(reported: Moment, log: &Playback) -> Moment {
+    let earlier = || log.entries.range(..=reported.index).rev().map(|(_, entry)| entry);
+    let election = earlier().zip(earlier().skip(1)).find(|(later, previous)| later.term != previous.term);
+    let time = |entry: &Entry| Timestamp::from_nanosecond(entry.appended_at?.into()).ok();
+    let is_recent = |elected: &Entry| is_no_later(reported, Moment { time: time(elected), ..reported });
+    let lost_leader = election.filter(|(elected, _)| is_recent(elected)).and_then(|(_, previous)| time(previous));
+    Moment { time: lost_leader.or(reported.time), ..reported }
+}
+
 /// The whole log can itself begin with a snapshot, so the true start can be a bound too.
-fn agrees(start: Moment, truth: Moment) -> bool {
-    (start.or_earlier || is_no_later(start, truth)) && (truth.or_earlier || is_no_later(truth, start))
+fn agrees(start: Moment, truth: Moment, log: &Playback) -> bool {
+    (start.or_earlier || is_no_later(start, truth))
+        && (truth.or_earlier || is_no_later(earliest_event(truth, log), start))
 }
 
 /// Two problems of one object are the same if they share a symptom, and overlap after the snapshot at `base`.
@@ -82,7 +95,7 @@ fn was_upheld_then(recording: &Recording, less: &Answer, proof: &Proof) -> bool 
         .any(|then| then.upholds(proof))
 }
 
-fn compare(recording: &Recording, whole: &Answer, copy: &LogCopy, base: u64, score: &mut Score) {
+fn compare(recording: &Recording, log: &Playback, whole: &Answer, copy: &LogCopy, base: u64, score: &mut Score) {
     let less = copy.ask(None);
     let commands = || format!("{}\n{}", command(recording.path, Some(whole.at.index)), copy.command());
     assert_eq!(less.at.index, whole.at.index, "{}", commands());
@@ -92,7 +105,7 @@ fn compare(recording: &Recording, whole: &Answer, copy: &LogCopy, base: u64, sco
         let Some(truth) = truths.first() else { continue };
         let start = problem.lead.since;
         let rule = if start.or_earlier { BOUND } else { EXACT_START };
-        score.check(rule, truths.iter().any(|truth| agrees(start, *truth)), || {
+        score.check(rule, truths.iter().any(|truth| agrees(start, *truth, log)), || {
             let Problem { subject, lead, .. } = problem;
             format!("{}: {subject}: {} began at {truth}, not at {start}\n{}", recording.name, lead.check, commands())
         });
@@ -122,13 +135,13 @@ fn less_evidence_says_less() {
             less.snapshots.insert(base, snapshot.clone());
             let whole = Answer::try_ask(recording.path, Some(base)).expect(&recording.name);
             let alone = LogCopy::write(&recording, &format!("only-{base}"), less.clone());
-            compare(&recording, &whole, &alone, base, &mut score);
+            compare(&recording, &log, &whole, &alone, base, &mut score);
 
             less.entries.extend(log.entries.range(base + 1..).map(|(index, entry)| (*index, entry.clone())));
             let has_no_gap = base + less.entries.len() as u64 == recording.answer.at.index;
             if has_no_gap && !less.entries.is_empty() {
                 let onwards = LogCopy::write(&recording, &format!("from-{base}"), less);
-                compare(&recording, recording.answer, &onwards, base, &mut score);
+                compare(&recording, &log, recording.answer, &onwards, base, &mut score);
             }
         }
     }

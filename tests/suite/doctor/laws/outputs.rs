@@ -175,18 +175,26 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
         .filter_map(|problem| problem.shortfall)
         .any(|own| own.partial || (own.working == 0 && own.unknown > 0));
     let was_down = problems.iter().any(|problem| problem.availability.is_some_and(|times| times.down_seconds > 0.0));
-    let (count, group) = row[1].split_once(", none in ").map_or((&*row[1], None), |(sum, name)| (sum, Some(name)));
+    // The job's count comes first. The law of counts compares those of groups, and the ends of ranges, with the state.
+    let [count, length] = [&row[1], &row[2]].map(|cell| cell.split("; ").next().unwrap());
+    let least_length = length.split(" to ").next().unwrap();
+    if count.contains(" in group ") {
+        let times = problems.iter().filter_map(|problem| problem.availability);
+        let most = times.map(|times| (times.down_seconds + times.unknown_seconds) as u32 + 1).sum();
+        return lowest[0].working > 0
+            && count.starts_with("0 of ")
+            && (0..most).any(|seconds| is_length(least_length, seconds));
+    }
     let is_count = |own: &Shortfall| match (own.working, own.unknown) {
-        (working, 0) if is_bound && working > 0 && group.is_none() => {
-            count == format!("at most {working} of {}", own.wanted)
-        }
+        (working, 0) if is_bound && working > 0 => count == format!("at most {working} of {}", own.wanted),
         (working, 0) => count == format!("{working} of {}", own.wanted),
         (working, unknown) => count == format!("{working} of {}, and {unknown} unknown", own.wanted),
     };
-    let shows_downtime = !was_down || lowest[0].working + lowest[0].unknown == 0 || group.is_some();
+    let shows_downtime = !was_down || lowest[0].working + lowest[0].unknown == 0 || row[1].contains(" in group ");
+    let at_count = Vec::from_iter(lowest.iter().filter(|own| own.working == 0 || is_count(own)));
     // Each problem leaves out a fraction of a second.
-    let mut sums = (lowest.iter().filter_map(|own| own.seconds).sum::<u32>()..).take(lowest.len());
-    lowest.iter().any(is_count) && shows_downtime && sums.any(|seconds| is_length(&row[2], seconds))
+    let mut sums = (at_count.iter().filter_map(|own| own.seconds).sum::<u32>()..).take(at_count.len());
+    lowest.iter().any(is_count) && shows_downtime && sums.any(|seconds| is_length(least_length, seconds))
 }
 
 fn name_in_report(job: &Subject) -> String {

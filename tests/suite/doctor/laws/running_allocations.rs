@@ -37,7 +37,8 @@ static NUMBER: LazyLock<Regex> =
 static RUNNING: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"; (?<count>\d+) of \d+ running(?: in group (?<group>[^;]+))?(;|$)").unwrap());
 
-/// The bounds differ by the allocations that are being stopped, and those whose clients are out of contact.
+/// The bounds differ by the allocations that are being stopped or whose group was just removed, and those whose
+/// clients are out of contact.
 #[derive(Debug, Default)]
 struct RunningAllocs {
     least: usize,
@@ -49,7 +50,10 @@ impl RunningAllocs {
         let mut running = RunningAllocs::default();
         for alloc in state.allocs_of(job).filter(|alloc| group.is_none_or(|group| *alloc.task_group == *group)) {
             let is_in_contact = state.node(&alloc.node_id).is_some_and(|node| node.status == "ready");
-            running.least += usize::from(alloc.client_status == "running" && !alloc.is_terminal() && is_in_contact);
+            let is_removed =
+                state.job(job).is_some_and(|job| job.groups.iter().all(|own| own.name != alloc.task_group));
+            running.least +=
+                usize::from(alloc.client_status == "running" && !alloc.is_terminal() && !is_removed && is_in_contact);
             running.most += usize::from(alloc.client_status == "running" || alloc.client_status == "unknown");
         }
         running
