@@ -29,7 +29,7 @@ pub struct Doubt {
     pub since: Mark,
     counted_as: AllocStanding,
     /// Set if the allocation or its predecessor failed a check. Only a run that lasts until then is known to work.
-    end_of_trial: Option<Mark>,
+    pub(super) end_of_trial: Option<Mark>,
 }
 
 /// An allocation after an entry that has changed it.

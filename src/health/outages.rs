@@ -84,7 +84,8 @@ impl HealthRecord {
         }
         let at = outage.and_then(|outage| outage.recovery).map_or(now, |recovery| recovery.at);
         let of_recurrence = tracked.allocs.recurrence.as_ref().map(|fault| fault.probation(job, &tracked.allocs, at));
-        self.time_until_steady(job, at, state).max(of_recurrence.unwrap_or_default())
+        let of_trials = tracked.allocs.doubts.values().filter_map(|doubt| doubt.end_of_trial?.elapsed(at));
+        of_trials.chain(of_recurrence).fold(self.time_until_steady(job, at, state), SignedDuration::max)
     }
 
     /// How long after `at` the job has enough allocations that have run steadily since they last failed.

@@ -26,7 +26,11 @@ impl Check for AllocsLost {
         // A system job belongs only on the nodes that are there.
         let is_lost = |status: ClientStatus| status.is_out_of_contact() && !job.is_on_every_node();
         let lost = job.unsettled().iter().copied().filter(|alloc| is_lost(alloc.row.client_status()));
-        let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc)).collect();
+        // A replacement that waits for a template has a problem of its own.
+        let has_blocked_replacement = |alloc: &CheckedAlloc<'_>| {
+            job.cluster.health.alloc(&alloc.row.next).tasks.iter().any(|task| task.waiting.is_some())
+        };
+        let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc) && !has_blocked_replacement(alloc)).collect();
         let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;
         found(move || {
             let nodes = NameList::of(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));

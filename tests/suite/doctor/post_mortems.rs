@@ -105,7 +105,11 @@ fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
 
 #[test]
 fn a_problem_is_described_by_its_whole_course() {
-    let present =
-        ["restarts; on birch, cedar", "rollup skipped at least 2 launches", "### Incident 7: birch and 1 other"];
+    let present = [
+        "restarts; on birch, cedar",
+        "rollup skipped at least 2 launches",
+        "Recovered 8 s after ingrid updated search",
+        "### Incident 7: birch and 1 other",
+    ];
     check("faults-around-a-drain", REPORT, &present, &["only on node cedar", "for orders, maximum attempts"]);
 }

@@ -13,6 +13,15 @@ pub fn unplaceable(check: &mut Scenario) {
     check.ends(&story, "could not be placed");
 }
 
+#[test]
+fn a_loss_gives_way_to_the_blocked_template_of_its_replacement() {
+    let mut story = Story::new();
+    let old = story.run(&service("web"));
+    let new = story.go_down("ash").mark_lost(old).replace(old, "birch");
+    let text = story.wait_for_variable(new, "nomad/jobs/web").wait(5.minutes()).ask(&["doctor", "web"]).stdout;
+    assert!(text.contains("nomad/jobs/web") && !text.contains("lost 1 allocation"), "{text}");
+}
+
 pub fn allocs_lost(check: &mut Scenario) {
     let mut story = Story::new();
     let web = story.run(&service("web"));
