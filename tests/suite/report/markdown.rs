@@ -72,16 +72,17 @@ fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
 #[ignore = "slow"]
 fn the_time_at_the_fewest_is_that_of_the_states() {
     let path = fixture(DRAIN);
-    let jq = r#"[.Allocs[] | select(.JobID == "checkout" and .ClientStatus == "running" and .DesiredStatus == "run")] | length"#;
+    let jq = r#"([.Allocs[] | select(.JobID == "checkout" and .ClientStatus == "running" and .DesiredStatus == "run")] | length)
+        as $running | .Jobs[] | select(.ID == "checkout") | "\($running) of \(.TaskGroups[0].Count)""#;
     let times =
         run_to(0, &["logs", "--format", "ndjson", "--since", "171", "--until", "287", "--jq", ".AppendedAt", &path]);
     let times =
         Vec::from_iter(times.ndjson().iter().map(|time| time.as_str().unwrap().parse::<jiff::Timestamp>().unwrap()));
     let lengths = (171..).zip(times.windows(2)).map(|(index, ends): (u64, _)| (index, ends[1].duration_since(ends[0])));
     // The states that lasted for a tenth of a second or more are enough.
-    let at_one = lengths
-        .filter(|(_, length)| length.as_millis() >= 100)
-        .filter(|(index, _)| run_to(0, &["state", "--last-index", &index.to_string(), "--jq", jq, &path]).json() == 1);
+    let at_one = lengths.filter(|(_, length)| length.as_millis() >= 100).filter(|(index, _)| {
+        run_to(0, &["state", "--last-index", &index.to_string(), "--jq", jq, &path]).json() == "1 of 3"
+    });
     let expected: f64 = at_one.map(|(_, length)| length.as_secs_f64()).sum();
     let row = &rows(section(&markdown(&["checkout", &path]), "Impact by job"))[0];
     assert_eq!(row[..2], ["shop/checkout", "1 of 3"]);
