@@ -66,7 +66,9 @@ fn earliest_event(reported: Moment, log: &Playback) -> Moment {
     let earlier = || log.entries.range(..=reported.index).rev().map(|(_, entry)| entry);
     let election = earlier().zip(earlier().skip(1)).find(|(later, previous)| later.term != previous.term);
     let time = |entry: &Entry| Timestamp::from_nanosecond(entry.appended_at?.into()).ok();
-    let is_recent = |elected: &Entry| is_no_later(reported, Moment { time: time(elected), ..reported });
+    let is_recent = |elected: &Entry| {
+        reported.time.zip(time(elected)).is_some_and(|(report, elected)| report <= elected + REPORT_DELAY)
+    };
     let lost_leader = election.filter(|(elected, _)| is_recent(elected)).and_then(|(_, previous)| time(previous));
     Moment { time: lost_leader.or(reported.time), ..reported }
 }

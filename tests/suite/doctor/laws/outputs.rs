@@ -175,7 +175,7 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
         .filter_map(|problem| problem.shortfall)
         .any(|own| own.partial || (own.working == 0 && own.unknown > 0));
     let was_down = problems.iter().any(|problem| problem.availability.is_some_and(|times| times.down_seconds > 0.0));
-    // The job's count comes first. The law of counts compares those of groups, and the ends of ranges, with the state.
+    // The job's count comes first. `ended_problems/counts.rs` compares those of groups with the state.
     let [count, length] = [&row[1], &row[2]].map(|cell| cell.split("; ").next().unwrap());
     let least_length = length.split(" to ").next().unwrap();
     if count.contains(" in group ") {
@@ -190,7 +190,7 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
         (working, 0) => count == format!("{working} of {}", own.wanted),
         (working, unknown) => count == format!("{working} of {}, and {unknown} unknown", own.wanted),
     };
-    let shows_downtime = !was_down || lowest[0].working + lowest[0].unknown == 0 || row[1].contains(" in group ");
+    let shows_downtime = !was_down || lowest[0].working + lowest[0].unknown == 0 || row[1].contains("; 0 of ");
     let at_count = Vec::from_iter(lowest.iter().filter(|own| own.working == 0 || is_count(own)));
     // Each problem leaves out a fraction of a second.
     let mut sums = (at_count.iter().filter_map(|own| own.seconds).sum::<u32>()..).take(at_count.len());
