@@ -94,7 +94,8 @@ fn audit_and_compare_views(db: &str, schema: i64, name: &str, log: &str) {
         ..=7 => 13,
         8 => 14,
         9..=13 => 15,
-        14.. => 16,
+        14 => 16,
+        15.. => 17,
     };
     assert_eq!(before.len(), tables_and_views);
     audit(db, &fixture(log));
