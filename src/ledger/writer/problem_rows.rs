@@ -81,6 +81,16 @@ struct Accounts {
 }
 
 impl Accounts {
+    /// Returns where the ledger's account goes on after a run whose last entry is `last`. That is its next state, unless
+    /// reconstructed counts have shown how the problem ended by then.
+    fn end_boundary(&self, last: Index, next_state: MergeBoundary) -> MergeBoundary {
+        let mut ends = self.kept.iter().filter(|row| row.holds_at(last)).filter_map(|row| row.problem.until);
+        match ends.find(|end| !end.or_earlier && last < end.index && end.index <= next_state.idx) {
+            Some(end) => MergeBoundary { idx: last, gap_after: None, end },
+            None => next_state,
+        }
+    }
+
     fn join_start(&mut self, start: MergeBoundary) {
         let Accounts { kept, new } = self;
         // The doctor has adopted the problems that go on, so they have their IDs. Only a wrong count has none.
@@ -196,9 +206,7 @@ pub(super) fn merge(
         is_merged(row.get_ref(3)?.as_str()?).then(|| ProblemRow::read(row)).transpose()
     })?;
     let mut accounts: HashMap<_, Accounts> = HashMap::new();
-    // This run knows nothing of a problem that lies wholly in the gap after it.
-    let is_in_gap = |row: &ProblemRow| row.found > run.ranges.end && end.is_some_and(|end| !row.holds_at(end.idx));
-    for row in kept.into_iter().flatten().filter(|row| !is_in_gap(row)) {
+    for row in kept.into_iter().flatten() {
         // What an older schema stored as a problem of its own can be a stage of an outage now.
         let id = || row.problem.clone().identified().id;
         let adopted =
@@ -212,6 +220,9 @@ pub(super) fn merge(
     }
     let (mut changed, mut unseen) = (Vec::new(), UnseenProblems::new(run, forecast)?);
     for account in accounts.values_mut() {
+        let end = end.map(|end| account.end_boundary(run.ranges.end, end));
+        // This run knows nothing of a problem that began after it, and does not cross the boundary.
+        account.kept.retain(|row| row.found <= run.ranges.end || end.is_none_or(|end| row.holds_at(end.idx)));
         account.join_start(start);
         match end {
             Some(end) if account.kept.iter().any(|row| row.holds_at(end.idx)) => account.join_end(conn, start, end)?,
@@ -229,16 +240,29 @@ pub(super) fn merge(
     Unrecorded::Problems.filled(conn, from, run.ranges.end)
 }
 
-/// Adds the wrong counts that began and healed among the entries before `base`, for which the ledger has no state.
-pub(super) fn add_reconstructed(conn: &Connection, ended: Vec<Problem>, base: Index) -> Sqlite<()> {
-    let last_known = state_before(conn, base)?;
-    let sql = "SELECT 1 FROM problem WHERE check_name = ? AND namespace IS ? AND object = ? AND until_idx = ?";
-    for problem in ended {
-        let Problem { check, namespace, object, since, until, .. } = &problem;
-        let values = params![check, namespace, object, until.map(|until| stored(until.index))];
-        if check == Problem::WRONG_COUNT && since.index > last_known && !conn.has(sql, values)? {
-            insert_problem(conn, &ProblemRow { id: None, found: since.index, problem })?;
-        }
+/// Saves the wrong counts that healed among the entries before the run's base, for which the ledger has no state.
+/// If the ledger has seen one of them begin, it keeps its start and its ID.
+pub(super) fn merge_reconstructed(run: &Run<'_>, problems: &[Problem]) -> Sqlite<()> {
+    let (conn, base) = (run.conn(), run.ranges.base);
+    let gap = state_before(conn, base)?.next()..=base;
+    let sql = "SELECT id, found_idx, json FROM problem
+                WHERE check_name = ? AND namespace IS ? AND object = ? AND idx < ? AND coalesce(until_idx > ?, 1)
+                ORDER BY idx DESC";
+    for problem in problems.iter().filter(|problem| problem.check == Problem::WRONG_COUNT) {
+        let Problem { check, namespace, object, since, until, .. } = problem;
+        let Some(until) = until.filter(|until| gap.contains(&until.index)) else { continue };
+        let values = params![check, namespace, object, stored(until.index), stored(since.index)];
+        let overlapping = conn.rows(sql, values, ProblemRow::read)?;
+        // A stored problem without a known end may have healed before this one began.
+        let is_same = |row: &&ProblemRow| row.problem.until == Some(until) || since.index < *gap.start();
+        let row = match overlapping.iter().find(is_same) {
+            // The row also stands for later states, so `merge` has to split it.
+            Some(known) if run.ledger_resumes()?.is_some_and(|later| known.holds_at(later)) => continue,
+            Some(known) => known.continued(problem),
+            None => ProblemRow { id: None, found: since.index, problem: problem.clone() },
+        };
+        conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+        insert_problem(conn, &row)?;
     }
     Ok(())
 }

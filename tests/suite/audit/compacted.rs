@@ -121,15 +121,18 @@ fn the_nightly_audit_counts_on_from_the_ledger() {
 
 #[test]
 fn a_ledger_lists_the_problems_that_healed_before_the_snapshot() {
-    for copies in [["night-1.tar.xz", "healed.tar.xz"], ["healed.tar.xz", "night-1.tar.xz"]] {
+    for copies in
+        [["night-1.tar.xz", "healed.tar.xz"], ["healed.tar.xz", "night-1.tar.xz"], ["healed.tar.xz", "night-2.tar.xz"]]
+    {
         let folder = tempfile::tempdir().unwrap();
         let ledger = path_in(folder.path(), "ledger.db");
         for copy in copies {
             run_to(0, &["audit", "--exit-zero", "--db", &ledger, &purge(copy)]);
         }
-        let sql = "SELECT group_concat(idx ORDER BY idx) FROM problem WHERE check_name = 'wrong_count' AND NOT lasts";
-        let starts: String = Connection::open(ledger).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
-        assert_eq!(starts, "62,86", "{copies:?}");
+        let sql = "SELECT group_concat(idx || '-' || until_idx ORDER BY idx) FROM problem
+                    WHERE check_name = 'wrong_count' AND json ->> '$.until.or_earlier' IS NOT 1";
+        let periods: String = Connection::open(ledger).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
+        assert_eq!(periods, "62-71,86-94", "{copies:?}");
     }
 }
 
