@@ -100,7 +100,7 @@ pub(crate) struct ShortfallSummary {
     /// `least` leaves out allocations that Nomad called running, because some of their tasks did not run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_working: bool,
-    /// More than `least` ran for a part of the time.
+    /// For a part of the time, more than `least` ran, or the job wanted another number.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_varied: bool,
     /// It can have begun earlier than the log shows.

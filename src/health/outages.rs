@@ -84,20 +84,23 @@ impl HealthRecord {
         }
         let at = outage.and_then(|outage| outage.recovery).map_or(now, |recovery| recovery.at);
         let of_recurrence = tracked.allocs.recurrence.as_ref().map(|fault| fault.probation(job, &tracked.allocs, at));
-        let of_trials = tracked.allocs.doubts.values().filter_map(|doubt| doubt.end_of_trial?.elapsed(at));
-        of_trials.chain(of_recurrence).fold(self.time_until_steady(job, at, state), SignedDuration::max)
+        self.time_until_steady(job, at, state).max(of_recurrence.unwrap_or_default())
     }
 
-    /// How long after `at` the job has enough allocations that have run steadily since they last failed.
+    /// How long after `at` the job has enough allocations that have run steadily since they last failed, and that
+    /// have outlasted any trial of their health checks.
     fn time_until_steady(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
         let allocs = &self.job(&job.key).allocs;
         let needs = self.job(&job.key).needs.as_deref();
         let mut waits_of_groups = foldhash::HashMap::<&str, Vec<SignedDuration>>::default();
-        for row in allocs.unsettled.iter().filter_map(|id| state.alloc(id)) {
+        let only_doubted = allocs.doubts.keys().filter(|id| !allocs.unsettled.contains(*id));
+        for row in allocs.unsettled.iter().chain(only_doubted).filter_map(|id| state.alloc(id)) {
             let alloc = self.alloc(&row.id);
             let is_essential = |task: &str| needs.is_none_or(|needs| !needs.works_without(&row.task_group, task));
+            let steady = alloc.steady_from(at, is_essential).and_then(|steady| steady.elapsed(at));
+            let trial = allocs.doubts.get(&row.id).and_then(|doubt| doubt.end_of_trial?.elapsed(at));
             if alloc.phase == Some(AllocPhase::Working)
-                && let Some(wait) = alloc.steady_from(at, is_essential).and_then(|steady| steady.elapsed(at))
+                && let Some(wait) = steady.max(trial)
             {
                 waits_of_groups.entry(&row.task_group).or_default().push(wait);
             }
