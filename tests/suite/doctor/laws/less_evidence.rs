@@ -14,6 +14,7 @@ use super::support::score::{Rule, Score};
 use crate::follow::recordings::Playback;
 use crate::support::recordings::open;
 use crate::support::synth::history::Entry;
+use crate::support::synth::requests::kind::ALLOC_CLIENT_UPDATE;
 
 const EXACT_START: Rule = Rule { text: "an exact start is that of the whole log", minimum: 20 };
 const BOUND: Rule = Rule { text: "a bound contains the start in the whole log", minimum: 20 };
@@ -63,6 +64,9 @@ pub(super) fn is_no_later(moment: Moment, bound: Moment) -> bool {
 /// A client cannot report while there is no leader. If an election came just before the entry at `reported`, the event
 /// can thus be as old as the last entry of the previous term.
 fn earliest_event(reported: Moment, log: &Playback) -> Moment {
+    if log.entries.get(&reported.index).and_then(|entry| entry.data.first()) != Some(&ALLOC_CLIENT_UPDATE) {
+        return reported;
+    }
     let earlier = || log.entries.range(..=reported.index).rev().map(|(_, entry)| entry);
     let election = earlier().zip(earlier().skip(1)).find(|(later, previous)| later.term != previous.term);
     let time = |entry: &Entry| Timestamp::from_nanosecond(entry.appended_at?.into()).ok();
