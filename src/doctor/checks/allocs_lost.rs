@@ -29,6 +29,7 @@ impl Check for AllocsLost {
         // A replacement that waits for a template has a problem of its own.
         let has_blocked_replacement = |alloc: &CheckedAlloc<'_>| {
             job.cluster.health.alloc(&alloc.row.next).tasks.iter().any(|task| task.waiting.is_some())
+                && job.cluster.state.alloc(&alloc.row.next).is_some_and(|next| !next.is_terminal())
         };
         let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc) && !has_blocked_replacement(alloc)).collect();
         let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;

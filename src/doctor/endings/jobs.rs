@@ -161,18 +161,22 @@ fn on_objects_of_causes(
     job: &CheckedJob<'_>,
     recovery: &JobRecovery<'_>,
 ) -> Vec<EndingCandidate> {
-    let causes = ended.problem.stage_facts().filter_map(|stage| stage.cause());
     let mut candidates = Vec::new();
-    for cause in causes.flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten() {
-        let Some(object) = cause.act.as_ref().map(|act| &act.object) else { continue };
-        let can_help = match object {
-            ChangedObject::Job(key) => *key != job.row.key,
-            // The return of a node does nothing for a job that has moved elsewhere.
-            ChangedObject::Node { id, .. } if cause.through.is_none() => recovery.is_on_node(&Id::new(id)),
-            _ => true,
-        };
-        if can_help && let Some(act) = objects::last_act(ended, object).filter(|act| act.index > cause.index) {
-            candidates.push(EndingCandidate::new(act, EndingEvidence::ChangedCause));
+    for stage in ended.problem.stage_facts() {
+        for cause in stage.cause().into_iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten() {
+            let Some(object) = cause.act.as_ref().map(|act| &act.object) else { continue };
+            let Some(act) = objects::last_act(ended, object).filter(|act| act.index > cause.index) else { continue };
+            let can_help = match object {
+                ChangedObject::Job(key) => *key != job.row.key,
+                // The return of a node does nothing for a job that has moved elsewhere, or that has another fault by then.
+                ChangedObject::Node { id, .. } if cause.through.is_none() => {
+                    recovery.is_on_node(&Id::new(id)) && stage.until.is_none_or(|end| act.index <= end.index)
+                }
+                _ => true,
+            };
+            if can_help {
+                candidates.push(EndingCandidate::new(act, EndingEvidence::ChangedCause));
+            }
         }
     }
     candidates

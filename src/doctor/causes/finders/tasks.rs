@@ -188,8 +188,10 @@ fn add_trigger<'e>(
         return;
     }
     let previous = cluster.alloc(&alloc.row.previous);
+    // Nomad does not move a system job, so an eviction starts nothing.
+    let moved = if job.is_on_every_node() { None } else { previous };
     let mut trigger =
-        previous.and_then(|previous| placement::eviction(cluster, previous, placed.index)).map(Candidate::from);
+        moved.and_then(|previous| placement::eviction(cluster, previous, placed.index)).map(Candidate::from);
     if trigger.is_none() && alloc.version() > 0 && previous.is_none_or(|previous| previous.version() < alloc.version())
     {
         let history = job.history();
