@@ -62,17 +62,14 @@ impl Check for CrashLoop {
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
-        let often = match self.restarts {
-            restarts if restarts.saturating_add(1) < self.failures as u64 => {
-                format!("{} failures in a row", self.failures)
-            }
-            // Once the loop has ended, a reader takes the number for the total.
-            restarts if self.has_other_allocs && wording.tense == Tense::Past => {
-                format!("at least {}", counted(restarts, "restart"))
-            }
-            restarts => counted(restarts, "restart"),
+        let often = if self.restarts.saturating_add(1) < self.failures as u64 {
+            format!("{} failures in a row", self.failures)
+        } else {
+            counted(self.restarts, "restart")
         };
-        Some(format!("{}, {often}", wording.failure(&self.failure)))
+        // Once the loop has ended, a reader takes the number for the total.
+        let bound = if self.has_other_allocs && wording.tense == Tense::Past { "at least " } else { "" };
+        Some(format!("{}, {bound}{often}", wording.failure(&self.failure)))
     }
 }
 

@@ -65,7 +65,7 @@ impl Check for DrainUnfinished {
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
         (!self.holders.is_empty())
-            .then(|| format!("{} {}", tense.pick("it still runs", "at first, it still ran"), self.holders))
+            .then(|| format!("{} {}", tense.pick("it still runs", "at first, the drain waited for"), self.holders))
     }
 
     fn phrase(&self, wording: Wording) -> SymptomPhrase {

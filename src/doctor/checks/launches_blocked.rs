@@ -80,8 +80,7 @@ impl Check for LaunchesBlocked {
     }
 
     fn words(&self, _: Tense) -> String {
-        let bound = if self.is_partial && self.count < launches_missed::MOST_COUNTED { "at least " } else { "" };
-        format!("skipped {bound}{}", launches_missed::launches(self.count))
+        format!("skipped {}", launches_missed::launches(self.count, self.is_partial))
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {

@@ -41,7 +41,7 @@ impl Check for LaunchesMissed {
     }
 
     fn words(&self, _: Tense) -> String {
-        format!("missed {} of its schedule", launches(self.count))
+        format!("missed {} of its schedule", launches(self.count, false))
     }
 }
 
@@ -73,10 +73,7 @@ pub fn unmade_launches(
     start.filter(|_| is_known).map(|start| periodic.launches_after(start)).into_iter().flatten()
 }
 
-pub fn launches(count: usize) -> String {
-    match count {
-        1 => "1 launch".to_owned(),
-        MOST_COUNTED => format!("at least {count} launches"),
-        _ => format!("{count} launches"),
-    }
+pub fn launches(count: usize, is_partial: bool) -> String {
+    let bound = if is_partial || count == MOST_COUNTED { "at least " } else { "" };
+    format!("{bound}{count} {}", if count == 1 { "launch" } else { "launches" })
 }

@@ -41,6 +41,22 @@ impl Description {
             && self.finding.reason != earlier.finding.reason
     }
 
+    /// Adds the allocations and nodes that had the same failure at another moment of the stage.
+    pub fn include(&mut self, other: &Description) {
+        if self.subject != other.subject || other.has_other_reason(self) {
+            return;
+        }
+        let Some((scope, other_scope)) = self.finding.symptom.scope_mut().zip(other.finding.symptom.scope()) else {
+            return;
+        };
+        scope.include(other_scope);
+        if scope.nodes.len() > 1
+            && let Some(place) = &mut self.finding.clues.place
+        {
+            place.node = None;
+        }
+    }
+
     pub fn is_error(&self) -> bool {
         self.severity == ProblemSeverity::Error
     }

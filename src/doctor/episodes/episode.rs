@@ -11,7 +11,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::description::Description;
-use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -86,39 +85,16 @@ impl Stage {
         let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.extent, has_facts(one));
         // A setting explains only a moment of the symptom, such as the wait for a replacement.
         let setting = description.finding.details.setting.clone().or(self.worst.finding.details.setting.take());
-        let nodes = self.failing_nodes_with(description);
         if badness(description) > badness(&self.worst) {
-            self.worst = description.clone();
-        } else if !description.has_other_reason(&self.worst) {
-            self.worst.explanation = description.explanation.clone();
-            // Clients report one by one, so the first report of the worst failure has only some of its allocations.
-            let scopes = description.finding.symptom.scope().zip(self.worst.finding.symptom.scope());
-            if description.finding.extent == self.worst.finding.extent
-                && scopes.is_some_and(|(new, old)| new.is_wider_than(old))
-            {
-                self.worst.finding.symptom = description.finding.symptom.clone();
+            let milder = std::mem::replace(&mut self.worst, description.clone());
+            self.worst.include(&milder);
+        } else {
+            if !description.has_other_reason(&self.worst) {
+                self.worst.explanation = description.explanation.clone();
             }
+            self.worst.include(description);
         }
         self.worst.finding.details.setting = setting;
-        if let Some((scope, nodes)) = self.worst.finding.symptom.scope_mut().zip(nodes) {
-            if let Some(place) = self.worst.finding.clues.place.as_mut().filter(|_| nodes.len() > 1) {
-                place.node = None;
-            }
-            scope.nodes = nodes;
-        }
-    }
-
-    /// Returns the nodes that have had the failure at any time, if the description has the subject and the reason of
-    /// the stage's worst moment.
-    fn failing_nodes_with(&self, description: &Description) -> Option<NameList> {
-        let earlier = &self.worst.finding.symptom.scope()?.nodes;
-        let mut nodes = description.finding.symptom.scope()?.nodes.clone();
-        let is_same = description.subject == self.worst.subject && !description.has_other_reason(&self.worst);
-        if !is_same || nodes.is_empty() || earlier.is_empty() {
-            return None;
-        }
-        nodes.include(earlier);
-        Some(nodes)
     }
 
     /// Whether a deployment failed, or a wait began, after the tasks had begun the run that ended the outage.

@@ -2,6 +2,7 @@
 //! count that has held for less says so.
 
 use super::problem::{Problem, SECOND, seconds_in_words};
+use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::wording::Wording;
 use crate::health::Mark;
 use crate::health::thresholds::FIRST_ATTEMPT;
@@ -66,12 +67,33 @@ impl Problem {
         if !is_clearly_shorter(most, whole) || time_span(most) == time_span(whole) {
             return None;
         }
+        // The allocations of a failed node count as working until Nomad misses its heartbeat.
+        let has_lost_node = self.stage_facts().any(|stage| stage.symptom.check() == CheckId::AllocsLost);
         match measure.nanos_by(end) {
             ..SECOND if measure.is_partial => None,
-            least if measure.is_partial => Some(format!("for at least {}", time_span(least))),
+            least @ SECOND.. if measure.is_partial || has_lost_node => {
+                Some(format!("for at least {}", time_span(least)))
+            }
             least if time_span(least) == time_span(most) => Some(format!("for {}", time_span(least))),
             least => Some(format!("for {} to {}", time_span(least), time_span(most))),
         }
+    }
+
+    /// Returns true if the count is better than the lowest, but too recent to show that the job keeps it.
+    pub(super) fn has_just_risen_to(&self, supply: &Supply) -> bool {
+        let (Some(measure), Some(now)) = (self.lowest(supply.group.as_deref()), self.measured_until()) else {
+            return false;
+        };
+        measure.capacity.working < supply.running
+            && measure.start_of_count(supply.capacity()).is_some_and(|start| now.is_within(FIRST_ATTEMPT, start))
+    }
+
+    /// Returns a clause for the whole shortfall of an ended problem, if its lowest count held only for a moment.
+    pub(super) fn longer_shortfall(&self, supply: &Supply) -> Option<String> {
+        let (measure, end) = (self.lowest(supply.group.as_deref())?, self.until?);
+        let (lowest, short) = (measure.most_nanos_by(end), measure.short_nanos_by(end).min(self.nanos()?));
+        (!measure.is_partial && lowest / SECOND < FIRST_ATTEMPT.as_secs() && is_clearly_shorter(lowest, short))
+            .then(|| format!("; it lacked allocations for {}", time_span(short)))
     }
 
     /// Returns true if the problem has ended, and the job lacked nothing for most of it.

@@ -195,6 +195,9 @@ impl ProblemFacts {
     /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
     pub(crate) fn remarks(&self, is_open: bool) -> String {
         let mut text = String::new();
+        if let Some(Supply { running, most_wanted: Some(wanted), .. }) = &self.supply {
+            text += &format!(", and at times {running} of {wanted}");
+        }
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
             let others = counted(count, if are_runs { "other run" } else { "other" });
             // An ended problem knows only how many had the symptom at one time.

@@ -7,9 +7,9 @@ use std::fmt;
 use super::facts::ProblemFacts;
 use super::harm::JobHarm;
 use super::problem::Problem;
-use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::checks::{CheckId, Symptom};
 use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
 
@@ -105,7 +105,7 @@ impl Problem {
                 headline.lasted = self.unbroken_time_at(supply);
                 headline.time_of_count = if unknown_time.is_none() { own_time } else { None };
                 headline.harm =
-                    [Some(remarks), unknown_time, self.longer_downtime(supply)].into_iter().flatten().collect();
+                    remarks + &unknown_time.unwrap_or_default() + &self.hidden_harm(supply).unwrap_or_default();
                 return Account { headline, reason: Some(sentence) };
             }
             count = Some(Vec::from_iter(count.into_iter().chain(own_time)).join(" "));
@@ -128,6 +128,14 @@ impl Problem {
             (phrase.state, (!details.is_empty()).then(|| format!("{subject}{}: {details}", facts.own_start(audience))))
         };
         Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
+    }
+
+    /// Returns a clause for the harm that the count in the headline would hide.
+    fn hidden_harm(&self, supply: &Supply) -> Option<String> {
+        if self.open && self.check == CheckId::CrashLoop.name() && self.has_just_risen_to(supply) {
+            return self.worst_count();
+        }
+        self.longer_downtime(supply).or_else(|| self.longer_shortfall(supply))
     }
 
     /// A crash loop can have everything running at this moment, so its headline says how bad it has been.

@@ -22,6 +22,9 @@ pub struct Supply {
     /// The count leaves out allocations that Nomad calls running, because they do not work.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_working: bool,
+    /// The most that the job wanted at another time with as few running, if that is more than `wanted`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub most_wanted: Option<i64>,
 }
 
 impl Supply {
@@ -42,6 +45,7 @@ impl Supply {
             unknown,
             group: (is_apart && !is_job_down).then(|| worst.name.to_string()),
             is_by_node,
+            most_wanted: None,
             counts_working: (if is_job_down { groups } else { counted })
                 .iter()
                 .any(|group| group.working < group.running),
@@ -74,8 +78,18 @@ impl Supply {
     pub fn worse(earlier: Option<Self>, later: Option<Self>) -> Option<Self> {
         match (earlier, later) {
             (Some(earlier), Some(later)) if later.is_worse_than(&earlier) => Some(later),
+            (Some(earlier), Some(later)) => Some(earlier.with_demand_of(&later)),
             (earlier, later) => earlier.or(later),
         }
+    }
+
+    fn with_demand_of(mut self, other: &Supply) -> Self {
+        let wanted = other.most_wanted.unwrap_or(other.wanted);
+        let has_as_few = self.group == other.group && self.capacity().level() == other.capacity().level();
+        if has_as_few && (1..self.wanted).contains(&self.running) && wanted > self.wanted {
+            self.most_wanted = self.most_wanted.max(Some(wanted));
+        }
+        self
     }
 
     /// `2 of 3 running`, `runs on 3 of 4 nodes`. The verb is "work" if Nomad calls more allocations running.

@@ -44,12 +44,23 @@ struct FailingShare {
     are_canaries: bool,
 }
 
+impl FailingShare {
+    /// The shares of different groups are not compared, because their allocations can have failed for different reasons.
+    fn exceeds(&self, other: &FailingShare) -> bool {
+        self.group == other.group && (!self.are_canaries, self.failing) > (!other.are_canaries, other.failing)
+    }
+}
+
 impl FailureScope {
-    /// Returns true if more allocations or more nodes have the failure than in the other scope.
-    pub fn is_wider_than(&self, other: &FailureScope) -> bool {
-        let size =
-            |scope: &FailureScope| (scope.share.as_ref().map_or(i64::MAX, |share| share.failing), scope.nodes.len());
-        size(self) > size(other)
+    /// Adds another moment of the same failure. The scope keeps the larger share, and the nodes of both moments.
+    pub fn include(&mut self, other: &FailureScope) {
+        // A scope without a share does not limit the failure to some allocations.
+        if self.share.as_ref().is_some_and(|own| other.share.as_ref().is_none_or(|other| other.exceeds(own))) {
+            self.share.clone_from(&other.share);
+        }
+        if !self.nodes.is_empty() {
+            self.nodes.include(&other.nodes);
+        }
     }
 
     /// The words that follow the symptom, each part with its separator.
@@ -65,7 +76,7 @@ impl FailureScope {
             }
             format!("in {failing} of {}{group}", counted(wanted, "allocation"))
         });
-        let has_moved = self.share.as_ref().is_some_and(|share| share.failing < self.nodes.len() as i64);
+        let has_moved = self.share.as_ref().is_some_and(|share| share.failing == 1 && self.nodes.len() > 1);
         let order = if has_moved && wording.tense == Tense::Past { " in turn" } else { "" };
         let nodes = (!self.nodes.is_empty()).then(|| format!("on {}{order}", self.nodes));
         let mut text = Vec::from_iter(share.into_iter().chain(nodes)).join(", ");

@@ -116,6 +116,9 @@ impl Episode {
             // Only the reading knows which shortfalls belong to the problem.
             self.fewest_running.take_if(|earlier| earlier.is_short());
             self.fewest_running = Supply::worse(reading.fewest(), self.fewest_running.take());
+        } else if self.fewest_running.is_none() && self.supply.is_some() {
+            // A problem can be found after its start, such as a deployment that failed during an outage.
+            self.fewest_running = timeline.depth(self.since.index, cluster.now.index).fewest;
         }
         self.fewest_running = Supply::worse(self.fewest_running.take(), self.supply.clone());
     }
