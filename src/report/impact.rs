@@ -127,6 +127,9 @@ impl<'p> JobImpact<'p> {
         rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
         let mut notes = self.basis.definition_of_count();
+        if self.stops.is_empty() {
+            notes += " The times in which a job was stopped are left out.";
+        }
         if listed.iter().flat_map(|(_, job)| job.lowest_counts(self.clock.today)).any(|count| count.is_range()) {
             notes += " A range includes the time in which it is unknown whether a lost or unhealthy allocation worked.";
         }
@@ -136,7 +139,8 @@ impl<'p> JobImpact<'p> {
             .flat_map(|own| own.all_causes())
             .any(ProblemCause::is_missed_heartbeat)
         {
-            notes += " The allocations of a failed node count until Nomad misses its heartbeat, so those times are lower bounds.";
+            notes += " The allocations of a failed node count until Nomad misses its heartbeat, so those times are lower bounds. \
+                      A system job is not counted on a node that is down.";
         }
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));

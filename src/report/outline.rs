@@ -116,12 +116,26 @@ impl<'p> ReportOutline<'p> {
 }
 
 impl NumberedIncident<'_> {
-    /// The headline of several objects says how they stand now, which need not have been so from the start.
+    /// Words the period that follows the headline. If the headline need not hold throughout, it says whose period it is.
     pub fn when(&self, clock: ReportClock) -> String {
-        if self.view.is_open && !self.view.names.is_empty() {
-            return format!("the incident began at {}", clock.time(self.view.period.since));
+        let IncidentView { period, headline, names, is_open, .. } = &self.view;
+        match (names.is_empty(), is_open) {
+            (false, true) => format!("the incident began at {}", clock.time(period.since)),
+            (false, false) => format!("the incident lasted from {}", clock.span(*period)),
+            (true, true) if headline.time_of_count.is_some() => {
+                format!("the problem began at {}", clock.time(period.since))
+            }
+            (true, _) => clock.span(*period) + &self.later_end(clock).unwrap_or_default(),
         }
-        clock.span(self.view.period)
+    }
+
+    /// Returns a clause for the end of the incident, if the symptom in its headline outlasted the view's period.
+    pub fn later_end(&self, clock: ReportClock) -> Option<String> {
+        let lead = self.view.lead?;
+        let repeats = self.incident.problems.iter().filter(|other| other.key() == lead.key());
+        let last = repeats.filter_map(|problem| problem.until).max_by_key(|until| until.index)?;
+        (last.index > self.view.period.until?.index)
+            .then(|| format!("; the incident went on until {}", clock.time(last)))
     }
 
     /// Returns the sentences that follow the headline in a summary, without their full stops.
@@ -135,8 +149,10 @@ impl NumberedIncident<'_> {
             if !self.view.attributions.first().and_then(|first| first.act()).is_some_and(|cause| cause.is_proven()) {
                 sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
             }
+            // The cause of another stage must not read as that of the main one.
+            let unexplained = self.view.attributions.first().filter(|main| main.is_unknown() && main.is_of_stage());
             let cause = self.view.telling_attributions().find(|one| !one.is_about_reaction());
-            sentences.extend(cause.map(|cause| cause.words(clock.today.time).sentence));
+            sentences.extend(unexplained.into_iter().chain(cause).map(|cause| cause.words(clock.today.time).sentence));
         } else if !self.view.is_open {
             sentences.extend(self.view.reason.iter().map(|reason| format!("Details: {reason}")));
         }

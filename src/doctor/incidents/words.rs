@@ -214,7 +214,8 @@ impl<'a> Story<'a> {
         // The problems of a few jobs are listed, and each says more than their error does.
         let reason = || harm::reason(&jobs, None, of_all, with_error.iter().copied().min_by_key(|job| job.rank));
         let reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
-        let clauses = Vec::from_iter(reason.into_iter().chain(self.uncounted_harm(cause)));
+        let clauses =
+            Vec::from_iter(reason.into_iter().chain(unexplained_failures(&jobs)).chain(self.uncounted_harm(cause)));
         brief.reason = (!clauses.is_empty()).then(|| clauses.join("; "));
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
         IncidentWords { text, names: harm::names(listed), ..brief }
@@ -366,6 +367,16 @@ impl<'a> Story<'a> {
         let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == check).count();
         alike == count_objects(&self.group.leads) && self.cluster.open_checks.get(check) == Some(&alike)
     }
+}
+
+/// Returns a clause for the jobs that an incident's cause has hit, and whose tasks then failed for an unknown reason.
+fn unexplained_failures(jobs: &[&IncidentMember<'_>]) -> Option<String> {
+    let unexplained = jobs.iter().filter(|job| {
+        harm::fails(job)
+            && job.problem.attributions().first().is_some_and(|main| main.is_unknown() && main.is_of_stage())
+    });
+    let names = NameList::of(unexplained.map(|job| job.problem.object_name()));
+    (!names.is_empty()).then(|| format!("it is unknown why the tasks of {names} failed"))
 }
 
 fn headline_of(member: &IncidentMember<'_>) -> String {

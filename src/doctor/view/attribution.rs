@@ -21,6 +21,8 @@ pub struct CauseAttribution<'p> {
     finding: CauseFinding<'p>,
     /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes.
     stage: Option<&'p ProblemStage>,
+    /// That stage has ended, although its problem is open.
+    is_earlier: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -49,7 +51,7 @@ enum CauseFinding<'p> {
 
 /// An attribution in words. A list prints the label and the clause, and running text prints the sentence.
 pub struct AttributionWords {
-    /// `Cause`, or `What came before the crash loop (since 12:00:03)`.
+    /// `Cause`, or `What came before the crash loop`.
     pub label: String,
     pub clause: String,
     /// The whole statement, without the time of the act and without a full stop.
@@ -60,7 +62,7 @@ pub struct AttributionWords {
 
 impl<'p> CauseAttribution<'p> {
     fn of(finding: CauseFinding<'p>) -> Self {
-        CauseAttribution { finding, stage: None }
+        CauseAttribution { finding, stage: None, is_earlier: false }
     }
 
     /// The act that the attribution names, whether it is proven or suspected.
@@ -77,6 +79,11 @@ impl<'p> CauseAttribution<'p> {
     /// Returns true if the attribution says how the problem went on, and nothing about how it came about.
     pub(crate) fn is_about_reaction(&self) -> bool {
         matches!(self.finding, CauseFinding::Setting(_) | CauseFinding::Errors(_))
+    }
+
+    /// Returns true if the attribution is about only one of the problem's stages.
+    pub(crate) fn is_of_stage(&self) -> bool {
+        self.stage.is_some()
     }
 
     /// Returns true if the attribution names a default that explains nothing beyond the problem's reason.
@@ -128,22 +135,14 @@ impl<'p> CauseAttribution<'p> {
         }
     }
 
-    /// Words the attribution. The times of a stage need no date if they have that of `today`.
+    /// Words the attribution. The times of errors need no date if they have that of `today`.
     pub fn words(&self, today: Option<Timestamp>) -> AttributionWords {
         let moment = |at: Mark| {
             let moment = at.time.map_or_else(|| format!("entry {}", at.index), |time| times::beside(time, today));
             if at.or_earlier { format!("{moment} or earlier") } else { moment }
         };
-        let symptom = self.stage.map(|stage| {
-            // Nomad notices a lost node only some time after it has failed.
-            let is_noticed_late = stage.cause.as_ref().is_some_and(ProblemCause::is_missed_heartbeat);
-            let since = moment(if is_noticed_late { stage.since.at_the_latest() } else { stage.since });
-            let period = match stage.until {
-                Some(until) => format!("from {since} until {}", moment(until)),
-                None => format!("since {since}"),
-            };
-            format!("the {} ({period})", check_words(&stage.check))
-        });
+        let earlier = if self.is_earlier { "earlier " } else { "" };
+        let symptom = self.stage.map(|stage| format!("the {earlier}{}", check_words(&stage.check)));
         let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
         let label = match self.finding {
             CauseFinding::Exposure(_) => "Exposed by".to_owned(),
@@ -238,15 +237,15 @@ impl Problem {
         let mut others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
         let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
         let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
-        let mut all = vec![CauseAttribution { finding, stage }];
+        let mut all = vec![self.attribution(finding, stage)];
         let second_suspect = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
-        all.extend(second_suspect.map(|suspect| CauseAttribution { finding: CauseFinding::Act(suspect), stage }));
+        all.extend(second_suspect.map(|suspect| self.attribution(CauseFinding::Act(suspect), stage)));
         // Of two stages with one cause, the one that still lasts says more.
         others.sort_by_key(|stage| stage.until.is_some());
         for stage in others {
             let Some(cause) = &stage.cause else { continue };
             if !all.iter().any(|known| has_same_act(known.act(), Some(cause))) {
-                all.push(CauseAttribution { finding: CauseFinding::Act(cause), stage: Some(stage) });
+                all.push(self.attribution(CauseFinding::Act(cause), Some(stage)));
             }
         }
         all.extend(self.exposed_by.as_ref().map(CauseFinding::Exposure).map(CauseAttribution::of));
@@ -256,6 +255,10 @@ impl Problem {
         all.extend(with_errors.map(CauseFinding::Errors).map(CauseAttribution::of));
         all.extend(self.setting.as_deref().map(CauseFinding::Setting).map(CauseAttribution::of));
         all
+    }
+
+    fn attribution<'p>(&self, finding: CauseFinding<'p>, stage: Option<&'p ProblemStage>) -> CauseAttribution<'p> {
+        CauseAttribution { finding, stage, is_earlier: self.open && stage.is_some_and(|stage| stage.until.is_some()) }
     }
 
     /// Returns the free room unless its holders are not in the way, as for a job that is larger than every node.

@@ -32,7 +32,8 @@ impl<'p> EndingView<'p> {
             .iter()
             .max_by_key(|problem| (weight(problem), problem.until.map(|until| until.index)))?;
         let view = EndingView::of(last)?;
-        let mut peers = incident.problems.iter().filter(|other| weight(other) == weight(last));
+        let ends_later = |other: &Problem| other.until.zip(last.until).is_some_and(|(own, end)| own.is_after(end));
+        let mut peers = incident.problems.iter().filter(|other| weight(other) == weight(last) || ends_later(other));
         let names_object = peers.any(|other| other.object_key() != last.object_key() && !view.holds_for(other));
         Some(EndingView { names_object, ..view })
     }

@@ -385,7 +385,8 @@ impl<'p> IncidentView<'p> {
             // Each output gives the period of a member right after its headline.
             headline.lasted = None;
             let mut attributions = problem.attributions();
-            attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
+            attributions.retain(|own| own.is_of_stage() || !own.is_unknown());
+            attributions.retain(|own| !own.restates(problem) && own.adds_to(&self.attributions));
             attributions
                 .retain(|own| !((self.is_short && own.is_routine()) || (self.omits_settings && own.is_setting())));
             let period = ViewPeriod::of(problem, self.clock);

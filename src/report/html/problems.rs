@@ -63,7 +63,7 @@ pub fn section(
                 }))
             }
             @if !outline.routine_drains.is_empty() {
-                (more(&counted(outline.routine_drains.len(), "routine drain"), html! {
+                (more(&counted(outline.routine_drains.len(), "finished drain"), html! {
                     @for drain in drains { (incident(&drain.view(mortem.doctor.clock()), None, None, moments, &mut room)) }
                     (not_listed(drains_left_out.len(), "more drain"))
                 }))

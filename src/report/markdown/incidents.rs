@@ -52,9 +52,7 @@ pub(super) fn section(outline: &ReportOutline<'_>, report_title: &str, parts: us
     let drained = BTreeSet::from_iter(drains.iter().flat_map(|drain| &drain.problems).map(|problem| &problem.object));
     if !drained.is_empty() {
         let nodes = counted(drained.len(), "node");
-        text += &format!(
-            "\nThe routine draining of {nodes} is left out: it ended, and no problem is known to have begun with it.\n"
-        );
+        text += &format!("\nThe draining of {nodes} has ended, and is not listed as an incident.\n");
     }
     text
 }
@@ -84,7 +82,8 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     }
     items.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
-    items.push(format!("**When:** {}{}", period(view.period, clock), earlier.unwrap_or_default()));
+    let beyond = String::from_iter(earlier.into_iter().chain(one.later_end(clock)));
+    items.push(format!("**When:** {}{beyond}", period(view.period, clock)));
     items.extend(view.attributions.iter().filter(|one| !one.is_routine()).map(|attribution| cause(attribution, clock)));
     items.extend(view.ending.map(|ending| format!("**End:** {}", plain(&ending.sentence(clock.today.time)))));
     // The restarts within a crash loop would only be counted a second time.
@@ -118,7 +117,7 @@ fn hint(hint: &ProblemHint) -> String {
 
 fn line(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
     let view = &one.view;
-    let mut sentences = vec![format!("{} ({})", plain(&view.headline.to_string()), clock.span(view.period))];
+    let mut sentences = vec![format!("{} ({})", plain(&view.headline.to_string()), one.when(clock))];
     sentences.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     sentences.extend(view.telling_attributions().map(|attribution| cause(attribution, clock)));
     sentences.extend(view.ending.map(|ending| plain(&ending.short_sentence())));

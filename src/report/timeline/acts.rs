@@ -131,14 +131,14 @@ fn key_acts<'p>(
         let mut add = |at: Mark, kind, text| {
             let new = || KeyAct { at, kind, text, incidents: BTreeSet::new() };
             let known = acts.entry(line_of(at.index)).or_insert_with(new);
-            // The row of a proven cause lists only the incidents for which it is proven.
+            // An act can have several roles. Its row has the strongest, and lists only the incidents in which it had that.
             if kind < known.kind {
                 *known = new();
             }
             known.incidents.extend((kind == known.kind).then_some(*number));
         };
         for cause in causes(mortem, incident) {
-            add(cause.shown_at(), if cause.is_proven() { RowKind::Cause } else { RowKind::Suspect }, &cause.text);
+            add(cause.shown_at(), kind_of_cause(cause, incident), &cause.text);
         }
         let mut endings = Vec::from_iter(view.ending.map(|view| view.ending));
         let problems = incident.notable_problems();
@@ -154,6 +154,17 @@ fn key_acts<'p>(
         }
     }
     acts
+}
+
+fn kind_of_cause(cause: &ProblemCause, incident: &Incident<'_>) -> RowKind {
+    let mut main_causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref()).chain(incident.cause);
+    if !cause.is_proven() {
+        RowKind::Suspect
+    } else if cause.index <= incident.since.index || main_causes.any(|main| main.index == cause.index) {
+        RowKind::Cause
+    } else {
+        RowKind::FurtherCause
+    }
 }
 
 /// Every cause that is somebody's act gets a row. Other events, such as missed heartbeats, would bury a large incident.
@@ -213,6 +224,7 @@ fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportCloc
                     ActSeries::OnJobs(_) if targets.len() <= later.len() => {
                         format!("of this kind on {}", counted(targets.len(), "job"))
                     }
+                    ActSeries::OnObjects(_) | ActSeries::Asked(_) => format!("on {}", counted(targets.len(), "object")),
                     _ => "of this kind".to_owned(),
                 };
                 let (more, until) = (acts.len() - 1, clock.time(last.at));

@@ -20,6 +20,8 @@ const FEW_PROBLEMS: usize = 4;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum RowKind {
     Cause,
+    /// An act that added a symptom to a problem which has another cause.
+    FurtherCause,
     Repair,
     /// An act that may have caused a problem.
     Suspect,
@@ -74,7 +76,7 @@ impl TimelineTable {
 
 impl RowKind {
     pub fn is_emphasized(self) -> bool {
-        matches!(self, RowKind::Cause | RowKind::Repair)
+        matches!(self, RowKind::Cause | RowKind::FurtherCause | RowKind::Repair)
     }
 }
 
@@ -86,6 +88,7 @@ impl PostMortemRow {
             format!("{}{}", self.at.index, if self.at.or_earlier && time.is_empty() { " or earlier" } else { "" });
         let kind = match self.kind {
             RowKind::Cause => "cause",
+            RowKind::FurtherCause => "further cause",
             RowKind::Repair => "repair",
             RowKind::Suspect => "came before",
             RowKind::Began => "problem began",

@@ -73,8 +73,7 @@ fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
     for output in &outputs("platform/log-shipper", LONG_NIGHT)[..3] {
         let (before, _) = output.split_once(": tomasz updated platform/log-shipper").unwrap();
         // The log is compacted, so it cannot rule out that nodes had left shortly before.
-        let (_, period) = before.rsplit_once("What came before the failed placement (from ").unwrap();
-        assert!(period.contains(" until ") && period.len() < 60, "{period}");
+        assert!(before.ends_with("What came before the earlier failed placement"), "{before}");
     }
 }
 
