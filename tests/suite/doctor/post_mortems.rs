@@ -95,7 +95,7 @@ fn faults_that_overlap_with_the_loss_of_a_node_stay_apart_from_it() {
         "other incidents: ledger, mailer, search",
         "| 522 | problem began | cedar",
         "| 459 | problem began | ledger",
-        "loss of allocations (from 01:07:52 or earlier",
+        "The cause of the crash loop is unknown. Cause of the loss of allocations: node cedar",
         "stopped sending heartbeats (01:07:52, entry 522 or earlier)",
         "down for 41 s, and unknown for 2 min",
         "in a canary. What came before: ci-deploy updated storefront",
@@ -110,6 +110,56 @@ fn a_problem_is_described_by_its_whole_course() {
         "rollup skipped at least 2 launches",
         "Recovered 8 s after ingrid updated search",
         "### Incident 7: birch and 1 other",
+        "1 of 2 nodes for 77 s, and at times 1 of 3",
+        "ledger had nothing running (the incident lasted from 04:36:54",
+        "ledger recovered 1 s after node alder came back",
+        "node alder stopped sending heartbeats | 5 |",
     ];
-    check("faults-around-a-drain", REPORT, &present, &["only on node cedar", "for orders, maximum attempts"]);
+    check("faults-around-a-drain", REPORT, &present, &["only on node cedar", "for orders", "for quorum,"]);
+}
+
+#[test]
+fn a_symptom_that_spreads_or_returns_is_not_known_by_one_moment() {
+    let present = [
+        "24 failures in a row; in 2 of 3 allocations",
+        "was blocked (04:20:58 to 04:22:30; the incident went on until 04:24:31)",
+        "Cause of the earlier loss of allocations: node tagus",
+    ];
+    check("symptoms-that-return", REPORT, &present, &["routine"]);
+}
+
+#[test]
+fn a_count_of_one_moment_does_not_stand_for_the_problem() {
+    let present = [
+        "1 of 2 running since 08:04:57; at worst 0 of 2 working",
+        "(the problem began at 08:03:47)",
+        "2 of 7 running for less than a second; it lacked allocations for 64 s",
+        "1 of 3 running for at least 7 s",
+    ];
+    check("drain-beside-a-canary", REPORT, &present, &[]);
+}
+
+#[test]
+fn an_unhealthy_canary_does_not_explain_a_migration() {
+    check("drain-beside-a-canary", "doctor --all ranker", &["aeaaa537 unhealthy"], &["failed its health checks"]);
+}
+
+#[test]
+fn the_cause_of_a_later_symptom_is_not_that_of_the_incident() {
+    check("faults-around-a-drain", &format!("{REPORT} --filter job=feed"), &["**further cause** | node alder"], &[]);
+}
+
+#[test]
+fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
+    let present = [
+        "it is unknown why the tasks of coupons failed",
+        "The cause of the crash loop is unknown",
+        "coupons recovered; the log does not show why",
+    ];
+    check("faults-that-a-move-exposes", "doctor --all", &present, &["Exposed by: a drain"]);
+}
+
+#[test]
+fn a_deployment_that_failed_during_an_outage_has_no_full_count() {
+    check("faults-that-a-move-exposes", "doctor --all newsletter", &["(progress deadline)"], &["deadline); 2 of 2"]);
 }
