@@ -168,7 +168,7 @@ fn on_objects_of_causes(
             let Some(act) = objects::last_act(ended, object).filter(|act| act.index > cause.index) else { continue };
             let can_help = match object {
                 ChangedObject::Job(key) => *key != job.row.key,
-                // The return of a node does nothing for a job that has moved elsewhere, or that has another fault by then.
+                // The return of a node does nothing for a job that has moved elsewhere, or for a symptom that has ended.
                 ChangedObject::Node { id, .. } if cause.through.is_none() => {
                     recovery.is_on_node(&Id::new(id)) && stage.until.is_none_or(|end| act.index <= end.index)
                 }

@@ -43,7 +43,9 @@ impl Description {
 
     /// Adds the allocations and nodes that had the same failure at another moment of the stage.
     pub fn include(&mut self, other: &Description) {
-        if self.subject != other.subject || other.has_other_reason(self) {
+        let [error, other_error] =
+            [&*self, other].map(|one| one.finding.clues.error.as_ref().map(|error| &error.pattern));
+        if self.subject != other.subject || error != other_error {
             return;
         }
         let Some((scope, other_scope)) = self.finding.symptom.scope_mut().zip(other.finding.symptom.scope()) else {

@@ -172,9 +172,13 @@ pub(super) fn reason(
         _ => format!("all {}: {shared}", counted_objects(subjects)),
     });
     let of_example = example.filter(|_| error.is_none()).and_then(|example| {
-        // A problem that has ended keeps the error of one moment.
-        let moment = if example.problem.open { "" } else { " at one point" };
-        Some(format!("for {}{moment}, {}", example.problem.object_name(), excerpt(&example.error()?.text)))
+        let (name, error) = (example.problem.object_name(), excerpt(&example.error()?.text));
+        // A problem that has ended keeps the error of only one moment.
+        Some(if example.problem.open {
+            format!("for {name}, {error}")
+        } else {
+            format!("one reason for {name}: {error}")
+        })
     });
     let clauses = Vec::from_iter(of_all.into_iter().chain(of_example));
     (!clauses.is_empty()).then(|| clauses.join("; "))

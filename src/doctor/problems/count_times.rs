@@ -67,16 +67,19 @@ impl Problem {
         if !is_clearly_shorter(most, whole) || time_span(most) == time_span(whole) {
             return None;
         }
-        // The allocations of a failed node count as working until Nomad misses its heartbeat.
-        let has_lost_node = self.stage_facts().any(|stage| stage.symptom.check() == CheckId::AllocsLost);
         match measure.nanos_by(end) {
             ..SECOND if measure.is_partial => None,
-            least @ SECOND.. if measure.is_partial || has_lost_node => {
-                Some(format!("for at least {}", time_span(least)))
-            }
-            least if time_span(least) == time_span(most) => Some(format!("for {}", time_span(least))),
+            least if measure.is_partial => Some(format!("for at least {}", time_span(least))),
+            least if time_span(least) == time_span(most) => Some(format!("for {}", self.measured_time(least))),
             least => Some(format!("for {} to {}", time_span(least), time_span(most))),
         }
+    }
+
+    /// Words a time as a lower bound if the job lost a node, whose allocations count until Nomad misses its heartbeat.
+    fn measured_time(&self, nanos: i64) -> String {
+        let has_lost_node = self.stage_facts().any(|stage| stage.symptom.check() == CheckId::AllocsLost);
+        let bound = if has_lost_node && nanos >= SECOND { "at least " } else { "" };
+        format!("{bound}{}", time_span(nanos))
     }
 
     /// Returns true if the count is better than the lowest, but too recent to show that the job keeps it.
@@ -93,7 +96,7 @@ impl Problem {
         let (measure, end) = (self.lowest(supply.group.as_deref())?, self.until?);
         let (lowest, short) = (measure.most_nanos_by(end), measure.short_nanos_by(end).min(self.nanos()?));
         (!measure.is_partial && lowest / SECOND < FIRST_ATTEMPT.as_secs() && is_clearly_shorter(lowest, short))
-            .then(|| format!("; it lacked allocations for {}", time_span(short)))
+            .then(|| format!("; it lacked allocations for {}", self.measured_time(short)))
     }
 
     /// Returns true if the problem has ended, and the job lacked nothing for most of it.

@@ -21,8 +21,17 @@ pub struct CauseAttribution<'p> {
     finding: CauseFinding<'p>,
     /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes.
     stage: Option<&'p ProblemStage>,
-    /// That stage has ended, although its problem is open.
-    is_earlier: bool,
+    order: StageOrder,
+}
+
+/// Where a stage lies in its problem.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum StageOrder {
+    /// The stage has ended, although its problem is open.
+    Earlier,
+    /// The stage's cause came after the problem had begun.
+    Later,
+    Unspecified,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -62,7 +71,7 @@ pub struct AttributionWords {
 
 impl<'p> CauseAttribution<'p> {
     fn of(finding: CauseFinding<'p>) -> Self {
-        CauseAttribution { finding, stage: None, is_earlier: false }
+        CauseAttribution { finding, stage: None, order: StageOrder::Unspecified }
     }
 
     /// The act that the attribution names, whether it is proven or suspected.
@@ -141,8 +150,12 @@ impl<'p> CauseAttribution<'p> {
             let moment = at.time.map_or_else(|| format!("entry {}", at.index), |time| times::beside(time, today));
             if at.or_earlier { format!("{moment} or earlier") } else { moment }
         };
-        let earlier = if self.is_earlier { "earlier " } else { "" };
-        let symptom = self.stage.map(|stage| format!("the {earlier}{}", check_words(&stage.check)));
+        let order = match self.order {
+            StageOrder::Earlier => "earlier ",
+            StageOrder::Later => "later ",
+            StageOrder::Unspecified => "",
+        };
+        let symptom = self.stage.map(|stage| format!("the {order}{}", check_words(&stage.check)));
         let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
         let label = match self.finding {
             CauseFinding::Exposure(_) => "Exposed by".to_owned(),
@@ -258,7 +271,12 @@ impl Problem {
     }
 
     fn attribution<'p>(&self, finding: CauseFinding<'p>, stage: Option<&'p ProblemStage>) -> CauseAttribution<'p> {
-        CauseAttribution { finding, stage, is_earlier: self.open && stage.is_some_and(|stage| stage.until.is_some()) }
+        let order = match (stage, finding) {
+            (Some(stage), _) if self.open && stage.until.is_some() => StageOrder::Earlier,
+            (Some(_), CauseFinding::Act(cause)) if cause.index > self.since.index => StageOrder::Later,
+            _ => StageOrder::Unspecified,
+        };
+        CauseAttribution { finding, stage, order }
     }
 
     /// Returns the free room unless its holders are not in the way, as for a job that is larger than every node.

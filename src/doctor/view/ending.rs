@@ -12,7 +12,7 @@ use crate::words::{capitalized, time_span};
 pub struct EndingView<'p> {
     problem: &'p Problem,
     pub(crate) ending: &'p ProblemEnding,
-    /// The other objects of the incident ended in other ways, so the sentence must name this one.
+    /// The other objects of the incident ended later or in other ways, so the sentence must name this one.
     names_object: bool,
 }
 
@@ -32,9 +32,13 @@ impl<'p> EndingView<'p> {
             .iter()
             .max_by_key(|problem| (weight(problem), problem.until.map(|until| until.index)))?;
         let view = EndingView::of(last)?;
-        let ends_later = |other: &Problem| other.until.zip(last.until).is_some_and(|(own, end)| own.is_after(end));
-        let mut peers = incident.problems.iter().filter(|other| weight(other) == weight(last) || ends_later(other));
-        let names_object = peers.any(|other| other.object_key() != last.object_key() && !view.holds_for(other));
+        let others = || incident.problems.iter().filter(|other| other.object_key() != last.object_key());
+        let peers = Vec::from_iter(others().filter(|other| weight(other) == weight(last)));
+        let names_object = if peers.is_empty() {
+            others().any(|other| other.until.zip(last.until).is_some_and(|(own, end)| own.is_after(end)))
+        } else {
+            peers.iter().any(|other| !view.holds_for(other))
+        };
         Some(EndingView { names_object, ..view })
     }
 

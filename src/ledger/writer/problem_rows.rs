@@ -84,7 +84,8 @@ impl Accounts {
     /// Returns where the ledger's account goes on after a run whose last entry is `last`. That is its next state, unless
     /// reconstructed counts have shown how the problem ended by then.
     fn end_boundary(&self, last: Index, next_state: MergeBoundary) -> MergeBoundary {
-        let mut ends = self.kept.iter().filter(|row| row.holds_at(last)).filter_map(|row| row.problem.until);
+        let wrong_counts = self.kept.iter().filter(|row| row.problem.check == Problem::WRONG_COUNT);
+        let mut ends = wrong_counts.filter(|row| row.holds_at(last)).filter_map(|row| row.problem.until);
         match ends.find(|end| !end.or_earlier && last < end.index && end.index <= next_state.idx) {
             Some(end) => MergeBoundary { idx: last, gap_after: None, end },
             None => next_state,
