@@ -142,8 +142,13 @@ fn key_acts<'p>(
         }
         let mut endings = Vec::from_iter(view.ending.map(|view| view.ending));
         let problems = incident.notable_problems();
+        let own_endings = problems.iter().filter_map(|problem| problem.ending.as_deref());
         if problems.len() <= FEW_PROBLEMS {
-            endings.extend(problems.into_iter().filter_map(|problem| problem.ending.as_deref()));
+            endings.extend(own_endings);
+        } else if !view.is_open && endings.iter().all(|ending| ending.repair().is_none()) {
+            // The last problem can outlast the repair of the others.
+            let repaired = own_endings.filter(|ending| ending.repair().is_some());
+            endings.extend(repaired.max_by_key(|ending| ending.act.as_ref().map(|act| act.at.index)));
         }
         for ending in endings {
             if let Some(retry) = &ending.retry {

@@ -157,6 +157,7 @@ fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
         "coupons recovered; the log does not show why",
     ];
     check("faults-that-a-move-exposes", "doctor --all", &present, &["Exposed by: a drain"]);
+    check("faults-that-a-move-exposes", REPORT, &["**repair** | node lugano came back"], &[]);
 }
 
 #[test]
