@@ -56,6 +56,11 @@ fn is_still_wanted(alloc: &AllocFacts, job: &JobFacts, end: u64) -> bool {
     count_at(end) >= count_at(alloc.row.indexes.create.0)
 }
 
+fn is_bound_to_closed_node(alloc: &AllocFacts, case: &PostMortem, end: u64) -> bool {
+    let node = case.facts.nodes.get(&alloc.row.node_id.to_string()).and_then(|node| node.at(end));
+    alloc.row.job.as_ref().is_some_and(|job| job.system) && node.is_some_and(|node| !node.is_eligible)
+}
+
 fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &mut Score) {
     let end = problem.lead.end();
     let mut working = Vec::new();
@@ -63,9 +68,14 @@ fn check_recovery(case: &PostMortem, problem: &Problem, job: &JobFacts, score: &
         working.extend(job.allocs.values().filter_map(|alloc| WorkingAlloc::at(alloc, problem, job)));
     }
     let failed = problem.evidence.allocations.iter().filter_map(|id| job.allocs.get(id)).map(RowHistory::first);
-    let left = failed
-        .filter(|failed| is_still_wanted(failed, job, end) && !working.iter().any(|one| one.stands_in_for(failed)));
-    let slots = Vec::from_iter(left.map(|failed| format!("{} of version {}", failed.slot, failed.version())));
+    let (repaired, mut left): (Vec<_>, Vec<_>) =
+        failed.partition(|failed| working.iter().any(|one| one.stands_in_for(failed)));
+    left.retain(|failed| is_still_wanted(failed, job, end));
+    // A drain repairs nothing, but neither does it refute a recovery on all the other nodes on which a system job failed.
+    if !repaired.is_empty() {
+        left.retain(|failed| !is_bound_to_closed_node(failed, case, end));
+    }
+    let slots = Vec::from_iter(left.iter().map(|failed| format!("{} of version {}", failed.slot, failed.version())));
     score.check(RECOVERED, !working.is_empty() && slots.is_empty(), || {
         case.describe(problem, &format!("at entry {end}, {} allocations work, but none for {slots:?}", working.len()))
     });

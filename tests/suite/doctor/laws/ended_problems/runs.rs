@@ -106,9 +106,11 @@ fn check_failing_runs(case: &PostMortem, problem: &Problem, score: &mut Score) {
             continue;
         }
         let name = printed_name(&run.rows.first().key);
-        // A wait for a node, which ends before the first allocation fails, is another problem.
+        // A wait for a node or for a replacement ends by the time that the first allocation fails. It is another problem.
         let is_failure = |one: &&ListedProblem| {
-            run.allocs_at(one.until.unwrap_or(u64::MAX)).any(|alloc| alloc.row.client_status == "failed")
+            let mut losses = case.answer.problems.iter().filter(|other| other.lead.check == "allocs_lost");
+            !losses.any(|loss| one.has_period_of(loss))
+                && run.allocs_at(one.until.unwrap_or(u64::MAX)).any(|alloc| alloc.row.client_status == "failed")
         };
         listed.extend(case.listed.iter().filter(|one| one.name == name).filter(is_failure));
     }
