@@ -80,13 +80,6 @@ impl Stage {
         if self.until.is_some() { &self.worst } else { &self.latest }
     }
 
-    /// Several deployments can fail during one outage. The stage has the start of the one that it describes.
-    fn shown_since(&self) -> Mark {
-        let own = self.shown().finding.since;
-        let is_deployment = self.check().info().role == CheckRole::Deployment;
-        if is_deployment && !own.or_earlier && own.index > self.since.index { own } else { self.since }
-    }
-
     fn update_worst(&mut self, description: &Description) {
         let has_facts = |one: &Description| !matches!(one.finding.symptom, Symptom::Older(_));
         let badness = |one: &Description| (one.is_fault || one.is_error(), one.finding.extent, has_facts(one));
@@ -393,7 +386,7 @@ impl Episode {
         }
         let stages = self.stages.iter().map(|stage| StageFacts {
             symptom: stage.shown().finding.symptom.clone(),
-            since: stage.shown_since(),
+            since: stage.since,
             until: stage.until,
             explanation: stage.shown().explanation.clone(),
             details: stage.shown().finding.details.clone(),

@@ -164,8 +164,3 @@ fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
 fn a_deployment_that_failed_during_an_outage_has_no_full_count() {
     check("faults-that-a-move-exposes", "doctor --all newsletter", &["(progress deadline)"], &["deadline); 2 of 2"]);
 }
-
-#[test]
-fn a_second_failed_deployment_has_its_own_start() {
-    check("symptoms-that-return", REPORT, &["| symptom | gateway: failed deployment"], &["| 264 | symptom | gateway"]);
-}
