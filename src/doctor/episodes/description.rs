@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::finding::CheckFinding;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::table::RowKey;
@@ -39,6 +39,13 @@ impl Description {
         self.finding.reason.is_some()
             && earlier.finding.reason.is_some()
             && self.finding.reason != earlier.finding.reason
+    }
+
+    pub fn is_of_other_deployment(&self, earlier: &Description) -> bool {
+        let known = &earlier.finding.evidence.deployments;
+        self.check().info().role == CheckRole::Deployment
+            && !known.is_empty()
+            && self.finding.evidence.deployments.iter().any(|id| !known.contains(id))
     }
 
     /// Adds the allocations and nodes that had the same failure at another moment of the stage.

@@ -66,6 +66,9 @@ struct Stage {
     known_operation: Index,
     /// An operation has been found since the cause was looked for.
     is_cause_outdated: bool,
+    /// More than one deployment has had the symptom.
+    #[serde(default)]
+    has_several_deployments: bool,
     latest: Description,
     worst: Description,
 }
@@ -78,6 +81,11 @@ impl Stage {
     /// A stage that has ended is described by its worst moment.
     fn shown(&self) -> &Description {
         if self.until.is_some() { &self.worst } else { &self.latest }
+    }
+
+    /// A stage begins no earlier than the deployment that it describes.
+    fn shown_since(&self) -> Mark {
+        if self.has_several_deployments { self.shown().finding.since } else { self.since }
     }
 
     fn update_worst(&mut self, description: &Description) {
@@ -209,11 +217,13 @@ impl Episode {
                     until: None,
                     known_operation: Index(0),
                     is_cause_outdated: false,
+                    has_several_deployments: false,
                     worst: description.clone(),
                     latest: description,
                 });
                 continue;
             };
+            stage.has_several_deployments |= description.is_of_other_deployment(&stage.latest);
             stage.update_worst(&description);
             (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }
@@ -386,7 +396,7 @@ impl Episode {
         }
         let stages = self.stages.iter().map(|stage| StageFacts {
             symptom: stage.shown().finding.symptom.clone(),
-            since: stage.since,
+            since: stage.shown_since(),
             until: stage.until,
             explanation: stage.shown().explanation.clone(),
             details: stage.shown().finding.details.clone(),

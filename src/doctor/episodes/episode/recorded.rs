@@ -78,6 +78,7 @@ impl Stage {
             until: stage.until.filter(|until| until.index <= at),
             known_operation: Index(0),
             is_cause_outdated: false,
+            has_several_deployments: false,
             worst: description.clone(),
             latest: description,
         }
