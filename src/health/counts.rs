@@ -155,10 +155,13 @@ pub struct GroupTally {
     pub short_since: Option<Mark>,
     /// The last time in which no allocation of the group worked.
     pub downtime: Option<Downtime>,
-    /// The nodes that should run a system job.
+    /// The nodes that should run a system job, and those that take no work but still run it.
     pub nodes: HashSet<Id>,
     /// Those on which it does not work, and since when.
     pub lacking: BTreeMap<Id, Mark>,
+    /// The members of `nodes` that drain or are ineligible. They count only while the job works there.
+    #[serde(default)]
+    ineligible: HashSet<Id>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -275,9 +278,11 @@ impl JobAllocs {
         count
     }
 
-    /// Returns true if the allocation is part of the numbers in the job's timeline.
-    pub(super) fn is_in_timeline(&self, row: &Alloc) -> bool {
-        !self.is_on_every_node || self.group(&row.task_group).is_some_and(|group| group.nodes.contains(&row.node_id))
+    /// Returns true if the job's timeline would show a lack if this allocation did not work.
+    pub(super) fn is_required(&self, row: &Alloc) -> bool {
+        let needs_node =
+            |group: &GroupTally| group.nodes.contains(&row.node_id) && !group.ineligible.contains(&row.node_id);
+        !self.is_on_every_node || self.group(&row.task_group).is_some_and(needs_node)
     }
 
     /// Returns true if the client of one of its allocations has yet to say what became of it.
@@ -440,24 +445,31 @@ impl JobAllocs {
         }
     }
 
-    /// Notes whether a group of a system job should run on a node, and does. Returns whether that has changed.
+    /// Notes whether a node counts for a group of a system job, and runs it. Returns whether that has changed.
     /// `node` is `None` if it is gone, or if the caller cannot tell that Nomad would choose it.
     pub(super) fn cover(&mut self, needs: &GroupNeeds, id: &Id, node: Option<&TrackedNode>, now: Mark) -> bool {
         let Some(group) = self.groups.iter_mut().find(|group| *group.name == *needs.name) else { return false };
         let slot = self.slots.get(&SlotKey::Node { group: group.name.clone(), node: id.clone() });
         let is_known = slot.is_some() || group.nodes.contains(id);
+        let works = slot.is_some_and(|slot| slot.count.working > 0);
         let is_wanted = node.is_some_and(|node| {
             // A job can choose its nodes by a driver, but a driver that breaks is not such a choice.
             let is_broken = |name| {
                 is_known || node.lacks_every_driver() || node.driver(name).is_some_and(|driver| driver.is_detected)
             };
-            node.takes_work
+            // A node that drains or is ineligible gets no new allocation, but the one that it has still serves.
+            (node.takes_work || (works && !node.is_down))
                 && needs
                     .objections(node)
                     .all(|objection| matches!(objection, NodeNeed::Driver(name) if is_broken(name)))
         });
+        if is_wanted && node.is_some_and(|node| !node.takes_work) {
+            group.ineligible.insert(id.clone());
+        } else {
+            group.ineligible.remove(id);
+        }
         let has_changed = if is_wanted { group.nodes.insert(id.clone()) } else { group.nodes.remove(id) };
-        if is_wanted && slot.is_none_or(|slot| slot.count.working == 0) {
+        if is_wanted && !works {
             group.lacking.entry(id.clone()).or_insert(now);
             return true;
         }

@@ -79,7 +79,7 @@ fn set_member(set: &mut BTreeSet<Id>, id: &Id, is_member: bool) {
 
 fn reconsider(allocs: &mut JobAllocs, update: &AllocUpdate<'_>) {
     let earlier = allocs.doubts.remove(&update.row.id);
-    if allocs.is_in_timeline(update.row) {
+    if allocs.is_required(update.row) {
         let correction = update.correction_of(earlier);
         allocs.doubts.extend(update.doubt(earlier, correction.is_some()).map(|doubt| (update.row.id.clone(), doubt)));
         allocs.corrections.extend(correction);

@@ -176,7 +176,12 @@ impl Count<'_> {
         let allocations = self.allocations(sample, job);
         let runs_on =
             |node: &str| allocations.iter().any(|allocation| allocation.is_running() && allocation.node == node);
-        Reading::exact(sample.nodes_for(job).filter(|node| runs_on(&node.id)).count(), sample.nodes_for(job).count())
+        let works_on =
+            |node: &str| allocations.iter().any(|allocation| allocation.is_working() && allocation.node == node);
+        // An ineligible node counts for as long as the job works there.
+        let ineligible = sample.nodes.iter().filter(|node| node.is_ready() && !node.is_eligible() && job.allows(node));
+        let nodes = Vec::from_iter(sample.nodes_for(job).chain(ineligible.filter(|node| works_on(&node.id))));
+        Reading::exact(nodes.iter().filter(|node| runs_on(&node.id)).count(), nodes.len())
     }
 
     /// The API does not say whether a task that runs again will fail again, so this gives bounds.

@@ -180,7 +180,7 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         }
         return HealthStanding::Degraded { since: outage.since, supply };
     }
-    // A system job wants no node that is ineligible, but it can still run there.
+    // An ineligible node does not count while a task of the system job restarts there.
     if capacity.wanted == 0 && tracked.allocs.groups.iter().all(|group| group.count.running == 0) {
         return HealthStanding::idle(IdleReason::WithoutNodes, None);
     }

@@ -124,9 +124,7 @@ impl<'a> AllocBounds<'a> {
         let is_healthy = verdict.map_or(row.deployment_id.is_empty(), |verdict| verdict.healthy() == Some(true));
         let is_doubtful = !is_healthy || history.values().any(|one| one.has_doubtful_past);
         let node = facts.nodes.get(&row.node_id.to_string()).and_then(|node| node.at(index));
-        // Both numbers of a system job count only the nodes that take work, although it goes on running during a drain.
-        let is_system = row.job.as_ref().is_some_and(|job| job.system);
-        let is_ready = node.is_some_and(|node| node.is_ready && (node.is_eligible || !is_system));
+        let is_ready = node.is_some_and(|node| node.is_ready);
         let is_unseen = row.client_status == "unknown" || (row.client_status == "lost" && report.is_some());
         Some(AllocBounds {
             now,
