@@ -139,7 +139,8 @@ impl<'p> JobImpact<'p> {
             .flat_map(|own| own.all_causes())
             .any(ProblemCause::is_missed_heartbeat)
         {
-            notes += " The allocations of a failed node count until Nomad misses its heartbeat, so those times are lower bounds. \
+            notes += " The allocations of a failed node count until Nomad misses its heartbeat, so counts from just before \
+                      that can be too high, and those times are lower bounds. \
                       A system job is not counted on a node that is down.";
         }
         if !rest.is_empty() {

@@ -56,7 +56,8 @@ impl Problem {
         if may_be_older || keeps_returning || !is_clearly_shorter(lasted, self.nanos()?) {
             return None;
         }
-        Some(format!("since {}", wording.time(start.time?)))
+        let bound = if supply.running <= measure.capacity.working && self.may_overcount() { " or earlier" } else { "" };
+        Some(format!("since {}{bound}", wording.time(start.time?)))
     }
 
     /// Returns `for 12 s`, if all periods at the lowest count make up only a part of the problem.
@@ -75,19 +76,25 @@ impl Problem {
         }
     }
 
-    /// Words a time as a lower bound if the job lost a node, whose allocations count until Nomad misses its heartbeat.
+    /// Returns true if the timeline may have counted an allocation that did no work, so that its times are lower bounds.
+    /// It counts a task between two crashes, and the tasks of a dead node until Nomad calls that node down.
+    fn may_overcount(&self) -> bool {
+        self.stage_facts().any(|stage| matches!(stage.symptom.check(), CheckId::CrashLoop | CheckId::AllocsLost))
+    }
+
     fn measured_time(&self, nanos: i64) -> String {
-        let has_lost_node = self.stage_facts().any(|stage| stage.symptom.check() == CheckId::AllocsLost);
-        let bound = if has_lost_node && nanos >= SECOND { "at least " } else { "" };
+        let bound = if self.may_overcount() && nanos >= SECOND { "at least " } else { "" };
         format!("{bound}{}", time_span(nanos))
     }
 
-    /// Returns true if the count is better than the lowest, but too recent to show that the job keeps it.
-    pub(super) fn has_just_risen_to(&self, supply: &Supply) -> bool {
+    /// Returns true if an open crash loop has only just risen to this count, so that nothing shows that it will last.
+    pub(super) fn is_between_crashes(&self, supply: &Supply) -> bool {
         let (Some(measure), Some(now)) = (self.lowest(supply.group.as_deref()), self.measured_until()) else {
             return false;
         };
-        measure.capacity.working < supply.running
+        self.open
+            && self.check == CheckId::CrashLoop.name()
+            && measure.capacity.working < supply.running
             && measure.start_of_count(supply.capacity()).is_some_and(|start| now.is_within(FIRST_ATTEMPT, start))
     }
 

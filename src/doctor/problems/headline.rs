@@ -7,9 +7,9 @@ use std::fmt;
 use super::facts::ProblemFacts;
 use super::harm::JobHarm;
 use super::problem::Problem;
+use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::wording::{Audience, Wording};
-use crate::doctor::checks::{CheckId, Symptom};
 use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
 
@@ -96,7 +96,9 @@ impl Problem {
         let remarks = facts.remarks(self.open);
         let is_recovering = facts.is_recovering(self.open);
         let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short() && !is_recovering);
-        if let Some(supply) = shortfall {
+        if shortfall.is_some_and(|supply| self.is_between_crashes(supply)) {
+            count = None;
+        } else if let Some(supply) = shortfall {
             let own_time = self.own_time_at(supply, Wording { tense: self.tense(), audience });
             if !self.was_mostly_whole() {
                 let unknown_time = self.unknown_time(supply);
@@ -104,8 +106,8 @@ impl Problem {
                 headline.count = count;
                 headline.lasted = self.unbroken_time_at(supply);
                 headline.time_of_count = if unknown_time.is_none() { own_time } else { None };
-                headline.harm =
-                    remarks + &unknown_time.unwrap_or_default() + &self.hidden_harm(supply).unwrap_or_default();
+                let longer_time = self.longer_downtime(supply).or_else(|| self.longer_shortfall(supply));
+                headline.harm = remarks + &unknown_time.unwrap_or_default() + &longer_time.unwrap_or_default();
                 return Account { headline, reason: Some(sentence) };
             }
             count = Some(Vec::from_iter(count.into_iter().chain(own_time)).join(" "));
@@ -130,15 +132,7 @@ impl Problem {
         Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
     }
 
-    /// Returns a clause for the harm that the count in the headline would hide.
-    fn hidden_harm(&self, supply: &Supply) -> Option<String> {
-        if self.open && self.check == CheckId::CrashLoop.name() && self.has_just_risen_to(supply) {
-            return self.worst_count();
-        }
-        self.longer_downtime(supply).or_else(|| self.longer_shortfall(supply))
-    }
-
-    /// A crash loop can have everything running at this moment, so its headline says how bad it has been.
+    /// The count between two crashes says little, so the headline of a crash loop then says how bad it has been.
     fn worst_count(&self) -> Option<String> {
         let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
         let bound = if lowest.partial && lowest.working > 0 { "at times only" } else { "at worst" };

@@ -149,7 +149,10 @@ impl JobJudge<'_> {
             start = end - (end - clock).rem_euclid(DAY);
             (TIMED, end - start - 1.0..=end - start)
         } else if let Some(length) = said.name("length") {
-            let length = read_length(length.as_str());
+            // A bound that only allows for what the rows cannot show must still agree with the rows.
+            let is_exact = problem.shortfall.is_some_and(|lowest| !lowest.partial);
+            let words = if is_exact { length.as_str().trim_start_matches("at least ") } else { length.as_str() };
+            let length = read_length(words);
             // The time of the present count reaches up to now, but that of the worst count is a sum.
             if problem.lead.until.is_none() && said.name("worst").is_none() {
                 start = start.max(end - length.end()).min(end - length.start());
