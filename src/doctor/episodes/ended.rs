@@ -7,9 +7,11 @@ use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
-use crate::doctor::problems::ending::ProblemEnding;
-use crate::health::thresholds::UNRELATED_FAILURES;
+use crate::doctor::problems::ending::{EndingKind, ProblemEnding};
+use crate::fsm::id::Id;
+use crate::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use crate::health::{HealthRecord, Mark};
+use crate::types::Index;
 
 /// A late report corrects at most this many outages of a job before its last.
 const MOST_CORRECTABLE: usize = 16;
@@ -25,12 +27,22 @@ impl EndedEpisode {
     pub fn covers(&self, at: Mark) -> bool {
         (self.episode.since.index..self.until.index).contains(&at.index)
     }
+
+    /// Returns true if an allocation that Nomad started to end the outage has failed before it ran steadily.
+    fn is_recovery_refuted_by(&self, next: &Description, health: &HealthRecord) -> bool {
+        let mut allocs = next.finding.evidence.allocations.iter().map(|id| health.alloc(&Id::new(id)));
+        self.ending.as_ref().is_some_and(|ending| ending.kind == EndingKind::ByItself)
+            && next.finding.symptom.failure().is_some()
+            && next.finding.since.is_within(STEADY_RUN, self.until)
+            && allocs.any(|alloc| (self.episode.since.index..=self.until.index).contains(&alloc.began_working))
+    }
 }
 
 impl Episodes {
     /// Opens the job's last problem again if one of the new symptoms began during it, or if its outage has gone on.
+    /// Otherwise that problem stays closed, but a new symptom can show that it ended without a recovery.
     pub(super) fn resume(&mut self, key: &EpisodeKey, found: &[Description], cluster: &ClusterView<'_>) {
-        let Some(ended) = self.recent.remove(&key.object) else { return };
+        let Some(mut ended) = self.recent.remove(&key.object) else { return };
         let job = cluster.health.job(&key.object);
         let goes_on = job.timeline.outage().is_some_and(|outage| {
             outage.since.index < ended.until.index
@@ -39,7 +51,13 @@ impl Episodes {
         if goes_on || found.iter().any(|one| ended.covers(one.finding.since)) {
             self.withdraw_ending(&ended.episode);
             self.open.insert(key.clone(), ended.episode);
-        } else if job.allocs.awaits_client() {
+            return;
+        }
+        if found.iter().any(|one| ended.is_recovery_refuted_by(one, cluster.health)) {
+            ended.ending = None;
+            self.restate_ended(&ended, cluster.now.index);
+        }
+        if job.allocs.awaits_client() {
             let earlier = self.correctable.entry(key.object.clone()).or_default();
             earlier.push(ended);
             earlier.drain(..earlier.len().saturating_sub(MOST_CORRECTABLE));
@@ -56,15 +74,21 @@ impl Episodes {
             ended.episode.correct(job, ended.until.index, cluster);
             ended.clone()
         }));
-        for EndedEpisode { episode, until, ending } in corrected {
-            let Some(mut problem) = episode.ended_problem(until) else { continue };
-            (problem.ending, problem.links.closed) = (ending, Some(now).filter(|now| *now != until.index));
-            if let Some(revisions) = &mut self.revisions {
-                revisions.note_ended(now, problem.clone());
-            }
-            self.withdraw_ending(&episode);
-            self.resolved.extend(episode.with_aliases(problem));
+        for ended in &corrected {
+            self.restate_ended(ended, now);
         }
+    }
+
+    /// Replaces the problem of an outage that had ended before the entry `now`.
+    fn restate_ended(&mut self, EndedEpisode { episode, until, ending }: &EndedEpisode, now: Index) {
+        let Some(mut problem) = episode.ended_problem(*until) else { return };
+        problem.ending.clone_from(ending);
+        problem.links.closed = (now != until.index).then_some(now);
+        if let Some(revisions) = &mut self.revisions {
+            revisions.note_ended(now, problem.clone());
+        }
+        self.withdraw_ending(episode);
+        self.resolved.extend(episode.with_aliases(problem));
     }
 
     /// Forgets the outages that no later failure can continue, and that no returning client can correct.

@@ -31,7 +31,7 @@ pub(crate) enum EndingKind {
     ByItself,
     /// Nomad regained contact with tasks that had kept running.
     Reconnected,
-    /// The fault went away, and the log has no act that bears on it.
+    /// The fault went away, and no act is known to bear on it.
     NoAct,
 }
 

@@ -49,9 +49,11 @@ impl<'p> EndingView<'p> {
         other.ending.as_ref().is_some_and(|own| own.kind == self.ending.kind && entries(own) == entries(self.ending))
     }
 
-    /// Returns true if a reader of this sentence knows how the other problem ended.
+    /// Returns true if the end of the other problem needs no sentence beside this one.
     pub(super) fn speaks_for(self, other: &Problem) -> bool {
-        self.holds_for(other) && (!self.names_object || other.object_key() == self.problem.object_key())
+        // The loss of one node can end in the usual way for dozens of jobs.
+        let is_usual = self.ending.kind == EndingKind::ByItself;
+        self.holds_for(other) && (!self.names_object || is_usual || other.object_key() == self.problem.object_key())
     }
 
     /// Returns the statement with the moment of its act, and without a full stop. Times of `today` need no date.
@@ -80,7 +82,7 @@ impl<'p> EndingView<'p> {
                 "was back in contact, and its tasks had kept running; whether users could reach them is unknown"
                     .to_owned()
             }
-            EndingKind::NoAct => "recovered; the log does not show why".to_owned(),
+            EndingKind::NoAct => "recovered for an unknown reason".to_owned(),
         };
         match (self.names_object, recovered) {
             (false, _) if *kind == EndingKind::Reconnected => format!("It {predicate}"),
