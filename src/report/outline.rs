@@ -125,17 +125,8 @@ impl NumberedIncident<'_> {
             (true, true) if headline.time_of_count.is_some() => {
                 format!("the problem began at {}", clock.time(period.since))
             }
-            (true, _) => clock.span(*period) + &self.later_end(clock).unwrap_or_default(),
+            (true, _) => clock.span(*period) + &self.view.later_end_words(|end| clock.time(end)),
         }
-    }
-
-    /// Returns a clause for the end of the incident, if the symptom in its headline outlasted the view's period.
-    pub fn later_end(&self, clock: ReportClock) -> Option<String> {
-        let lead = self.view.lead?;
-        let repeats = self.incident.problems.iter().filter(|other| other.key() == lead.key());
-        let last = repeats.filter_map(|problem| problem.until).max_by_key(|until| until.index)?;
-        (last.index > self.view.period.until?.index)
-            .then(|| format!("; the incident went on until {}", clock.time(last)))
     }
 
     /// Returns the sentences that follow the headline in a summary, without their full stops.
@@ -150,7 +141,7 @@ impl NumberedIncident<'_> {
                 sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
             }
             // The cause of another stage must not read as that of the main one.
-            let unexplained = self.view.attributions.first().filter(|main| main.is_unknown() && main.is_of_stage());
+            let unexplained = self.view.attributions.first().filter(|main| main.is_unexplained_stage());
             let cause = self.view.telling_attributions().find(|one| !one.is_about_reaction());
             sentences.extend(unexplained.into_iter().chain(cause).map(|cause| cause.words(clock.today.time).sentence));
         } else if !self.view.is_open {

@@ -372,8 +372,7 @@ impl<'a> Story<'a> {
 /// Returns a clause for the jobs that an incident's cause has hit, and whose tasks then failed for an unknown reason.
 fn unexplained_failures(jobs: &[&IncidentMember<'_>]) -> Option<String> {
     let unexplained = jobs.iter().filter(|job| {
-        harm::fails(job)
-            && job.problem.attributions().first().is_some_and(|main| main.is_unknown() && main.is_of_stage())
+        harm::fails(job) && job.problem.attributions().first().is_some_and(|main| main.is_unexplained_stage())
     });
     let names = NameList::of(unexplained.map(|job| job.problem.object_name()));
     (!names.is_empty()).then(|| format!("it is unknown why the tasks of {names} failed"))

@@ -260,6 +260,11 @@ impl Problem {
             && parent.until.is_none_or(|end| until.index <= end.index)
     }
 
+    /// Returns true if the log shows the end of an outage, but no recovery or act, as when Nomad gives up a canary.
+    pub(crate) fn has_ended_unmended(&self) -> bool {
+        self.is_outage() && self.until.is_some_and(|end| !end.or_earlier) && self.ending.is_none()
+    }
+
     fn counts_restarts_of(&self, other: &Problem) -> bool {
         self.check == CheckId::FrequentRestarts.name() && other.check == CheckId::CrashLoop.name()
     }

@@ -95,6 +95,10 @@ impl<'p> CauseAttribution<'p> {
         self.stage.is_some()
     }
 
+    pub(crate) fn is_unexplained_stage(&self) -> bool {
+        self.is_of_stage() && self.is_unknown()
+    }
+
     /// Returns true if the attribution names a default that explains nothing beyond the problem's reason.
     pub(crate) fn is_routine(&self) -> bool {
         matches!(self.finding, CauseFinding::Setting(worded) if worded.setting.is_routine())

@@ -101,6 +101,8 @@ pub struct IncidentView<'p> {
     pub period: ViewPeriod,
     /// The start of the incident, if `period` is that of a problem which began later.
     pub earlier_start: Option<Mark>,
+    /// Set if `period` is that of a problem which ended before the trouble of its object did.
+    later_end: Option<LaterEnd>,
     /// It is empty if the cause only repeats the headline, or if several objects have no known cause.
     pub attributions: Vec<CauseAttribution<'p>>,
     /// `None` while a listed problem is open, and if the evidence does not show how the incident ended.
@@ -120,6 +122,12 @@ pub struct IncidentView<'p> {
     clock: ViewClock,
     pub(super) is_short: bool,
     pub(super) omits_settings: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum LaterEnd {
+    At(Mark),
+    StillOpen,
 }
 
 /// The totals of a report's listed problems.
@@ -271,6 +279,7 @@ impl<'p> Incident<'p> {
             lead: None,
             period: self.period(is_open, clock),
             earlier_start: None,
+            later_end: None,
             attributions: Vec::new(),
             ending: EndingView::of_incident(self),
             cause_in_headline: None,
@@ -333,6 +342,7 @@ impl<'p> Incident<'p> {
         if first.check == CheckId::DeploymentStalled.name() && view.ending.is_none() && whole.ending.is_some() {
             (view.period, view.ending, view.earlier_start) = (whole.period, whole.ending, None);
         }
+        view.later_end = view.period.until.and_then(|until| self.end_after(first, until));
         view.lead_with(first);
         // A quoted line can give the cause even if it has no sign of an error.
         if view.quoted_problem().is_some() {
@@ -343,6 +353,17 @@ impl<'p> Incident<'p> {
             view.reason = Some(format!("{start} {note}"));
         }
         view
+    }
+
+    /// Returns the later end of the incident, if the lead's symptom returned or was never mended. An incident of several
+    /// objects can be open because of another one.
+    fn end_after(&self, lead: &Problem, until: Mark) -> Option<LaterEnd> {
+        if self.open && self.objects == 1 && lead.has_ended_unmended() {
+            return Some(LaterEnd::StillOpen);
+        }
+        let repeats = self.problems.iter().filter(|other| other.key() == lead.key());
+        let last = repeats.filter_map(|problem| problem.until).max_by_key(|end| end.index)?;
+        (last.index > until.index).then_some(LaterEnd::At(last))
     }
 
     fn view_of_several(&self, whole: IncidentView<'p>) -> IncidentView<'p> {
@@ -372,6 +393,16 @@ impl<'p> IncidentView<'p> {
         (self.headline, self.reason, self.lead) = (headline, reason, Some(lead));
         self.attributions.retain(|attribution| !attribution.restates(lead));
         self.others.retain(|other| !std::ptr::eq(*other, lead));
+    }
+
+    /// Returns the clause that follows the period if the incident has outlasted it, and otherwise an empty string.
+    #[doc(hidden)]
+    pub fn later_end_words(&self, moment: impl FnOnce(Mark) -> String) -> String {
+        match self.later_end {
+            Some(LaterEnd::At(end)) => format!("; the incident went on until {}", moment(end)),
+            Some(LaterEnd::StillOpen) => "; the incident is still open".to_owned(),
+            None => String::new(),
+        }
     }
 
     pub(super) fn problems(&self) -> impl Iterator<Item = &'p Problem> {

@@ -94,6 +94,7 @@ fn incident(
                     p.quiet {
                         (period(view.period, moments))
                         @if let Some(start) = view.earlier_start { "; the incident began at " (moments.at(start)) }
+                        (view.later_end_words(|end| end.words(moments.today)))
                         @if let Some(next) = view.next { ". Next: " code { (visible(next)) } }
                     }
                     @if let Some(whole) = &view.part_of { p.quiet { "Part of an incident: " (visible(whole)) "." } }

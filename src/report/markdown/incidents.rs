@@ -82,7 +82,7 @@ fn details(one: &NumberedIncident<'_>, told: Option<&str>, clock: ReportClock) -
     }
     items.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
-    let beyond = String::from_iter(earlier.into_iter().chain(one.later_end(clock)));
+    let beyond = earlier.unwrap_or_default() + &view.later_end_words(|end| clock.time(end));
     items.push(format!("**When:** {}{beyond}", period(view.period, clock)));
     items.extend(view.attributions.iter().filter(|one| !one.is_routine()).map(|attribution| cause(attribution, clock)));
     items.extend(view.ending.map(|ending| format!("**End:** {}", plain(&ending.sentence(clock.today.time)))));

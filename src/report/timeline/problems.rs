@@ -59,6 +59,15 @@ pub(super) fn rows(one: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
     rows
 }
 
+/// Returns true if a problem ended with nothing mended, while a later one of the same object went on.
+fn gives_way_to(problem: &Problem, next: &Problem) -> bool {
+    let Some(until) = problem.until else { return false };
+    problem.has_ended_unmended()
+        && problem.object_key() == next.object_key()
+        && (problem.since.index.next()..=until.index).contains(&next.since.index)
+        && next.until.is_none_or(|end| end.index > until.index)
+}
+
 fn notable_rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
     let problems = incident.notable_problems();
     let mut rows = Vec::new();
@@ -66,7 +75,8 @@ fn notable_rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>
         if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.is_covered_by(other)) {
             continue;
         }
-        rows.extend(rows_of_problem(problem, *number));
+        let omits_end = problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| gives_way_to(problem, other));
+        rows.extend(rows_of_problem(problem, *number).filter(|row| !omits_end || row.kind != RowKind::Ended));
     }
     if problems.len() <= FEW_PROBLEMS {
         return rows;

@@ -307,6 +307,7 @@ impl<'t> ProblemText<'t> {
         if let Some(start) = view.earlier_start {
             times += &format!("; the incident began at {}", self.mark(start));
         }
+        times += &view.later_end_words(|end| self.mark(end));
         if let Some(cause) = view.cause_in_headline.filter(|cause| cause.index != view.period.since.index) {
             // A node fails before Nomad misses its heartbeat, so the effects can come first.
             let verb = if cause.time.zip(view.period.since.time).is_some_and(|(cause, start)| cause > start) {
