@@ -64,8 +64,8 @@ impl Check for DrainUnfinished {
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        (!self.holders.is_empty())
-            .then(|| format!("{} {}", tense.pick("it still runs", "at first, the drain waited for"), self.holders))
+        let past = if self.is_forced { "the drain evicted" } else { "at first, the drain waited for" };
+        (!self.holders.is_empty()).then(|| format!("{} {}", tense.pick("it still runs", past), self.holders))
     }
 
     fn phrase(&self, wording: Wording) -> SymptomPhrase {

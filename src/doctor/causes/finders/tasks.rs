@@ -10,7 +10,7 @@ use crate::acts::trouble::Trouble;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::hindsight;
-use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::errors::{ClientError, FailureReason};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -188,10 +188,7 @@ fn add_trigger<'e>(
         return;
     }
     let previous = cluster.alloc(&alloc.row.previous);
-    // Nomad does not move a system job, so an eviction starts nothing.
-    let moved = if job.is_on_every_node() { None } else { previous };
-    let mut trigger =
-        moved.and_then(|previous| placement::eviction(cluster, previous, placed.index)).map(Candidate::from);
+    let mut trigger = eviction_before(job, alloc).map(Candidate::from);
     if trigger.is_none() && alloc.version() > 0 && previous.is_none_or(|previous| previous.version() < alloc.version())
     {
         let history = job.history();
@@ -295,11 +292,18 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark, 
         candidates.extend(storage::of_mounts(job, group, since));
     }
     // A drain or a lost node does not make a start slow, but it explains why the group needed one.
-    if let (TroubleKind::SlowStart, Some(previous)) = (kind, job.cluster.alloc(&alloc.row.previous)) {
-        let eviction = placement::eviction(job.cluster, previous, alloc.tracked.placed.index);
-        candidates.extend(eviction.map(|act| Candidate::new(act, CauseEvidence::StartedAgain)));
+    if kind == TroubleKind::SlowStart {
+        candidates.extend(eviction_before(job, alloc).map(|act| Candidate::new(act, CauseEvidence::StartedAgain)));
     }
     candidates
+}
+
+/// Returns the eviction for which the allocation was placed. Nomad does not move a system job, so that has none.
+fn eviction_before<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<KnownAct> {
+    if job.is_on_every_node() {
+        return None;
+    }
+    placement::eviction(job.cluster, job.cluster.alloc(&alloc.row.previous)?, alloc.tracked.placed.index)
 }
 
 /// Proposes acts for a template that lacks a value. It returns `None` if no template of the allocation waits.
