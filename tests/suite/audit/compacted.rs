@@ -129,8 +129,9 @@ fn a_ledger_lists_the_problems_that_healed_before_the_snapshot() {
         for copy in copies {
             run_to(0, &["audit", "--exit-zero", "--db", &ledger, &purge(copy)]);
         }
-        let sql = "SELECT group_concat(idx || '-' || until_idx ORDER BY idx) FROM problem
-                    WHERE check_name = 'wrong_count' AND json ->> '$.until.or_earlier' IS NOT 1";
+        let sql =
+            "SELECT group_concat(idx || iif(json ->> '$.until.or_earlier', ' by ', '-') || until_idx ORDER BY idx)
+                     FROM problem WHERE check_name = 'wrong_count' AND NOT lasts";
         let periods: String = Connection::open(ledger).unwrap().query_row(sql, [], |row| row.get(0)).unwrap();
         assert_eq!(periods, "62-71,86-94", "{copies:?}");
     }
