@@ -110,7 +110,7 @@ fn a_problem_is_described_by_its_whole_course() {
         "rollup skipped at least 2 launches",
         "Recovered 8 s after ingrid updated search",
         "### Incident 7: birch and 1 other",
-        "1 of 2 nodes for 77 s, and at other times 1 of 3",
+        "1 of 2 nodes for at least 77 s, and at other times 1 of 3",
         "ledger had nothing running (the incident lasted from 04:36:54",
         "ledger recovered 1 s after node alder came back",
         "node alder stopped sending heartbeats | 5 |",
@@ -131,8 +131,7 @@ fn a_symptom_that_spreads_or_returns_is_not_known_by_one_moment() {
 #[test]
 fn a_count_of_one_moment_does_not_stand_for_the_problem() {
     let present = [
-        "1 of 2 running since 08:04:57; at worst 0 of 2 working",
-        "(the problem began at 08:03:47)",
+        "payouts is crash-looping; at worst 0 of 2 working for at least 58 s",
         "2 of 7 running for less than a second; it lacked allocations for 64 s",
         "1 of 3 running for at least 7 s",
     ];
@@ -154,7 +153,7 @@ fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
     let present = [
         "it is unknown why the tasks of coupons failed",
         "The cause of the crash loop is unknown",
-        "coupons recovered; the log does not show why",
+        "coupons recovered for an unknown reason",
     ];
     check("faults-that-a-move-exposes", "doctor --all", &present, &["Exposed by: a drain"]);
     check("faults-that-a-move-exposes", REPORT, &["**repair** | node lugano came back"], &[]);
@@ -163,4 +162,35 @@ fn a_node_neither_causes_nor_repairs_a_fault_that_its_loss_exposed() {
 #[test]
 fn a_deployment_that_failed_during_an_outage_has_no_full_count() {
     check("faults-that-a-move-exposes", "doctor --all newsletter", &["(progress deadline)"], &["deadline); 2 of 2"]);
+}
+
+#[test]
+fn a_second_failed_deployment_has_its_own_start() {
+    check("symptoms-that-return", REPORT, &["| symptom | gateway: failed deployment"], &["| 264 | symptom | gateway"]);
+}
+
+#[test]
+fn the_figures_of_a_crash_loop_are_bounds() {
+    let present = [
+        "1 of 5 running since 08:53:10 or earlier (the problem began at 08:44:56)",
+        "0 of 2 running for at least 75 s",
+        "exit code 78, at least 6 restarts; on arles, bruges, cadiz",
+    ];
+    check("starts-that-do-not-last", REPORT, &present, &["stubdns is degraded"]);
+}
+
+#[test]
+fn a_replacement_that_fails_at_once_is_no_recovery() {
+    check("starts-that-do-not-last", "doctor --all farefinder", &["lost 1 allocation"], &["once Nomad had started"]);
+}
+
+#[test]
+fn a_canary_that_nomad_gives_up_does_not_end_its_incident() {
+    check("starts-that-do-not-last", "doctor --all timetable", &["entry 1386; the incident is still open"], &[]);
+    check("starts-that-do-not-last", REPORT, &["problem began | timetable"], &["problem ended | timetable"]);
+}
+
+#[test]
+fn a_system_job_counts_on_a_draining_node_until_it_is_stopped() {
+    check("system-job-in-a-slow-drain", "doctor --all auditship", &["1 of 2 nodes for at least 14 s"], &[]);
 }
