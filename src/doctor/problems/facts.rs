@@ -196,7 +196,7 @@ impl ProblemFacts {
     pub(crate) fn remarks(&self, is_open: bool) -> String {
         let mut text = String::new();
         if let Some(Supply { running, most_wanted: Some(wanted), .. }) = &self.supply {
-            text += &format!(", and at other times {running} of {wanted}");
+            text += &format!(", and at some point {running} of {wanted}");
         }
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
             let others = counted(count, if are_runs { "other run" } else { "other" });

@@ -110,7 +110,7 @@ fn a_problem_is_described_by_its_whole_course() {
         "rollup skipped at least 2 launches",
         "Recovered 8 s after ingrid updated search",
         "### Incident 7: birch and 1 other",
-        "1 of 2 nodes for at least 77 s, and at other times 1 of 3",
+        "1 of 2 nodes for at least 77 s, and at some point 1 of 3",
         "ledger had nothing running (the incident lasted from 04:36:54",
         "ledger recovered 1 s after node alder came back",
         "node alder stopped sending heartbeats | 5 |",
@@ -193,4 +193,9 @@ fn a_canary_that_nomad_gives_up_does_not_end_its_incident() {
 #[test]
 fn a_system_job_counts_on_a_draining_node_until_it_is_stopped() {
     check("system-job-in-a-slow-drain", "doctor --all auditship", &["1 of 2 nodes for at least 14 s"], &[]);
+}
+
+#[test]
+fn the_nodes_of_a_failure_that_moves_have_no_order() {
+    check("starts-that-do-not-last", "doctor --all timetable", &["on arles, bruges, cadiz at different times"], &[]);
 }

@@ -120,5 +120,5 @@ fn an_ended_problem_keeps_its_worst_moment() {
     let ended =
         report["problems"].as_array().unwrap().iter().filter(|p| p["check"] == "unplaceable" && p["open"] == false);
     let counts: Vec<_> = texts(ended, "text").iter().map(|text| text.rsplit("; ").next().unwrap()).collect();
-    assert_eq!(counts, ["at worst 1 of 3 running, and at other times 1 of 6", "at worst 0 of 1 running"]);
+    assert_eq!(counts, ["at worst 1 of 3 running, and at some point 1 of 6", "at worst 0 of 1 running"]);
 }

@@ -82,8 +82,8 @@ impl FailureScope {
             format!("in {failing} of {}{group}", counted(wanted, "allocation"))
         });
         let has_moved = self.share.as_ref().is_some_and(|share| share.failing == 1 && self.nodes.len() > 1);
-        let order = if has_moved && wording.tense == Tense::Past { " in turn" } else { "" };
-        let nodes = (!self.nodes.is_empty()).then(|| format!("on {}{order}", self.nodes));
+        let when = if has_moved && wording.tense == Tense::Past { " at different times" } else { "" };
+        let nodes = (!self.nodes.is_empty()).then(|| format!("on {}{when}", self.nodes));
         let mut text = Vec::from_iter(share.into_iter().chain(nodes)).join(", ");
         if !text.is_empty() {
             text.insert_str(0, "; ");
