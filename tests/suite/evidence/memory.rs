@@ -82,5 +82,5 @@ fn json_that_does_not_end_is_not_held() {
     text.extend(vec![b'x'; 72 << 20]);
     fs::write(&path, text).unwrap();
     let most = most_memory(&["info", path.to_str().unwrap()], None, 3);
-    assert!(most < BOUND, "{} MiB", most >> 20);
+    assert!(most > 0 && most < BOUND, "{} MiB", most >> 20);
 }

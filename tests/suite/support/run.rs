@@ -163,13 +163,15 @@ pub fn cost(arguments: &[&str], input: Option<&Path>) -> Cost {
     command.args(arguments).stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped());
     let start = Instant::now();
     let mut child = command.spawn().unwrap();
-    let status = format!("/proc/{}/status", child.id());
+    let process = format!("/proc/{}", child.id());
+    let read = |file: &str| std::fs::read_to_string(format!("{process}/{file}")).unwrap_or_default();
     let stdout = gather(child.stdout.take().unwrap());
     let stderr = gather(child.stderr.take().unwrap());
     let mut most_memory = 0;
     let code = loop {
         // The system keeps the high-water mark; it is lost when the process ends.
-        let text = std::fs::read_to_string(&status).unwrap_or_default();
+        // Until the child has started the program, it can still show the memory of the tests.
+        let text = if read("comm").trim() == "raftscope" { read("status") } else { String::new() };
         let kib = |field: &str| -> u64 {
             let value = text.lines().find_map(|line| line.strip_prefix(field)?.trim().strip_suffix(" kB"));
             value.map_or(0, |value| value.parse().unwrap())
