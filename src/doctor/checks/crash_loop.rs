@@ -67,9 +67,8 @@ impl Check for CrashLoop {
         } else {
             counted(self.restarts, "restart")
         };
-        // The number is that of one allocation, but reads as the total. In an ended loop, several can have failed in turn.
-        let is_total = !self.has_other_allocs || (wording.tense == Tense::Present && self.scope.is_one_allocation());
-        let bound = if is_total { "" } else { "at least " };
+        // Once the loop has ended, a reader takes the number for the total.
+        let bound = if self.has_other_allocs && wording.tense == Tense::Past { "at least " } else { "" };
         Some(format!("{}, {bound}{often}", wording.failure(&self.failure)))
     }
 }

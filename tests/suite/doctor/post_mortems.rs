@@ -170,11 +170,11 @@ fn a_second_failed_deployment_has_its_own_start() {
 }
 
 #[test]
-fn the_figures_of_a_crash_loop_are_bounds() {
+fn the_times_of_a_crash_loop_are_bounds() {
     let present = [
         "1 of 5 running since 08:53:10 or earlier (the problem began at 08:44:56)",
         "0 of 2 running for at least 75 s",
-        "exit code 78, at least 6 restarts; on arles, bruges, cadiz",
+        "stubdns is crash-looping; at worst 0 of 3 working",
     ];
     check("starts-that-do-not-last", REPORT, &present, &["stubdns is degraded"]);
 }

@@ -52,11 +52,6 @@ impl FailingShare {
 }
 
 impl FailureScope {
-    /// Returns true if only one of a service's allocations is known to fail.
-    pub fn is_one_allocation(&self) -> bool {
-        self.share.as_ref().is_some_and(|share| share.failing == 1)
-    }
-
     /// Adds another moment of the same failure. The scope keeps the larger share, and the nodes of both moments.
     pub fn include(&mut self, other: &FailureScope) {
         // A scope without a share does not limit the failure to some allocations.
