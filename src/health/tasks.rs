@@ -207,8 +207,9 @@ impl TrackedTask {
                     .elapsed(context.placed)
                     .map(|silence| LostRuns::of(state, silence, self.time_to_work_unseen(), is_suspect));
             }
+            // A steady run among the lost events would have ended the predecessor's downtime and failures.
             if context.at.or_earlier && lost_runs == Some(LostRuns::MaybeSteady) {
-                self.down_since = None;
+                (self.down_since, self.run) = (None, None);
             }
         }
         if let Some(TaskWait::Restart { due, .. }) = &mut self.pending {

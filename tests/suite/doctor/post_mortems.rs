@@ -1,5 +1,10 @@
 //! What `doctor --all` and `report` say of problems that have ended. `fixtures/README.md` has the right answers.
 
+use std::fs::File;
+
+use lzma_rust2::XzReader;
+use tempfile::tempdir;
+
 use crate::support::cases::fixture;
 use crate::support::commands::run;
 
@@ -136,6 +141,18 @@ fn a_count_of_one_moment_does_not_stand_for_the_problem() {
         "1 of 3 running for at least 7 s",
     ];
     check("drain-beside-a-canary", REPORT, &present, &[]);
+}
+
+/// A returning client failed to restore a task of `payouts` at 08:02:25. Its replacement worked until 08:03:46, but the
+/// snapshot has lost the events that show it.
+#[test]
+fn a_crash_loop_is_not_dated_back_across_lost_events() {
+    let dir = tempdir().unwrap();
+    let packed = File::open(fixture("reports/drain-beside-a-canary/raft.tar.xz")).unwrap();
+    tar::Archive::new(XzReader::new(packed, true)).unpack(&dir).unwrap();
+    let snapshot = dir.path().join("raft/snapshots/2-1086-1798877095738/state.bin");
+    let text = run(&["doctor", "payouts", snapshot.to_str().unwrap()]).stdout;
+    assert!(text.contains("since 08:03:47") && text.contains("nomad/jobs/payouts was changed"), "{text}");
 }
 
 #[test]
