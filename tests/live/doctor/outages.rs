@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::history::{Failure, History};
 use super::record::{Group, JobKey};
 use super::timeline::{Standard, Timeline, Window};
-use super::tolerances::{GRACE, LOG_LAG, SHORTEST_GROUP_RECOVERY, SHORTEST_RECOVERY};
+use super::tolerances::{GRACE, LOG_LAG, LONGEST_FIRST_START, SHORTEST_GROUP_RECOVERY, SHORTEST_RECOVERY};
 
 pub struct Outages<'r> {
     pub timeline: Timeline,
@@ -44,6 +44,15 @@ impl<'r> Outages<'r> {
 
     fn led_to(&self, failure: &Failure<'_>, outage: Window) -> bool {
         Window { from: outage.from - LOG_LAG, ..outage }.contains(failure.time)
+    }
+
+    /// Whether the outage is only the time that the job took to start after its registration, without any failure.
+    pub fn is_first_start(&self, outage: Window) -> bool {
+        let registration = self.timeline.new_wants.iter().min_by_key(|change| change.from);
+        registration.is_some_and(|registration| registration.meets(outage))
+            && outage.to - outage.from <= LONGEST_FIRST_START
+            && self.timeline.stretches.last().is_some_and(|last| outage.to < last.window.to)
+            && !self.failures.iter().any(|failure| self.led_to(failure, outage))
     }
 
     /// The outage that surely began before `time` and went on after it, with this margin on each side.
@@ -182,6 +191,19 @@ mod tests {
         let timeline = outages(&samples).timeline;
         let at = |time| timeline.during(Window::around(nanos(time), 0)).next().unwrap().present.clone();
         assert_eq!([25.0, 31.25, 33.0, 38.0, 50.0].map(at), [1..=1, 0..=1, 0..=0, 1..=1, 2..=2]);
+    }
+
+    #[test]
+    fn a_first_start_follows_the_registration_and_ends_without_a_failure() {
+        let first_starts = |events: &[Event]| {
+            let samples = service(1, &[events]);
+            let outages = outages(&samples);
+            Vec::from_iter(outages.certain.iter().map(|outage| outages.is_first_start(*outage)))
+        };
+        let restart = [("Started", 11.0), ("Restart Signaled", 31.0), ("Terminated", 31.0), ("Started", 41.0)];
+        assert_eq!(first_starts(&restart), [true, false]);
+        assert_eq!(first_starts(&[("Driver Failure", 3.0), ("Started", 11.0)]), [false]);
+        assert_eq!(first_starts(&[]), [false]);
     }
 
     #[test]

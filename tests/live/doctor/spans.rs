@@ -123,7 +123,10 @@ impl<'r> JobSpans<'r> {
     }
 
     pub fn shortfall(&self, problem: &Problem) -> Outcome {
-        let claim = problem.shortfall.as_ref().ok_or("it has no shortfall, although the job was short")?;
+        let Some(claim) = &problem.shortfall else {
+            let was_only_starting = self.covered(problem).all(|outage| self.outages.is_first_start(outage));
+            return require(was_only_starting, || "it has no shortfall, although the job was short".into());
+        };
         let (span, timeline) = (self.span(problem), &self.outages.timeline);
         lowest(timeline, span, claim.working, claim.wanted)?;
         let possible = time_at(timeline, span, claim.working, claim.wanted);

@@ -17,6 +17,9 @@ pub const ROUNDING: i64 = SECOND;
 /// A report may come or go this long after its counterpart, so that it need not open and end with every restart.
 pub const GRACE: i64 = 10 * SECOND;
 
+/// A job that has never run is not down during a first start of up to this length.
+pub const LONGEST_FIRST_START: i64 = 90 * SECOND;
+
 /// After a crash, a task must run for at least this long before its outage is over.
 pub const SHORTEST_RECOVERY: i64 = 15 * SECOND;
 
