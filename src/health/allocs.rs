@@ -459,7 +459,6 @@ impl HealthRecord {
             let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));
             let is_drained = alloc.transition.migrate == Some(true)
                 && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index));
-            let was_seen_before = self.allocs.contains_key(&alloc.id);
             let tracked = self.place(alloc.id.clone(), unlinked.unwrap_or(&alloc.previous), placed);
             tracked.is_drained |= is_drained;
             tracked.describe(&details);
@@ -486,9 +485,7 @@ impl HealthRecord {
                     (submitted > details.create_time).then(|| Mark::at(alloc.alloc_modify_index, submitted));
             }
             self.doubt_first_failures(&alloc.id, &details.reschedules);
-            if was_seen_before {
-                self.continue_failures(&alloc.id, &alloc.previous);
-            }
+            self.continue_failures(&alloc.id, &alloc.previous);
         }
         self.allocs.retain(|id, _| state.alloc(id).is_some());
     }

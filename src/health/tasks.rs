@@ -49,6 +49,8 @@ pub struct TrackedTask {
     pub clean_exits: Option<Box<CleanExits>>,
     /// When the task's last steady run ended, in this allocation or an earlier one.
     pub(super) down_since: Option<Mark>,
+    /// The events that are lost leave time for a steady run, so the task's failures do not continue its predecessor's.
+    may_have_worked_unseen: bool,
     /// What ended the last run, until the task is started again.
     trigger: Option<Box<RestartTrigger>>,
     reader: TaskReader,
@@ -207,8 +209,8 @@ impl TrackedTask {
                     .elapsed(context.placed)
                     .map(|silence| LostRuns::of(state, silence, self.time_to_work_unseen(), is_suspect));
             }
-            // A steady run among the lost events would have ended the predecessor's downtime and failures.
             if context.at.or_earlier && lost_runs == Some(LostRuns::MaybeSteady) {
+                self.may_have_worked_unseen = true;
                 (self.down_since, self.run) = (None, None);
             }
         }
@@ -445,6 +447,7 @@ impl TrackedTask {
     pub(super) fn continue_failures(&mut self, predecessor: &TrackedTask) {
         let (Some(run), Some(earlier)) = (self.run.as_deref_mut(), predecessor.run.as_deref()) else { return };
         if run.first.or_earlier
+            && !self.may_have_worked_unseen
             && run.first.is_after(earlier.first)
             && earlier.goes_on(&run.failure, run.first_lasted(), run.version)
         {
