@@ -9,6 +9,7 @@ use super::harm::JobHarm;
 use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
+use crate::doctor::checks::support::failures::FailureScope;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::health::timeline::{ServiceState, Supply};
 use crate::words::Tense;
@@ -112,7 +113,8 @@ impl Problem {
             }
             count = Some(Vec::from_iter(count.into_iter().chain(own_time)).join(" "));
         }
-        let worst = self.worst_count().filter(|_| count.is_none() && !is_recovering).unwrap_or_default();
+        let has_count = count.is_some();
+        let worst = self.worst_count().filter(|_| !has_count && !is_recovering).unwrap_or_default();
         let harm = count.map(|count| format!("; {count}")).unwrap_or_default() + &remarks + &worst;
         let whole = facts.predicate(self.open, audience);
         let Some(lead) = facts.described_stages().next() else { return self.account_of_sentence() };
@@ -120,7 +122,11 @@ impl Problem {
             (headline.state, headline.harm) = (Some(whole.trim_start().to_owned()), worst);
             return Account { headline, reason: None };
         }
-        let phrase = lead.symptom.phrase(lead.wording(audience));
+        let mut phrase = lead.symptom.phrase(lead.wording(audience));
+        // Without a count beside it, the failure of a canary would read as an outage.
+        if !has_count && lead.symptom.scope().is_some_and(FailureScope::has_only_canaries) {
+            phrase.state += " in a canary";
+        }
         let (state, reason) = if is_recovering {
             (ProblemFacts::RECOVERING.to_owned(), Some(sentence))
         } else if matches!(lead.symptom, Symptom::Older(_)) {

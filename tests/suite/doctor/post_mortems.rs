@@ -37,7 +37,12 @@ fn a_count_has_its_own_time() {
 
 #[test]
 fn a_canary_that_nomad_gives_up_has_taken_nothing_away_and_has_not_recovered() {
-    check("drain-dip-blamed-on-canary", "doctor --all gallery", &["in a canary"], &["1 of 2", "Recovered"]);
+    check(
+        "drain-dip-blamed-on-canary",
+        "doctor --all gallery",
+        &["gallery failed in a canary"],
+        &["1 of 2", "Recovered"],
+    );
 }
 
 #[test]

@@ -63,6 +63,10 @@ impl FailureScope {
         }
     }
 
+    pub fn has_only_canaries(&self) -> bool {
+        self.share.as_ref().is_some_and(|share| share.are_canaries)
+    }
+
     /// The words that follow the symptom, each part with its separator.
     pub fn words(&self, wording: Wording) -> String {
         let share = self.share.as_ref().map(|FailingShare { failing, wanted, group, are_canaries }| {
