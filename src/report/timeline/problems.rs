@@ -21,7 +21,7 @@ pub(in crate::report) fn turns(problem: &Problem) -> Vec<ProblemTurn> {
         problem.telling_stages().partition(|stage| !stage.since.is_after(problem.since));
     let words = match first.first() {
         Some(stage) => check_words(&stage.check),
-        None if problem.is_outage() && !later.is_empty() => "too few allocations running".to_owned(),
+        None if problem.is_outage() && !later.is_empty() => "too few allocations working".to_owned(),
         None => check_words(&problem.check),
     };
     let mut turns = vec![ProblemTurn { at: problem.since, kind: RowKind::Began, words }];

@@ -58,7 +58,7 @@ fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
     let timeline = Vec::from_iter(rows(section(&report, "Timeline")).iter().map(|row| row[..4].join(" | ")));
     let story = [
         "19:18:29 | 171 | cause | alice@example.com: node worker-b began draining: kernel patch CHG-1234",
-        "19:18:30 | 181 | problem began | shop/cart: too few allocations running",
+        "19:18:30 | 181 | problem began | shop/cart: too few allocations working",
         "19:18:32 | 192 | symptom | shop/cart: crash loop",
         "19:20:46 | 266 | repair | alice@example.com: node worker-b made eligible",
         "19:20:47 | 281 | problem ended | shop/orders-db: recovered",
