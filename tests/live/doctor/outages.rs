@@ -46,12 +46,13 @@ impl<'r> Outages<'r> {
         Window { from: outage.from - LOG_LAG, ..outage }.contains(failure.time)
     }
 
-    /// Whether the outage is only the time that the job took to start after its registration, without any failure.
+    /// Returns true if the outage is only the time that the job took to start after its registration.
     pub fn is_first_start(&self, outage: Window) -> bool {
         let registration = self.timeline.new_wants.iter().min_by_key(|change| change.from);
+        let next = self.timeline.stretches.iter().find(|stretch| stretch.window.from >= outage.to);
         registration.is_some_and(|registration| registration.meets(outage))
             && outage.to - outage.from <= LONGEST_FIRST_START
-            && self.timeline.stretches.last().is_some_and(|last| outage.to < last.window.to)
+            && next.is_some_and(|next| *next.present.end() > 0)
             && !self.failures.iter().any(|failure| self.led_to(failure, outage))
     }
 
