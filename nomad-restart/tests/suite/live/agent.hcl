@@ -30,3 +30,9 @@ plugin "raw_exec" {
     enabled = true
   }
 }
+# The Docker driver can look for an engine even when it is not allowed, so give it a socket that does not exist.
+plugin "docker" {
+  config {
+    endpoint = "unix:///nonexistent/docker.sock"
+  }
+}
