@@ -3,10 +3,12 @@
 //! `lab` starts the agents on loopback, and `probe` counts the instances of a job that accept connections. This file
 //! runs the scenarios of `budget`, `changes`, `detached` and `overlaps` concurrently on one cluster. `access` tests a
 //! cluster with mTLS and ACLs, `drains` one whose node is drained, and `unreplaced` one with a failed system job.
+//! `collected` runs the garbage collector during and between restarts.
 
 mod access;
 mod budget;
 mod changes;
+mod collected;
 mod detached;
 mod drains;
 mod lab;
