@@ -252,6 +252,44 @@ fn the_open_errors_of_schema_14_keep_their_ids_and_starts_when_the_log_goes_on()
 }
 
 #[test]
+#[ignore = "runs in CI"]
+fn a_recorders_ledger_of_schema_15_keeps_its_errors_gaps_and_restart() {
+    let (_dir, db) = released(15, "recorder");
+    let assert_prints = |code, args: &[&str], pattern: &str| {
+        let answer = run_to(code, &[args, &[&db]].concat()).stdout;
+        assert!(Regex::new(pattern).unwrap().is_match(&answer), "{args:?} lacks {pattern}: {answer}");
+    };
+    let assert_answers = |ended: &[&str]| {
+        let fields = r#".problems[] | select(.severity == "error") | "\(.object) \(.id) \(.since.index)""#;
+        let all = run_to(1, &["doctor", "--all", "-r", "--jq", fields, &db]).stdout;
+        let open = run_to(1, &["doctor", "-r", "--jq", fields, &db]).stdout;
+        for (object, id, start) in
+            [("invoice", "73d0527767d2", 27), ("slow", "4fcee2629f39", 54), ("pay", "d05e0c749c41", 104)]
+        {
+            let expected = format!("{object} {id} {start}\n");
+            assert!(all.contains(&expected), "{expected} is not among {all}");
+            if ended.contains(&object) {
+                assert!(!open.contains(object), "{open}");
+            } else {
+                assert!(open.contains(&expected), "{expected} is not among {open}");
+            }
+        }
+        assert_prints(1, &["audit"], r"(?s)slow: Running is -1.*\b53\b.*\b55\b.*dispatch-1798922021-6b6418d9");
+        assert_prints(3, &["history", "web"], r"\b92 .*restarted.*1 of 2.*complete.*ops");
+    };
+    assert_answers(&[]);
+    let verdict = run_to(1, &["audit", "--db", &db, &fixture("ledgers/recorder-08202f51/raft.tar.xz")]).stdout;
+    assert!(verdict.contains("slow: Running is -1"), "{verdict}");
+    assert_answers(&["pay"]);
+
+    let extent = r#".last_index, (.count_gaps[] | "\(.first_index)-\(.last_index)")"#;
+    assert_prints(3, &["info", "-r", "--jq", extent], "^180\n36-44\n45-88\n$");
+    for (index, dead) in [(28, 1), (52, 3), (174, 5)] {
+        assert_prints(3, &["timeline", "work"], &format!(r"\b{index} .* work +running +0 +0 +{dead}\b"));
+    }
+}
+
+#[test]
 fn a_negative_count_of_schema_14_keeps_its_cause_when_the_log_has_lost_it() {
     let (_dir, db) = released(14, "negative-count");
     let assert_answers = |ended: &[&str]| {
