@@ -13,9 +13,10 @@ use crate::connect::{self, Tls, given, variable};
 use crate::expiry::TokenExpiry;
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{
-    Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, RegisteredService, VariableName, elapsed,
+    Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, Node, RegisteredService, VariableName, elapsed,
 };
 use crate::record::{self, Record};
+use crate::source::{Moment, Source};
 
 /// A restart answers when the old process has ended, which can take its whole `kill_timeout`.
 const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -92,16 +93,6 @@ struct VariableAnswer {
     items: BTreeMap<String, String>,
     modify_index: u64,
     modify_time: i64,
-}
-
-/// A node as the list of nodes has it.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct Node {
-    #[serde(rename = "ID")]
-    pub id: String,
-    pub name: String,
-    pub drain: bool,
 }
 
 #[derive(Deserialize)]
@@ -191,58 +182,8 @@ impl Api {
         self.get(path).or_else(|e| if e.is_missing() { Ok(None) } else { Err(e) })
     }
 
-    pub fn job(&self, job: &str) -> Result<Option<Job>, Error> {
-        self.find(&format!("job/{}", escape(job)))
-    }
-
     pub fn jobs(&self, prefix: &str) -> Result<Vec<ListedJob>, Error> {
         self.find(&with_query("jobs", "prefix", Some(prefix))).map(Option::unwrap_or_default)
-    }
-
-    pub fn allocs(&self, job: &str) -> Result<Vec<Alloc>, Error> {
-        self.get(&format!("job/{}/allocations", escape(job)))
-    }
-
-    /// The version of the job that an allocation runs.
-    pub fn job_of(&self, alloc: &str) -> Result<Option<Job>, Error> {
-        Ok(self.find::<AllocJob>(&format!("allocation/{}", escape(alloc)))?.and_then(|alloc| alloc.job))
-    }
-
-    /// The newest deployment of a job.
-    pub fn deployment(&self, job: &str) -> Result<Option<Deployment>, Error> {
-        self.get(&format!("job/{}/deployment", escape(job)))
-    }
-
-    /// The list of a job's allocations does not say to which deployment each belongs.
-    pub fn deployment_allocs(&self, deployment: &str) -> Result<Vec<Alloc>, Error> {
-        self.get(&format!("deployment/allocations/{}", escape(deployment)))
-    }
-
-    pub fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error> {
-        self.get(&format!("job/{}/evaluations", escape(job)))
-    }
-
-    /// A draining node is always ineligible, so the filter keeps the answer short in a large cluster.
-    pub fn ineligible_nodes(&self) -> Result<Vec<Node>, Error> {
-        self.get(&with_query("nodes", "filter", Some(r#"SchedulingEligibility == "ineligible""#)))
-    }
-
-    pub fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error> {
-        let node = self.find::<Value>(&format!("node/{}", escape(node)))?;
-        Ok(node.and_then(|node| node.pointer("/DrainStrategy/IgnoreSystemJobs")?.as_bool()).unwrap_or_default())
-    }
-
-    /// What a job has in Nomad's own catalog.
-    pub fn services(&self, job: &str) -> Result<Vec<RegisteredService>, Error> {
-        self.find::<Option<_>>(&format!("job/{}/services", escape(job))).map(|all| all.flatten().unwrap_or_default())
-    }
-
-    /// The last results of the checks that Nomad itself makes. The client that runs the allocation answers.
-    pub fn checks(&self, alloc: &str) -> Result<Vec<Check>, Error> {
-        let path = format!("client/allocation/{}/checks", escape(alloc));
-        let checks: Option<BTreeMap<String, Check>> =
-            self.client.read(&path, &self.send("GET", &path, None, CLIENT_TIMEOUT)?)?;
-        Ok(checks.unwrap_or_default().into_values().collect())
     }
 
     /// Restarts the running tasks, or all, in place. Answers when the old processes have ended.
@@ -297,5 +238,56 @@ impl Api {
             Err(Error::Refused { status: 409, .. }) => Ok(Write::Conflict),
             Err(e) => Err(e),
         }
+    }
+}
+
+impl Source for Api {
+    fn time(&self) -> Moment {
+        Moment { instant: Instant::now(), wall: Timestamp::now() }
+    }
+
+    fn job(&self, job: &str) -> Result<Option<Job>, Error> {
+        self.find(&format!("job/{}", escape(job)))
+    }
+
+    fn allocs(&self, job: &str) -> Result<Vec<Alloc>, Error> {
+        self.get(&format!("job/{}/allocations", escape(job)))
+    }
+
+    fn job_of(&self, alloc: &str) -> Result<Option<Job>, Error> {
+        Ok(self.find::<AllocJob>(&format!("allocation/{}", escape(alloc)))?.and_then(|alloc| alloc.job))
+    }
+
+    fn deployment(&self, job: &str) -> Result<Option<Deployment>, Error> {
+        self.get(&format!("job/{}/deployment", escape(job)))
+    }
+
+    fn deployment_allocs(&self, deployment: &str) -> Result<Vec<Alloc>, Error> {
+        self.get(&format!("deployment/allocations/{}", escape(deployment)))
+    }
+
+    fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error> {
+        self.get(&format!("job/{}/evaluations", escape(job)))
+    }
+
+    /// A draining node is always ineligible, so the filter keeps the answer short in a large cluster.
+    fn ineligible_nodes(&self) -> Result<Vec<Node>, Error> {
+        self.get(&with_query("nodes", "filter", Some(r#"SchedulingEligibility == "ineligible""#)))
+    }
+
+    fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error> {
+        let node = self.find::<Value>(&format!("node/{}", escape(node)))?;
+        Ok(node.and_then(|node| node.pointer("/DrainStrategy/IgnoreSystemJobs")?.as_bool()).unwrap_or_default())
+    }
+
+    fn services(&self, job: &str) -> Result<Vec<RegisteredService>, Error> {
+        self.find::<Option<_>>(&format!("job/{}/services", escape(job))).map(|all| all.flatten().unwrap_or_default())
+    }
+
+    fn checks(&self, alloc: &str) -> Result<Vec<Check>, Error> {
+        let path = format!("client/allocation/{}/checks", escape(alloc));
+        let checks: Option<BTreeMap<String, Check>> =
+            self.client.read(&path, &self.send("GET", &path, None, CLIENT_TIMEOUT)?)?;
+        Ok(checks.unwrap_or_default().into_values().collect())
     }
 }

@@ -9,11 +9,12 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use crate::api::{Api, Node};
+use crate::api::Api;
 use crate::http::Error;
-use crate::model::{Alloc, Group};
+use crate::model::{Alloc, Group, Node};
 use crate::observe::JobNow;
 use crate::record::Record;
+use crate::source::Source;
 
 /// How long a drain may take to stop the next allocation, with a margin for a busy server.
 pub const NEXT_STOP: Duration = Duration::from_secs(5);

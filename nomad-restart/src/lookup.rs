@@ -10,6 +10,7 @@ use crate::http::Error;
 use crate::model::JobName;
 use crate::record::{self, DEAD, FOLDER, REACTION, Record};
 use crate::run::TICK;
+use crate::source::Source;
 
 /// How long a single command tries through an election.
 const PATIENCE: Duration = Duration::from_secs(30);

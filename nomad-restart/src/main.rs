@@ -54,6 +54,7 @@ mod run;
 mod say;
 mod secrets;
 mod settings;
+mod source;
 mod stall;
 mod start;
 mod unreplaced;

@@ -11,6 +11,7 @@ use crate::observe::{JobNow, Observer};
 use crate::record::{HEARTBEAT, Intent, Record};
 use crate::registration::LOOK;
 use crate::settings::Scope;
+use crate::source::Source;
 use crate::unreplaced;
 
 pub struct Member {

@@ -76,6 +76,12 @@ answers! {
         pub status: String,
         pub periodic: bool,
     }
+    pub struct Node {
+        #[serde(rename = "ID")]
+        pub id: String,
+        pub name: String,
+        pub drain: bool,
+    }
     pub struct VariableName {
         pub path: String,
         pub namespace: String,

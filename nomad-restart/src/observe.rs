@@ -11,8 +11,9 @@ use crate::consul::{self, AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
 use crate::drain::DrainWatch;
 use crate::health::Observation;
 use crate::http::{Client, Error};
-use crate::model::{Alloc, Check, Group, Job, Provider, RegisteredService, elapsed};
+use crate::model::{Alloc, Check, Group, Job, Provider, RegisteredService};
 use crate::registration::{Absence, Registration, is_group_service};
+use crate::source::Source;
 
 /// A job with all of its allocations.
 pub struct JobNow {
@@ -119,7 +120,7 @@ impl<'a> Observer<'a> {
             starts: HashMap::new(),
             silent_nodes: HashSet::new(),
             services: None,
-            first_look: Instant::now(),
+            first_look: api.time().instant,
         }
     }
 
@@ -156,7 +157,7 @@ impl<'a> Observer<'a> {
         let mut start = match self.starts.remove(&alloc.id) {
             Some(start) if start.time == time => start,
             Some(_) => TaskStart::new(time, Duration::ZERO),
-            None => TaskStart::new(time, time.map(elapsed).unwrap_or_default()),
+            None => TaskStart::new(time, time.map(|time| self.api.time().since(time)).unwrap_or_default()),
         };
         let observation = self.with_checks(alloc, group, &mut start);
         self.starts.insert(alloc.id.clone(), start);

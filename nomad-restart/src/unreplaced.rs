@@ -12,6 +12,7 @@ use crate::model::{Alloc, Deployment, Evaluation, Group, Job};
 use crate::observe::JobNow;
 use crate::say::{Say, quoted};
 use crate::settings::Scope;
+use crate::source::Source;
 
 /// A text names at most this many allocations, so that its command fits into the note of the record.
 const MOST_NAMED: usize = 10;

@@ -16,6 +16,7 @@ use crate::overlap::{self, Bystanders};
 use crate::plan::GroupNow;
 use crate::say::is_yes;
 use crate::settings::OnError;
+use crate::source::Source;
 use crate::unreplaced;
 
 /// The least time between two lines on the wait for one allocation.

@@ -13,6 +13,7 @@ use crate::plan::{GroupNow, Step};
 use crate::record::{Intent, Status};
 use crate::risk::RiskKind;
 use crate::settings::{BatchWait, Period};
+use crate::source::Source;
 use crate::stall::{Milestone, Stall};
 use crate::unreplaced::{self, NOTHING_RUNS};
 

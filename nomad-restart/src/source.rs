@@ -1,0 +1,51 @@
+//! The questions that a restart asks about a job. Nomad's API answers them, and so does the simulation in the tests.
+
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+
+use crate::http::Error;
+use crate::model::{Alloc, Check, Deployment, Evaluation, Job, Node, RegisteredService};
+
+/// One moment by both clocks of this machine.
+#[derive(Clone, Copy)]
+pub struct Moment {
+    pub instant: Instant,
+    pub wall: Timestamp,
+}
+
+impl Moment {
+    /// Returns zero for a time in the future.
+    pub fn since(self, earlier: Timestamp) -> Duration {
+        self.wall.duration_since(earlier).try_into().unwrap_or_default()
+    }
+}
+
+pub trait Source {
+    fn time(&self) -> Moment;
+
+    fn job(&self, job: &str) -> Result<Option<Job>, Error>;
+
+    fn allocs(&self, job: &str) -> Result<Vec<Alloc>, Error>;
+
+    /// Returns the version of the job that an allocation runs.
+    fn job_of(&self, alloc: &str) -> Result<Option<Job>, Error>;
+
+    /// Returns the newest deployment of a job.
+    fn deployment(&self, job: &str) -> Result<Option<Deployment>, Error>;
+
+    /// The list of a job's allocations does not say to which deployment each belongs.
+    fn deployment_allocs(&self, deployment: &str) -> Result<Vec<Alloc>, Error>;
+
+    fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error>;
+
+    fn ineligible_nodes(&self) -> Result<Vec<Node>, Error>;
+
+    fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error>;
+
+    /// Returns what a job has in Nomad's own catalog.
+    fn services(&self, job: &str) -> Result<Vec<RegisteredService>, Error>;
+
+    /// Returns the last results of the checks that Nomad itself makes. The client that runs the allocation answers.
+    fn checks(&self, alloc: &str) -> Result<Vec<Check>, Error>;
+}
