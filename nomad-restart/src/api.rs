@@ -1,6 +1,6 @@
 //! Nomad's HTTP API.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -24,6 +24,8 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A server that has just started refuses every token until it has replayed its log.
 const TOKEN_GRACE: Duration = Duration::from_secs(30);
+/// A filter for more nodes could be too long for a proxy.
+const MOST_NODES_IN_FILTER: usize = 40;
 const OWN_TOKEN: &str = "acl/token/self";
 
 #[derive(clap::Args)]
@@ -270,9 +272,25 @@ impl Source for Api {
         self.get(&format!("job/{}/evaluations", escape(job)))
     }
 
-    /// A draining node is always ineligible, so the filter keeps the answer short in a large cluster.
-    fn ineligible_nodes(&self) -> Result<Vec<Node>, Error> {
-        self.get(&with_query("nodes", "filter", Some(r#"SchedulingEligibility == "ineligible""#)))
+    /// The filter keeps the answer short in a large cluster.
+    fn ineligible_nodes_and(&self, ids: &BTreeSet<&str>) -> Result<Vec<Node>, Error> {
+        if ids.len() > MOST_NODES_IN_FILTER {
+            return self.get("nodes");
+        }
+        let mut filter = r#"SchedulingEligibility == "ineligible""#.to_owned();
+        if !ids.is_empty() {
+            let ids = Vec::from_iter(ids.iter().copied()).join("|");
+            filter += &format!(" or ID matches {}", json!(ids));
+        }
+        self.get(&with_query("nodes", "filter", Some(&filter)))
+    }
+
+    /// A proxy can answer 404 too, so only Nomad's own words count.
+    fn is_node_removed(&self, node: &str) -> Result<bool, Error> {
+        match self.get::<Node>(&format!("node/{}", escape(node))) {
+            Err(Error::Refused { status: 404, text }) => Ok(text.contains("node not found")),
+            answer => answer.map(|_| false),
+        }
     }
 
     fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error> {

@@ -26,7 +26,9 @@ pub fn order(api: &Api, say: &Say, mut stored: StoredRecord, status: Status) -> 
         let record = Record { status, driver, ..present.clone() };
         if let Write::Done(_) = api.put_record(stored.index, &record)? {
             say.aside(status.into(), &[], &format!("{}: {}", status.name(), record.progress()));
-            say.still_restarting(&record.restarting);
+            if present.status != Status::Failed {
+                say.still_restarting(&record.restarting);
+            }
             return Ok(());
         }
         stored = same_restart(&record, lookup::record_of(api, &record.job)?)?;
@@ -162,8 +164,8 @@ fn print_changes(say: &Say, old: &Record, new: &Record) {
         return print_events(say, &new.events, old.events.last_number());
     }
     // A driver of an earlier release records only its progress and a note.
-    for intent in new.restarting.iter().filter(|intent| !old.restarting.contains(intent)) {
-        say.aside(EventKind::Restarting, &[&intent.alloc], "restarting");
+    for slot in new.restarting.iter().filter(|slot| !old.is_in_batch(&slot.alloc)) {
+        say.aside(EventKind::Restarting, &[&slot.alloc], "restarting");
     }
     for id in new.restarted.iter().filter(|id| !old.restarted.contains(id)) {
         say.aside(EventKind::up(new.checked), &[id], &format!("{} ({})", up_word(new.checked), new.progress()));
@@ -185,7 +187,7 @@ fn print_ending(api: &Api, say: &Say, mut stored: StoredRecord) -> End {
     }
     let record = stored.record;
     if !record.events.reports(record.status) {
-        let busy: Vec<_> = record.restarting.iter().map(|intent| say.id(&intent.alloc)).collect();
+        let busy: Vec<_> = record.restarting.iter().map(|slot| say.id(&slot.alloc)).collect();
         let busy = if busy.is_empty() { String::new() } else { format!("; unfinished: {}", busy.join(", ")) };
         say.aside(record.status.into(), &[], &format!("{}: {}{busy}", record.status.name(), record.progress()));
     }

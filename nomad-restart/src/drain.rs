@@ -6,15 +6,13 @@
 //! A token that can read nodes sees the drain itself. Any token sees the migrations, which `nomad alloc stop` also
 //! causes. Without the nodes, a drain counts as over when no new migration follows the last one within [`NEXT_STOP`].
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::time::{Duration, Instant};
 
-use crate::api::Api;
-use crate::http::Error;
-use crate::model::{Alloc, Group, Node};
-use crate::observe::JobNow;
+use crate::model::{Alloc, Group};
+use crate::reading::{JobNow, Reading};
 use crate::record::Record;
-use crate::source::Source;
+use crate::wanted;
 
 /// How long a drain may take to stop the next allocation, with a margin for a busy server.
 pub const NEXT_STOP: Duration = Duration::from_secs(5);
@@ -60,10 +58,8 @@ impl DrainWait {
 
 #[derive(Default)]
 pub struct DrainWatch {
-    /// Nomad has refused to list the nodes, so it is not asked again.
-    lacks_nodes: bool,
-    /// The IDs of all allocations that were seen to migrate.
-    migrated: HashSet<String>,
+    /// All allocations that were seen to migrate, by their IDs. Nomad can collect one before its migration is over.
+    migrated: BTreeMap<String, Alloc>,
     /// The IDs of the replacements that Nomad has judged.
     judged: HashSet<String>,
     /// When `judged` last grew.
@@ -73,8 +69,13 @@ pub struct DrainWatch {
 }
 
 impl DrainWatch {
-    pub fn lacks_nodes(&self) -> bool {
-        self.lacks_nodes
+    pub fn remember(&mut self, now: &JobNow) {
+        // Nomad collects only allocations that have ended.
+        for alloc in self.migrated.values_mut().filter(|alloc| alloc.is_live()) {
+            alloc.client_status = "complete".into();
+        }
+        let migrating = now.allocs.iter().filter(|alloc| alloc.is_migrating());
+        self.migrated.extend(migrating.map(|alloc| (alloc.id.clone(), alloc.clone())));
     }
 
     /// The number of migrations so far, which grows while a drain makes progress.
@@ -83,56 +84,26 @@ impl DrainWatch {
     }
 
     /// `None` if no drain stands in the way of the group's next batch.
-    pub fn look(
-        &mut self,
-        api: &Api,
-        now: &JobNow,
-        group: &Group,
-        record: &Record,
-    ) -> Result<Option<DrainWait>, Error> {
-        let migration = self.unfinished_migration(now, group, record);
+    pub fn look(&mut self, reading: &Reading, group: &Group, record: &Record) -> Option<DrainWait> {
+        let migration = self.unfinished_migration(&reading.now, group, record);
         // The allocations were read before the nodes, so they may not show the last stop of a drain that has just ended.
-        let current = self.draining_node(api, now, group)?;
+        let current = draining_node(reading, group);
         let just_ended = std::mem::replace(&mut self.last_drain, current.clone());
         if let Some(drain) = current.or(migration).or(just_ended) {
-            return Ok(Some(drain));
+            return Some(drain);
         }
-        let may_go_on = self.lacks_nodes && self.last_verdict.is_some_and(|time| time.elapsed() < NEXT_STOP);
-        Ok(may_go_on.then_some(DrainWait::NextStop))
-    }
-
-    fn draining_node(&mut self, api: &Api, now: &JobNow, group: &Group) -> Result<Option<DrainWait>, Error> {
-        for node in self.ineligible_nodes(api)?.into_iter().filter(|node| node.drain) {
-            let allocs = now.live(&group.name).filter(|alloc| alloc.node_id == node.id).count();
-            if allocs > 0 && !(now.job.is_system() && api.drain_ignores_system_jobs(&node.id)?) {
-                return Ok(Some(DrainWait::Node { name: node.name, allocs }));
-            }
-        }
-        Ok(None)
-    }
-
-    fn ineligible_nodes(&mut self, api: &Api) -> Result<Vec<Node>, Error> {
-        if self.lacks_nodes {
-            return Ok(Vec::new());
-        }
-        match api.ineligible_nodes() {
-            Err(e) if e.is_denied() => {
-                self.lacks_nodes = true;
-                Ok(Vec::new())
-            }
-            nodes => nodes,
-        }
+        let is_recent = self.last_verdict.is_some_and(|time| reading.now.time.instant < time + NEXT_STOP);
+        (reading.nodes.is_none() && is_recent).then_some(DrainWait::NextStop)
     }
 
     fn unfinished_migration(&mut self, now: &JobNow, group: &Group, record: &Record) -> Option<DrainWait> {
         // An allocation of a system job belongs to its node, so a drain does not replace it.
-        if now.job.is_system() || now.job.kind == "sysbatch" {
+        if now.job.is_per_node() {
             return None;
         }
-        let is_short = now.live(&group.name).count() < now.want(group);
+        let is_short = now.live(&group.name).count() < wanted::count(group, now, record);
         let mut unfinished = None;
-        for old in now.allocs.iter().filter(|alloc| alloc.task_group == group.name && alloc.is_migrating()) {
-            self.migrated.insert(old.id.clone());
+        for old in self.migrated.values().filter(|alloc| alloc.task_group == group.name) {
             let alloc = old.short().to_owned();
             let wait = match replacement(now, old) {
                 None if old.is_live() || is_short => DrainWait::Unplaced { alloc },
@@ -140,7 +111,7 @@ impl DrainWatch {
                     DrainWait::Starting { alloc, replacement: new.short().to_owned() }
                 }
                 Some(new) if new.client_verdict().is_some() && self.judged.insert(new.id.clone()) => {
-                    self.last_verdict = Some(Instant::now());
+                    self.last_verdict = Some(now.time.instant);
                     continue;
                 }
                 _ => continue,
@@ -154,11 +125,19 @@ impl DrainWatch {
     }
 }
 
+fn draining_node(reading: &Reading, group: &Group) -> Option<DrainWait> {
+    let nodes = reading.nodes.as_ref()?;
+    nodes.draining.iter().filter_map(|id| nodes.get(id)).find_map(|node| {
+        let allocs = reading.now.live(&group.name).filter(|alloc| alloc.node_id == node.id).count();
+        (allocs > 0).then(|| DrainWait::Node { name: node.name.clone(), allocs })
+    })
+}
+
 /// The allocation that took the place of a migrated one. Attempts that ended before they were healthy are passed over.
 fn replacement<'n>(now: &'n JobNow, old: &Alloc) -> Option<&'n Alloc> {
-    let mut new = now.successor(old, 0)?;
+    let mut new = now.successor(old)?;
     while new.client_verdict() != Some(true)
-        && let Some(next) = now.successor(new, 0)
+        && let Some(next) = now.successor(new)
     {
         new = next;
     }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use crate::checks::{CheckKeys, CheckResult, Verdict};
 use crate::model::{Alloc, Group, TaskState};
 use crate::registration::Registration;
-use crate::settings::Scope;
+use crate::settings::{Period, Scope};
 
 /// One failed check can be a hiccup, or out of date. It has to fail for its next run and this much longer.
 const CONFIRMATION: Duration = Duration::from_secs(5);
@@ -17,7 +17,7 @@ const CONFIRMATION: Duration = Duration::from_secs(5);
 /// Each variant but the first has the reason.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Health {
-    /// Proven to serve, as far as the group has checks.
+    /// It serves, as far as the group has checks.
     Up,
     /// Something is wrong with it, but it may serve.
     Degraded(String),
@@ -28,6 +28,16 @@ pub enum Health {
 }
 
 impl Health {
+    /// The one rule for a proven allocation: it is up, and `up_for` has reached `--min-healthy-time`.
+    ///
+    /// `up_for` is the age of its tasks. In a slot that the restart owes, it is the time that it was seen to stay healthy.
+    pub fn proven(self, up_for: Duration, least: Period) -> Health {
+        if self == Health::Up && up_for < least.0 {
+            return Health::Degraded(format!("it has to stay up for {least}"));
+        }
+        self
+    }
+
     pub fn problem(&self) -> Option<&str> {
         match self {
             Health::Up => None,
@@ -52,6 +62,8 @@ pub struct Observation {
     pub passed: CheckKeys,
     /// It has checks in Consul, and no Consul is configured.
     pub has_unseen_checks: bool,
+    /// Its client was asked, and did not answer.
+    pub is_client_silent: bool,
     pub registration: Registration,
     /// How long its tasks have run.
     pub age: Duration,
@@ -63,7 +75,7 @@ impl Observation {
     /// `excused` are readiness checks that may fail. `DeploymentStatus` is of no use: a restart does not change it.
     pub fn health(&self, excused: &CheckKeys) -> Health {
         let Observation { alloc, group, .. } = self;
-        if ["lost", "unknown"].contains(&&*alloc.client_status) {
+        if alloc.is_unreachable() {
             return Health::Unproven(format!("node {} does not answer", alloc.node_name));
         }
         if alloc.is_leaving() {
@@ -180,6 +192,7 @@ mod tests {
             checks,
             passed: CheckKeys::new(),
             has_unseen_checks: false,
+            is_client_silent: false,
             registration: Registration::InOrder,
             age: Duration::ZERO,
             failing_for: CONFIRMATION,

@@ -3,11 +3,13 @@
 //! This file parses the command line (`args`), finds the job (`lookup`) and turns the result into an exit code. `start`
 //! checks a new restart and prints its plan. `attach` follows, pauses, resumes or cancels an existing restart.
 //!
-//! The process that performs a restart is called the driver (`run`). It reads the cluster through `observe`, judges
-//! allocations with `health`, and picks each batch with `plan`. It keeps its progress in a Nomad variable (`record`,
-//! `lease`), so that another machine can take over. `api` and `consul` send the requests, and `say` prints the
-//! progress as events (`event`), which the record keeps for `--attach`. With `--detach`, the driver is a second process
-//! (`detach`).
+//! The process that performs a restart is called the driver (`run`). At each tick, `observe` takes a `reading` of the
+//! job, and `decide` returns the next step. That decision is pure: it finds who holds each `slot`, judges allocations
+//! with `health`, and picks each batch with `plan`.
+//!
+//! The driver keeps its progress in a Nomad variable (`record`, `lease`), so that another machine can take over. `api`
+//! and `consul` send the requests, and `say` prints the progress as events (`event`), which the record keeps for
+//! `--attach`. With `--detach`, the driver is a second process (`detach`).
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
@@ -33,6 +35,7 @@ mod api;
 mod args;
 mod attach;
 mod checks;
+mod decide;
 mod delay;
 mod detach;
 mod drain;
@@ -41,12 +44,12 @@ mod expiry;
 mod health;
 mod lease;
 mod lookup;
-mod member;
 mod model;
 mod observe;
 mod overlap;
 mod parent;
 mod plan;
+mod reading;
 mod record;
 mod registration;
 mod risk;
@@ -54,10 +57,11 @@ mod run;
 mod say;
 mod secrets;
 mod settings;
+mod slot;
 mod source;
-mod stall;
 mod start;
 mod unreplaced;
+mod wanted;
 
 fn main() -> ExitCode {
     let (arguments, launcher) = match detach::launcher_arguments() {

@@ -34,7 +34,7 @@ answers! {
         pub node_name: String,
         pub client_status: String,
         pub desired_status: String,
-        pub desired_description: String,
+        pub preempted_by_allocation: String,
         pub next_allocation: Option<String>,
         /// The delayed evaluation that will replace this failed allocation, if there is one.
         #[serde(rename = "FollowupEvalID")]
@@ -80,7 +80,15 @@ answers! {
         #[serde(rename = "ID")]
         pub id: String,
         pub name: String,
+        pub status: String,
+        pub scheduling_eligibility: String,
         pub drain: bool,
+        pub last_drain: Option<LastDrain>,
+    }
+    pub struct LastDrain {
+        pub status: String,
+        /// Nomad gives it in whole seconds.
+        pub updated_at: Timestamp,
     }
     pub struct VariableName {
         pub path: String,
@@ -223,19 +231,41 @@ impl Alloc {
         short(&self.id)
     }
 
-    /// Whether it runs or is about to, and nothing has replaced it.
+    /// Returns true if it runs or is about to, as far as the servers know.
     pub fn is_live(&self) -> bool {
         let is_over = ["complete", "failed", "lost"].contains(&&*self.client_status);
-        self.desired_status == "run" && !is_over && self.next().is_none()
+        self.desired_status == "run" && !is_over
     }
 
+    /// Returns the ID of its replacement. An allocation that outlives a disconnect keeps that ID, and runs on.
     pub fn next(&self) -> Option<&str> {
         self.next_allocation.as_deref().filter(|id| !id.is_empty())
     }
 
     /// Whether somebody stopped it, or its node is drained.
     pub fn is_leaving(&self) -> bool {
-        self.desired_status != "run" || self.next().is_some() || self.is_migrating()
+        self.desired_status != "run" || self.is_migrating()
+    }
+
+    pub fn is_unreachable(&self) -> bool {
+        ["lost", "unknown"].contains(&&*self.client_status)
+    }
+
+    /// Returns true if its tasks have ended by themselves, without a failure.
+    pub fn has_finished(&self) -> bool {
+        self.client_status == "complete" && !self.is_leaving()
+    }
+
+    pub fn is_preempted(&self) -> bool {
+        self.desired_status == "evict"
+    }
+
+    /// Completes a sentence about an allocation that is preempted.
+    pub fn preemption(&self) -> String {
+        match short(&self.preempted_by_allocation) {
+            "" => "was preempted".into(),
+            other => format!("was preempted by allocation {other}"),
+        }
     }
 
     pub fn is_migrating(&self) -> bool {
@@ -256,7 +286,7 @@ impl Alloc {
 
     /// Returns true if the allocation has failed, and the scheduler has neither stopped nor replaced it.
     pub fn awaits_replacement(&self) -> bool {
-        self.client_status == "failed" && !self.is_leaving()
+        self.client_status == "failed" && !self.is_leaving() && self.next().is_none()
     }
 
     pub fn is_canary(&self) -> bool {
@@ -302,7 +332,23 @@ impl Deployment {
     }
 }
 
+impl Node {
+    pub fn is_ineligible(&self) -> bool {
+        self.scheduling_eligibility == "ineligible"
+    }
+
+    /// Returns true if a drain was completed since then, and the node has not become eligible again.
+    pub fn was_drained_since(&self, time: Timestamp) -> bool {
+        let Some(drain) = &self.last_drain else { return false };
+        self.is_ineligible() && drain.status == "complete" && drain.updated_at.as_second() >= time.as_second()
+    }
+}
+
 impl Evaluation {
+    pub fn is_blocked(&self) -> bool {
+        self.status == "blocked"
+    }
+
     /// Why a group's allocation cannot be placed.
     pub fn shortage(&self, group: &str) -> Option<String> {
         let placement = self.failed_groups.as_ref()?.get(group)?;
@@ -317,6 +363,15 @@ impl Job {
     /// Returns true if the job only launches other jobs. A dispatched run keeps its parent's `parameterized` block.
     pub fn is_parent(&self) -> bool {
         self.periodic.is_some() || (self.parameterized_job.is_some() && !self.dispatched)
+    }
+
+    pub fn is_service(&self) -> bool {
+        self.kind == "service"
+    }
+
+    /// Returns true if each allocation belongs to its node, and cannot move.
+    pub fn is_per_node(&self) -> bool {
+        ["system", "sysbatch"].contains(&&*self.kind)
     }
 
     pub fn is_system(&self) -> bool {

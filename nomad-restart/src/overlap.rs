@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::model::{Alloc, Deployment, short};
-use crate::observe::JobNow;
-use crate::record::Intent;
+use crate::reading::JobNow;
+use crate::record::Record;
 
 /// The allocations of a batch's group that are not in the batch.
 pub struct Bystanders {
@@ -18,24 +18,28 @@ pub struct Bystanders {
 }
 
 impl Bystanders {
-    /// `None` if the batch's allocations no longer exist.
-    pub fn new(now: &JobNow, batch: &[Intent]) -> Option<Bystanders> {
-        let group = batch.iter().find_map(|intent| now.alloc(&intent.alloc))?.task_group.clone();
-        let last_index = now.allocs.iter().map(|alloc| alloc.create_index).max()?;
-        Some(Bystanders { group, last_index, running: BTreeMap::new() })
+    /// Returns `None` if the job no longer has the batch's group.
+    pub fn new(now: &JobNow, record: &Record) -> Option<Bystanders> {
+        let group = record.restarting.first()?.groups(now).next()?.name.clone();
+        let mut bystanders = Bystanders { group, last_index: now.last_index(), running: BTreeMap::new() };
+        bystanders.remember(now, record);
+        Some(bystanders)
     }
 
-    /// Those that have gone down since the last [`Bystanders::remember`].
-    pub fn disrupted<'n>(&self, now: &'n JobNow) -> Vec<&'n Alloc> {
-        let is_done = |alloc: &Alloc| now.job.is_batch() && !alloc.is_leaving() && !alloc.has_failed();
-        let went_down = |alloc: &&Alloc| {
-            self.running.get(&alloc.id).is_some_and(|started| !is_steady(alloc) || alloc.started() != *started)
-        };
-        now.allocs.iter().filter(went_down).filter(|alloc| !is_done(alloc)).collect()
+    /// Returns the IDs of the allocations that have gone down since the last [`Bystanders::remember`].
+    pub fn disrupted(&self, now: &JobNow) -> Vec<String> {
+        let mut disrupted = self.running.clone();
+        for alloc in &now.allocs {
+            let is_done = now.job.is_batch() && !alloc.is_leaving() && !alloc.has_failed();
+            if is_done || (is_steady(alloc) && self.running.get(&alloc.id) == Some(&alloc.started())) {
+                disrupted.remove(&alloc.id);
+            }
+        }
+        disrupted.into_keys().collect()
     }
 
-    pub fn remember(&mut self, now: &JobNow, batch: &[Intent]) {
-        let others = now.live(&self.group).filter(|alloc| batch.iter().all(|intent| intent.alloc != alloc.id));
+    pub fn remember(&mut self, now: &JobNow, record: &Record) {
+        let others = now.live(&self.group).filter(|alloc| !record.is_in_batch(&alloc.id));
         let running = others.filter(|alloc| alloc.create_index <= self.last_index && is_steady(alloc));
         self.running = running.map(|alloc| (alloc.id.clone(), alloc.started())).collect();
     }
@@ -49,9 +53,11 @@ fn is_steady(alloc: &Alloc) -> bool {
 }
 
 /// What happened to a disrupted allocation. `deployment` is the job's active one.
-pub fn cause(alloc: &Alloc, deployment: Option<&Deployment>) -> String {
+pub fn cause(alloc: Option<&Alloc>, deployment: Option<&Deployment>) -> String {
+    let Some(alloc) = alloc else { return "ended and was collected".into() };
     match deployment {
-        _ if ["lost", "unknown"].contains(&&*alloc.client_status) => format!("lost its node {}", alloc.node_name),
+        _ if alloc.is_unreachable() => format!("lost its node {}", alloc.node_name),
+        _ if alloc.is_preempted() => alloc.preemption(),
         _ if alloc.has_failed() => "failed".into(),
         // Nomad marks both in the same way.
         _ if alloc.is_migrating() => "was stopped by a drain or by `nomad alloc stop`".into(),

@@ -1,24 +1,41 @@
 //! This module decides which allocations of a task group restart next.
 //!
-//! `GroupNow` holds the current health of a group's allocations. Its method `next` returns a `Step`: restart a batch,
-//! wait until more allocations are up, or stop because waiting cannot help. All functions are pure.
+//! `GroupNow` holds the current health of a group's allocations. Its method `next` returns a `NextBatch`: restart a
+//! batch, wait until more allocations are proven, or stop because waiting cannot help. All functions are pure.
 
-use crate::checks::CheckKeys;
+use std::collections::BTreeSet;
+
 use crate::health::{Health, Observation, up_word};
-use crate::model::Alloc;
+use crate::model::{Group, Node, short};
+use crate::reading::Reading;
+use crate::record::Record;
 use crate::settings::Settings;
+use crate::wanted;
+
+/// A reason names at most this many nodes.
+const MOST_NAMED: usize = 5;
 
 /// A group with its live allocations as they are now.
 pub struct GroupNow<'a> {
     name: &'a str,
     /// How many allocations it should have.
-    want: usize,
-    allocs: Vec<(&'a Observation, Health)>,
+    pub want: usize,
+    allocs: Vec<Candidate<'a>>,
+    vacant_nodes: BTreeSet<&'a str>,
     settings: &'a Settings,
     pub is_checked: bool,
 }
 
-pub enum Step<'a> {
+struct Candidate<'a> {
+    seen: &'a Observation,
+    /// `Health::Up` if the allocation is proven.
+    health: Health,
+    is_due: bool,
+    /// `--replace` would leave its node empty, because the node is ineligible.
+    is_irreplaceable: bool,
+}
+
+pub enum NextBatch<'a> {
     Restart(Vec<&'a Observation>),
     /// Too few are up, and why.
     Wait(String),
@@ -26,42 +43,68 @@ pub enum Step<'a> {
     Stop(String),
 }
 
-impl<'a> GroupNow<'a> {
-    pub fn new(
-        name: &'a str,
-        want: usize,
-        seen: &'a [Observation],
-        settings: &'a Settings,
-        excused: &CheckKeys,
-    ) -> GroupNow<'a> {
-        let health = |seen: &Observation| match seen.health(excused) {
-            // It may get no traffic.
-            Health::Up if seen.alloc.is_canary() => Health::Degraded("it is an unpromoted canary".into()),
-            Health::Up if !seen.is_checked(excused) && seen.age < settings.min_healthy_time.0 => {
-                Health::Degraded(format!("it has run for less than {}", settings.min_healthy_time))
+impl<'a> Candidate<'a> {
+    fn new(seen: &'a Observation, reading: &Reading, record: &Record, unproven: &BTreeSet<&str>) -> Candidate<'a> {
+        let alloc = &seen.alloc;
+        let health = match seen.health(record.excused()).proven(seen.age, record.settings.min_healthy_time) {
+            _ if reading.now.runs_beside_replacement(alloc) => {
+                Health::Unproven("Nomad has yet to choose between it and its replacement".into())
             }
+            // It may get no traffic.
+            Health::Up if alloc.is_canary() => Health::Degraded("it is an unpromoted canary".into()),
+            Health::Up if unproven.contains(&*alloc.id) => Health::Degraded("its slot is still owed".into()),
             health => health,
         };
-        let mut allocs: Vec<_> = seen.iter().map(|seen| (seen, health(seen))).collect();
-        allocs.sort_by_key(|(seen, _)| (number(&seen.alloc.name), &seen.alloc.id));
-        GroupNow { name, want, allocs, settings, is_checked: seen.iter().all(|seen| seen.is_checked(excused)) }
+        let is_irreplaceable = record.settings.scope.evaluates(&reading.now.job)
+            && reading.node(&alloc.node_id).is_some_and(Node::is_ineligible);
+        Candidate { seen, health, is_due: record.is_due(alloc), is_irreplaceable }
+    }
+
+    fn is_up(&self) -> bool {
+        self.health == Health::Up
+    }
+}
+
+impl<'a> GroupNow<'a> {
+    /// `unproven` has the IDs of the allocations that hold an owed slot, and have yet to stay healthy.
+    pub fn new(group: &'a Group, reading: &'a Reading, record: &'a Record, unproven: &BTreeSet<&str>) -> GroupNow<'a> {
+        let observations = reading.observations_of(&group.name);
+        let mut allocs = Vec::from_iter(observations.map(|seen| Candidate::new(seen, reading, record, unproven)));
+        allocs.sort_by_key(|Candidate { seen, .. }| (number(&seen.alloc.name), &seen.alloc.id));
+        GroupNow {
+            name: &group.name,
+            want: wanted::count(group, &reading.now, record),
+            is_checked: allocs.iter().all(|alloc| alloc.seen.is_checked(record.excused())),
+            allocs,
+            vacant_nodes: wanted::vacant_nodes(&group.name, &reading.now, record),
+            settings: &record.settings,
+        }
     }
 
     pub fn up(&self) -> usize {
-        self.allocs.iter().filter(|(_, health)| *health == Health::Up).count()
+        self.allocs.iter().filter(|alloc| alloc.is_up()).count()
     }
 
-    /// The next batch among the allocations that `is_due` selects.
+    pub fn floor(&self) -> usize {
+        self.settings.floor(self.want)
+    }
+
+    /// Chooses the next batch among the allocations that are due.
     ///
     /// Those that are down come first, because restarting them costs nothing. One that may serve is taken only if enough
-    /// others are proven to be up, so a batch can be smaller than its limit. One without results has to wait.
-    pub fn next(&self, is_due: impl Fn(&Alloc) -> bool) -> Step<'a> {
-        let floor = self.settings.floor(self.want);
-        let can_restart = |alloc: &Alloc| is_due(alloc) && self.settings.scope.can_restart(alloc);
-        let mut due: Vec<_> = self.allocs.iter().filter(|(seen, _)| can_restart(&seen.alloc)).collect();
-        due.sort_by_key(|(_, health)| (*health == Health::Up, !matches!(health, Health::Down(_))));
+    /// others are proven, so a batch can be smaller than its limit. One without results has to wait.
+    pub fn next(&self) -> NextBatch<'a> {
+        let floor = self.floor();
+        let mut due = Vec::from_iter(self.allocs.iter().filter(|alloc| alloc.is_due && !alloc.is_irreplaceable));
+        if due.is_empty()
+            && let Some(why) = self.irreplaceable()
+        {
+            return NextBatch::Stop(why);
+        }
+        due.retain(|alloc| self.settings.scope.can_restart(&alloc.seen.alloc));
+        due.sort_by_key(|alloc| (alloc.is_up(), !matches!(alloc.health, Health::Down(_))));
         let mut up = self.up();
-        due.retain(|(_, health)| match health {
+        due.retain(|alloc| match alloc.health {
             Health::Down(_) => true,
             Health::Degraded(_) => up >= floor,
             Health::Up if up > floor => {
@@ -70,49 +113,85 @@ impl<'a> GroupNow<'a> {
             }
             Health::Up | Health::Unproven(_) => false,
         });
-        if due.is_empty() {
-            return self.dead_end().map_or_else(|| Step::Wait(self.shortage(floor)), Step::Stop);
+        if !due.is_empty() {
+            return NextBatch::Restart(
+                due.iter().take(self.settings.batch(self.want)).map(|alloc| alloc.seen).collect(),
+            );
         }
-        Step::Restart(due.into_iter().take(self.settings.batch(self.want)).map(|(seen, _)| *seen).collect())
+        match self.dead_end() {
+            Some(why) => NextBatch::Stop(format!("{why}; scale the group up, or resume with a lower --min-running")),
+            None => NextBatch::Wait(self.shortage()),
+        }
     }
 
     /// Returns an error message if `--min-running` allows no restart, even when all allocations are up.
     pub fn dead_end(&self) -> Option<String> {
-        let (name, floor, want) = (self.name, self.settings.floor(self.want), self.want);
+        let GroupNow { name, want, .. } = *self;
+        let floor = self.floor();
         (floor >= want).then(|| format!("{name}: --min-running {floor} of {want} leaves nothing to restart"))
     }
 
     /// Returns an error message if, without the `failed` allocations, the budget can never allow the restart of one
     /// that is up.
-    pub fn dead_end_without(&self, failed: usize, is_due: impl Fn(&Alloc) -> bool) -> Option<String> {
-        let (name, floor, want) = (self.name, self.settings.floor(self.want), self.want);
+    pub fn dead_end_without(&self, failed: usize) -> Option<String> {
+        let GroupNow { name, want, .. } = *self;
+        let floor = self.floor();
         let left = want.saturating_sub(failed).max(self.allocs.len());
-        let needs_budget = self.allocs.iter().any(|(seen, health)| *health == Health::Up && is_due(&seen.alloc));
+        let needs_budget = self.allocs.iter().any(|alloc| alloc.is_due && alloc.is_up());
         (needs_budget && left <= floor).then(|| {
             format!("{name}: {floor} of {want} must stay up, so the failed allocations have to be replaced first")
         })
     }
 
-    /// How many are up, and whether that is too few.
-    pub fn balance(&self) -> String {
-        let (name, up, want, floor) = (self.name, self.up(), self.want, self.settings.floor(self.want));
-        let shortfall = if up < floor { format!(", below --min-running {floor}") } else { String::new() };
-        format!("{name} had {up} of {want} up{shortfall}")
+    /// Returns an error message if `--replace` has to leave out an allocation that is due.
+    pub fn irreplaceable(&self) -> Option<String> {
+        let alloc = &self.allocs.iter().find(|alloc| alloc.is_due && alloc.is_irreplaceable)?.seen.alloc;
+        Some(format!(
+            "{}: node {} is ineligible, so Nomad would not replace {}; make the node eligible, or restart in place",
+            self.name,
+            alloc.node_name,
+            alloc.short()
+        ))
     }
 
-    fn shortage(&self, floor: usize) -> String {
-        let down = self.allocs.iter().filter_map(|(seen, health)| {
-            let idle = (!self.settings.scope.can_restart(&seen.alloc)).then_some("a task to restart is not running");
-            Some(format!("{}: {}", seen.alloc.short(), health.problem().or(idle)?))
-        });
-        let missing = self.want.saturating_sub(self.allocs.len());
-        let missing = (missing > 0).then(|| format!("{missing} not placed"));
-        let reasons = down.chain(missing).collect::<Vec<_>>().join("; ");
-        let (name, up, want, word) = (self.name, self.up(), self.want, up_word(self.is_checked));
-        if up > floor || floor == 0 {
-            return format!("{name}: {reasons}");
+    /// Says how many are up, and whether that is too few.
+    pub fn balance(&self) -> String {
+        let floor = self.floor();
+        let shortfall = if self.up() < floor { format!(", below --min-running {floor}") } else { String::new() };
+        format!("{} had {} of {} up{shortfall}", self.name, self.up(), self.want)
+    }
+
+    /// Describes the group if it has fewer proven allocations than it should.
+    pub fn shortfall(&self) -> Option<String> {
+        (self.up() < self.want).then(|| format!("{} ({})", self.tally(), self.reasons()))
+    }
+
+    fn shortage(&self) -> String {
+        let floor = self.floor();
+        if self.up() > floor || floor == 0 {
+            return format!("{}: {}", self.name, self.reasons());
         }
-        format!("{name}: {up} of {want} are {word}, and {floor} must stay so ({reasons})")
+        format!("{}, and {floor} must stay so ({})", self.tally(), self.reasons())
+    }
+
+    fn tally(&self) -> String {
+        format!("{}: {} of {} are {}", self.name, self.up(), self.want, up_word(self.is_checked))
+    }
+
+    fn reasons(&self) -> String {
+        let mut reasons = Vec::new();
+        for Candidate { seen, health, .. } in &self.allocs {
+            if let Some(problem) = health.problem() {
+                reasons.push(format!("{}: {problem}", seen.alloc.short()));
+            } else if !self.settings.scope.can_restart(&seen.alloc) {
+                reasons.push(format!("{}: a task to restart is not running", seen.alloc.short()));
+            }
+        }
+        if self.want > self.allocs.len() {
+            reasons.push(format!("{} not placed", self.want - self.allocs.len()));
+        }
+        reasons.extend(self.vacant_nodes.iter().take(MOST_NAMED).map(|id| format!("none runs on node {}", short(id))));
+        reasons.join("; ")
     }
 }
 

@@ -1,22 +1,22 @@
-//! The record of a restart: one Nomad variable, in text that a person can read with `nomad var get`.
+//! The record of a restart: what it has done, what it owes and what is due. `items` stores it in a Nomad variable.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::hash::{BuildHasher, Hasher, RandomState};
-use std::str::FromStr;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use crate::checks::CheckKeys;
 use crate::event::EventLog;
 use crate::health::Observation;
-use crate::model::{Alloc, Job};
-use crate::say::excerpt;
-use crate::settings::{OnError, Scope, Settings};
+use crate::model::{Alloc, Group, Job};
+use crate::reading::JobNow;
+use crate::settings::{BatchWait, Settings};
+use crate::slot::Slot;
+use crate::source::Moment;
+use crate::wanted::WantedNodes;
+
+mod items;
 
 pub const FOLDER: &str = "nomad-restart/";
 
@@ -27,12 +27,6 @@ pub const REACTION: Duration = Duration::from_secs(5);
 /// A driver that wrote nothing for so long is dead.
 pub const DEAD: Duration = Duration::from_secs(45);
 
-/// Nomad allows this much for the keys and values of a variable.
-const VARIABLE_BYTES: usize = 64 << 10;
-/// The room for the IDs of allocations.
-const ROOM: usize = 60_000;
-/// The limit for the note, and for each list of checks.
-const ITEM_BYTES: usize = 1200;
 const PATH_BYTES: usize = 128;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -58,28 +52,6 @@ impl Status {
     }
 }
 
-/// An allocation that is about to be restarted. It is written down before the call, so that whoever finds the record
-/// can see whether the restart happened.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Intent {
-    pub alloc: String,
-    /// When its tasks had started.
-    pub started: Option<Timestamp>,
-    /// Readiness checks that passed elsewhere but not here, and are not waited for.
-    pub unready: CheckKeys,
-}
-
-impl Intent {
-    pub fn new(seen: &Observation, excused: &CheckKeys) -> Intent {
-        let unready = seen.unready().filter(|key| !excused.contains(*key));
-        Intent { alloc: seen.alloc.id.clone(), started: seen.alloc.started(), unready: unready.cloned().collect() }
-    }
-
-    fn text(&self) -> String {
-        self.started.map_or_else(|| self.alloc.clone(), |started| format!("{}@{started}", self.alloc))
-    }
-}
-
 #[derive(Clone, Debug, PartialEq)]
 pub struct Record {
     pub id: String,
@@ -91,10 +63,17 @@ pub struct Record {
     /// Allocations that were made after this index are new, and need no restart.
     pub last_index: u64,
     pub total: usize,
-    pub restarting: Vec<Intent>,
+    /// The slots of the present batch. They are written down before their requests are sent.
+    pub restarting: Vec<Slot>,
     pub restarted: Vec<String>,
     /// Failed, and passed over with `--on-error=ask`.
-    pub skipped: Vec<Intent>,
+    pub skipped: Vec<Slot>,
+    /// The slots that are owed outside the batch, because they were skipped or an earlier run failed.
+    pub owed: Vec<Slot>,
+    /// These allocations were replaced while their clients were disconnected. If one returns, its start shows whether it
+    /// has restarted.
+    pub unconfirmed: Vec<Slot>,
+    pub nodes: WantedNodes,
     /// Checks proved the last of `restarted` healthy.
     pub checked: bool,
     /// Consul's checks gate this restart.
@@ -113,8 +92,7 @@ pub struct Record {
 }
 
 impl Record {
-    pub fn new(job: &str, settings: Settings, last_index: u64) -> Record {
-        let now = Timestamp::now();
+    pub fn new(job: &str, settings: Settings, last_index: u64, now: Timestamp) -> Record {
         Record {
             id: random_id(),
             job: job.into(),
@@ -126,6 +104,9 @@ impl Record {
             restarting: Vec::new(),
             restarted: Vec::new(),
             skipped: Vec::new(),
+            owed: Vec::new(),
+            unconfirmed: Vec::new(),
+            nodes: WantedNodes::default(),
             checked: false,
             consul: false,
             never_ready: None,
@@ -138,101 +119,84 @@ impl Record {
         }
     }
 
-    pub fn items(&self) -> BTreeMap<String, String> {
-        let Settings { batch_size, batch_wait, min_running, min_healthy_time, healthy_deadline, on_error, scope } =
-            &self.settings;
-        let intents = |intents: &[Intent]| intents.iter().map(Intent::text).collect::<Vec<_>>().join(" ");
-        let unready = self.restarting.iter().chain(&self.skipped).filter(|intent| !intent.unready.is_empty());
-        let unready: BTreeMap<_, _> = unready.map(|intent| (&intent.alloc, &intent.unready)).collect();
-        // The next driver can do without these lists.
-        let if_short = |list: Value| Some(list.to_string()).filter(|text| text.len() <= ITEM_BYTES).unwrap_or_default();
-        let items = [
-            ("id", self.id.clone()),
-            ("job", self.job.clone()),
-            ("status", self.status.name().into()),
-            ("driver", self.driver.clone()),
-            ("batch_size", batch_size.to_string()),
-            ("batch_wait", batch_wait.to_string()),
-            ("min_running", min_running.map(|amount| amount.to_string()).unwrap_or_default()),
-            ("min_healthy_time", min_healthy_time.to_string()),
-            ("healthy_deadline", healthy_deadline.to_string()),
-            ("on_error", on_error.name().into()),
-            ("groups", json!(scope.groups).to_string()),
-            ("tasks", json!(scope.tasks).to_string()),
-            ("all_tasks", scope.all_tasks.to_string()),
-            ("replace", scope.replace.to_string()),
-            ("no_shutdown_delay", scope.no_shutdown_delay.to_string()),
-            ("last_index", self.last_index.to_string()),
-            ("total", self.total.to_string()),
-            ("restarting", intents(&self.restarting)),
-            ("skipped", intents(&self.skipped)),
-            ("checked", self.checked.to_string()),
-            ("consul", self.consul.to_string()),
-            ("unready", if_short(json!(unready))),
-            ("never_ready", if_short(json!(self.never_ready))),
-            ("batch_ended", self.batch_ended.map(|time| time.to_string()).unwrap_or_default()),
-            ("restarted", self.restarted.join(" ")),
-            ("started", self.started.to_string()),
-            ("updated", self.updated.to_string()),
-            ("note", excerpt(&self.note, ITEM_BYTES)),
-            ("token_expires", self.token_expires.map(|time| time.to_string()).unwrap_or_default()),
-        ];
-        let used: usize = items.iter().map(|(key, value)| key.len() + value.len()).sum();
-        let events = ("events", self.events.text(VARIABLE_BYTES.saturating_sub(used + "events".len())));
-        items.into_iter().chain([events]).map(|(key, value)| (key.to_owned(), value)).collect()
+    /// Begins a run. If the job's last run has failed, the new one owes whatever that one owed.
+    pub fn begin(now: &JobNow, settings: Settings, last: Option<&Record>) -> Record {
+        let mut record = Record::new(&now.job.id, settings, now.last_index(), now.time.wall);
+        record.total = record.groups(now).map(|group| record.still_ahead(now, &group.name).count()).sum();
+        if let Some(last) = last.filter(|last| last.status == Status::Failed && last.is_of(&now.job)) {
+            for slot in last.owed.iter().chain(&last.restarting) {
+                record.owe(slot.clone());
+            }
+            record.nodes = last.nodes.clone();
+            record.locate_slots(now);
+        }
+        record
     }
 
-    pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
-        let text = |key: &str| items.get(key).map(String::as_str).unwrap_or_default();
-        let status = STATUSES.iter().find(|(_, name)| *name == text("status"));
-        let unready: BTreeMap<String, CheckKeys> = structured(items, "unready")?;
-        let intents = |key: &str| -> Result<Vec<Intent>, String> {
-            let intent = |text: &str| {
-                let (alloc, started) = match text.split_once('@') {
-                    Some((alloc, started)) => (alloc, Some(value(key, started)?)),
-                    None => (text, None),
-                };
-                Ok(Intent { alloc: alloc.into(), started, unready: unready.get(alloc).cloned().unwrap_or_default() })
-            };
-            text(key).split_whitespace().map(intent).collect()
-        };
-        // Records of earlier versions lack the optional items.
-        let lacks_batch_end = !items.contains_key("batch_ended") && !text("restarted").is_empty();
-        Ok(Record {
-            id: text("id").into(),
-            job: text("job").into(),
-            status: status.ok_or_else(|| format!("its status is {:?}", text("status")))?.0,
-            driver: text("driver").into(),
-            settings: Settings {
-                batch_size: value("batch_size", text("batch_size"))?,
-                batch_wait: value("batch_wait", text("batch_wait"))?,
-                min_running: optional(items, "min_running")?,
-                min_healthy_time: value("min_healthy_time", text("min_healthy_time"))?,
-                healthy_deadline: value("healthy_deadline", text("healthy_deadline"))?,
-                on_error: optional(items, "on_error")?.unwrap_or(OnError::Fail),
-                scope: Scope {
-                    groups: structured(items, "groups")?,
-                    tasks: structured(items, "tasks")?,
-                    all_tasks: optional(items, "all_tasks")?.unwrap_or(false),
-                    replace: value("replace", text("replace"))?,
-                    no_shutdown_delay: optional(items, "no_shutdown_delay")?.unwrap_or(false),
-                },
-            },
-            last_index: value("last_index", text("last_index"))?,
-            total: value("total", text("total"))?,
-            restarting: intents("restarting")?,
-            skipped: intents("skipped")?,
-            checked: optional(items, "checked")?.unwrap_or(false),
-            consul: optional(items, "consul")?.unwrap_or(false),
-            never_ready: structured(items, "never_ready")?,
-            batch_ended: optional(items, if lacks_batch_end { "updated" } else { "batch_ended" })?,
-            restarted: text("restarted").split_whitespace().map(str::to_owned).collect(),
-            started: value("started", text("started"))?,
-            updated: value("updated", text("updated"))?,
-            note: text("note").into(),
-            token_expires: optional(items, "token_expires")?,
-            events: EventLog::read(text("events")),
+    /// Makes this process the driver. The skipped slots return to the batch.
+    pub fn resume(&mut self, time: Timestamp) {
+        self.status = Status::Running;
+        self.driver = driver();
+        self.note.clear();
+        self.token_expires = None;
+        self.restarting.append(&mut self.skipped);
+        // The last driver's clock may be ahead.
+        self.batch_ended = self.batch_ended.map(|ended| ended.min(time));
+    }
+
+    pub fn locate_slots(&mut self, now: &JobNow) {
+        for slot in self.restarting.iter_mut().chain(&mut self.owed) {
+            slot.locate(now);
+        }
+    }
+
+    /// Owes a slot outside the batch, in place of any earlier note of it.
+    pub fn owe(&mut self, slot: Slot) {
+        self.owed.retain(|earlier| !earlier.is_same(&slot));
+        self.owed.push(slot);
+    }
+
+    /// A slot appears twice if the batch has disturbed one that was already owed.
+    pub fn owed_slots(&self) -> impl Iterator<Item = &Slot> {
+        self.restarting.iter().chain(&self.owed)
+    }
+
+    pub fn note_restarted(&mut self, slot: &Slot, is_checked: bool, time: Timestamp) {
+        self.restarted.push(slot.alloc.clone());
+        self.checked = is_checked;
+        self.batch_ended = Some(time);
+    }
+
+    /// Returns true during `--batch-wait`.
+    pub fn is_resting(&self, time: Moment) -> bool {
+        self.batch_ended.is_some_and(|ended| match self.settings.batch_wait {
+            BatchWait::Fixed(wait) => time.since(ended) < wait.0,
+            BatchWait::Ask => true,
         })
+    }
+
+    /// Returns the groups to restart. After a failed deployment, allocations can have tasks that their group lacks.
+    pub fn groups<'n>(&self, now: &'n JobNow) -> impl Iterator<Item = &'n Group> {
+        let scope = &self.settings.scope;
+        let wanted = now.job.task_groups.iter().filter(|group| group.count > 0 && !now.job.stop);
+        wanted.filter(|group| scope.covers_group(group) || now.live(&group.name).any(|alloc| scope.covers(alloc)))
+    }
+
+    pub fn next_group<'n>(&self, now: &'n JobNow) -> Option<&'n Group> {
+        self.groups(now).find(|group| self.still_ahead(now, &group.name).next().is_some())
+    }
+
+    /// Returns the allocations of a group that later batches have to restart.
+    pub fn still_ahead<'n>(&self, now: &'n JobNow, group: &str) -> impl Iterator<Item = &'n Alloc> {
+        now.live(group).filter(|alloc| self.is_due(alloc) && !self.is_in_batch(&alloc.id))
+    }
+
+    pub fn is_in_batch(&self, alloc: &str) -> bool {
+        self.restarting.iter().any(|slot| slot.alloc == alloc)
+    }
+
+    pub fn has_no_work(&self) -> bool {
+        self.total == 0 && self.owed.is_empty()
     }
 
     pub fn is_over(&self) -> bool {
@@ -250,7 +214,8 @@ impl Record {
             && alloc.create_index <= self.last_index
             && self.settings.scope.covers(alloc)
             && !self.restarted.contains(&alloc.id)
-            && self.skipped.iter().all(|intent| intent.alloc != alloc.id)
+            && self.skipped.iter().all(|slot| slot.alloc != alloc.id)
+            && self.unconfirmed.iter().all(|slot| slot.alloc != alloc.id || slot.started == alloc.started())
     }
 
     /// The readiness checks that may fail.
@@ -260,9 +225,12 @@ impl Record {
     }
 
     /// A readiness check that passes anywhere counts for the rest of the restart.
-    pub fn expect_readiness(&mut self, seen: &[Observation]) {
-        for key in seen.iter().flat_map(|seen| &seen.passed) {
-            self.never_ready.get_or_insert_default().remove(key);
+    pub fn expect_readiness<'a>(&mut self, observations: impl Iterator<Item = &'a Observation> + Clone) {
+        let never_ready = self
+            .never_ready
+            .get_or_insert_with(|| observations.clone().flat_map(Observation::unready).cloned().collect());
+        for key in observations.flat_map(|seen| &seen.passed) {
+            never_ready.remove(key);
         }
     }
 
@@ -275,31 +243,12 @@ impl Record {
     /// Whether this restart has restarted or stopped the allocation, or is about to.
     pub fn has_touched(&self, alloc: &str) -> bool {
         self.restarted.iter().any(|id| id == alloc)
-            || self.restarting.iter().chain(&self.skipped).any(|intent| intent.alloc == alloc)
+            || self.owed_slots().chain(&self.skipped).any(|slot| slot.alloc == alloc)
     }
 
     pub fn progress(&self) -> String {
         format!("{} of {} restarted", self.restarted.len(), self.total)
     }
-}
-
-/// True if a record can hold the IDs of `total` allocations and the start times of one batch.
-pub fn has_room(total: usize, batch: usize) -> bool {
-    total.saturating_mul(37).saturating_add(batch.min(total).saturating_mul(32)) < ROOM
-}
-
-fn value<T: FromStr<Err: Display>>(key: &str, text: &str) -> Result<T, String> {
-    text.parse().map_err(|e| format!("its {key} is {text:?}: {e}"))
-}
-
-fn optional<T: FromStr<Err: Display>>(items: &BTreeMap<String, String>, key: &str) -> Result<Option<T>, String> {
-    items.get(key).filter(|text| !text.is_empty()).map(|text| value(key, text)).transpose()
-}
-
-/// An optional item in JSON.
-fn structured<T: DeserializeOwned + Default>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
-    let Some(json) = optional(items, key)? else { return Ok(T::default()) };
-    serde_json::from_value(json).map_err(|e| format!("its {key} is invalid: {e}"))
 }
 
 /// The variable of a job. Characters that its path may not have become `~` and two hex digits.
@@ -332,59 +281,6 @@ pub fn driver() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Event, EventKind};
-
-    #[test]
-    fn a_record_is_read_back() {
-        let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
-        let intent = |alloc: &str, started| Intent { alloc: alloc.into(), started, unready: ["g/ready".into()].into() };
-        let mut events = EventLog::default();
-        events.append(vec![Event::new(EventKind::Failed, &["5a32032b"], "its tasks failed")]);
-        let record = Record {
-            id: "4f0c11aa".into(),
-            job: "web".into(),
-            status: Status::Failed,
-            driver: "alice-12345678".into(),
-            settings: crate::settings::tests::settings("25%", Some("4")),
-            last_index: 54,
-            total: 6,
-            restarting: vec![intent("551e106b", Some(started)), intent("5a32032b", None)],
-            restarted: vec!["e1ccf80b".into(), "26935044".into()],
-            started,
-            updated: started,
-            skipped: vec![intent("7c1d9e02", Some(started))],
-            checked: true,
-            consul: true,
-            never_ready: Some(["g/a b".into()].into()),
-            batch_ended: Some(started),
-            note: "5a32032b failed".into(),
-            token_expires: Some(started),
-            events,
-        };
-        let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
-        assert!(wordy.items().values().map(String::len).sum::<usize>() < 2000);
-        assert_eq!(Record::read(&record.items()), Ok(record));
-    }
-
-    #[test]
-    fn the_largest_record_fits_into_a_variable_with_its_last_events() {
-        let total = (1..).take_while(|total| has_room(*total, 1)).last().unwrap();
-        let mut record = Record::new("web", Settings::default(), 1);
-        record.restarted = vec!["a".repeat(36); total];
-        record.note = "ü".repeat(70_000);
-        record.events.append(vec![Event::new(EventKind::Warning, &[], &record.note); 50]);
-        let items = record.items();
-        assert!(items.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= VARIABLE_BYTES);
-        assert_eq!(Record::read(&items).unwrap().events.last_number(), 50);
-    }
-
-    #[test]
-    fn a_foreign_variable_is_refused() {
-        assert!(Record::read(&BTreeMap::new()).is_err());
-        let items = BTreeMap::from([("status".into(), "running".into()), ("batch_size".into(), "x".into())]);
-        let error = Record::read(&items).unwrap_err();
-        assert_eq!(error, "its batch_size is \"x\": \"x\" is neither a number nor a percentage; try 2 or 25%");
-    }
 
     #[test]
     fn paths_have_only_characters_that_nomad_allows() {

@@ -3,7 +3,8 @@
 //! Every tick first reads or writes the record. It acts only if the record still says that this driver is at work, so
 //! a pause, a cancellation or a takeover from anywhere reaches it within a tick.
 //!
-//! This file has that loop. `between` waits until a batch can begin, `batch` watches it, and `ending` closes the record.
+//! This file has that loop, which carries out the steps that `decide` returns. `batch` begins and reports a batch,
+//! `requests` sends its requests, and `ending` closes the record.
 //! They report through `Say::fact`, and each write of the record includes those events for `--attach`.
 
 use std::collections::HashMap;
@@ -11,26 +12,26 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use std::{process, thread};
 
+use crate::api::Api;
+use crate::decide::{Decider, Step};
 use crate::event::EventKind;
 use crate::http::Error;
 use crate::lease::{Hold, Lease};
-use crate::member::{Member, Origin};
 use crate::observe::Observer;
 use crate::overlap::Bystanders;
-use crate::record::{Record, Status};
+use crate::reading::Reading;
+use crate::record::Status;
 use crate::risk::Risk;
 use crate::say::{Say, prompt};
-use crate::stall::Stall;
+use crate::settings::BatchWait;
 
 mod batch;
-mod between;
 mod ending;
+mod requests;
 
-pub use between::time_to_watch;
+use requests::Requests;
 
 pub const TICK: Duration = Duration::from_millis(500);
-const STOPPED: &str = "somebody stopped the job";
-const PURGED: &str = "somebody purged the job";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum End {
@@ -54,18 +55,16 @@ impl From<Status> for End {
 }
 
 pub struct Driver<'a> {
+    api: &'a Api,
     observer: Observer<'a>,
     say: &'a Say,
     interrupts: Receiver<()>,
     lease: Lease<'a>,
-    record: Record,
-    origin: Origin,
-    members: Vec<Member>,
-    /// How often the request for an allocation had no effect.
-    attempts: HashMap<String, usize>,
+    decider: Decider,
+    requests: Requests,
     /// The last reason printed for waiting on an allocation, and when.
     reasons: HashMap<String, (String, Instant)>,
-    /// How many members ended without coming back.
+    /// How many slots were settled without a restart.
     gone: usize,
     bystanders: Option<Bystanders>,
     /// The risks that no batch has taken yet.
@@ -73,7 +72,6 @@ pub struct Driver<'a> {
     /// What the last lines repeat.
     warnings: Vec<String>,
     has_repeated_warnings: bool,
-    stall: Option<Stall>,
     next_look: Instant,
 }
 
@@ -93,33 +91,31 @@ impl From<Error> for Halt {
 }
 
 impl<'a> Driver<'a> {
-    /// `record` names this driver. It will replace the version `index` of the variable, or nobody gets restarted.
+    /// The decider's record names this driver. It will replace the version `index` of the variable, or nobody gets restarted.
     pub fn new(
+        api: &'a Api,
         observer: Observer<'a>,
         say: &'a Say,
         index: u64,
-        record: Record,
-        origin: Origin,
+        decider: Decider,
     ) -> Result<Driver<'a>, Error> {
         // Ctrl-C, and the signals that end a login or a service.
         let (sender, interrupts) = channel();
         ctrlc::set_handler(move || _ = sender.send(())).map_err(|e| Error::Other(e.to_string()))?;
         Ok(Driver {
-            lease: Lease::new(observer.api, index),
-            members: record.restarting.iter().map(|intent| Member::new(intent.clone(), Origin::Inherited)).collect(),
+            lease: Lease::new(api, index),
+            api,
             observer,
             say,
             interrupts,
-            record,
-            origin,
-            attempts: HashMap::new(),
+            decider,
+            requests: Requests::default(),
             reasons: HashMap::new(),
             gone: 0,
             bystanders: None,
             risks: Vec::new(),
             warnings: Vec::new(),
             has_repeated_warnings: false,
-            stall: None,
             next_look: Instant::now(),
         })
     }
@@ -143,7 +139,7 @@ impl<'a> Driver<'a> {
                         self.say.fact(EventKind::Connected, &[], &format!("{server} answers again"));
                     }
                     // The record is written by now, so the ID works as soon as the launcher prints it.
-                    if let Err(e) = self.say.release_launcher(&self.record.id, &carries_on) {
+                    if let Err(e) = self.say.release_launcher(&self.decider.record.id, &carries_on) {
                         return e.into();
                     }
                 }
@@ -154,7 +150,7 @@ impl<'a> Driver<'a> {
                         self.say.fact(EventKind::Trouble, &[], &format!("{e}; trying again"));
                         trouble = Some((began, if matches!(e, Error::Consul(_)) { "Consul" } else { "Nomad" }));
                     }
-                    self.members.iter_mut().for_each(|member| member.discount(began.elapsed() + TICK));
+                    self.decider.discount(began.elapsed() + TICK);
                 }
                 Err(halt) => return halt,
             }
@@ -170,35 +166,85 @@ impl<'a> Driver<'a> {
         }
         self.say.fact(EventKind::Interrupted, &[], "interrupted: leaving the record paused");
         let halt = self.close(Status::Paused, "interrupted");
-        self.say.still_restarting(&self.record.restarting);
+        self.say.still_restarting(&self.decider.record.restarting);
         Err(halt)
     }
 
     fn deadline(&self) -> Duration {
-        self.record.settings.healthy_deadline.0
+        self.decider.record.settings.healthy_deadline.0
     }
 
     fn tick(&mut self) -> Result<(), Halt> {
+        self.decider.withdraw_unsent();
         self.sync()?;
         if Instant::now() < self.next_look {
             return Ok(());
         }
-        let now = self.observer.job(&self.record.job)?.filter(|now| self.record.is_of(&now.job));
-        let Some(now) = now else {
-            self.drop_batch(PURGED);
-            self.close(Status::Cancelled, PURGED);
-            return Err(Error::Other(format!("{PURGED}; the restart has ended")).into());
-        };
-        if now.job.stop {
-            self.drop_batch(STOPPED);
-            return Err(self.fail(STOPPED));
+        self.requests.deliver_answers(&mut self.decider)?;
+        // `--yes` has answered the question between batches.
+        if self.say.yes && self.decider.record.settings.batch_wait == BatchWait::Ask {
+            self.decider.record.batch_ended = None;
         }
-        if self.members.is_empty() { self.next_batch(&now) } else { self.watch_batch(&now) }
+        let now = self.observer.job(&self.decider.record.job)?.filter(|now| self.decider.record.is_of(&now.job));
+        let Some(now) = now else { return Err(self.end_with_purge()) };
+        let disrupted = self.disrupted(&now);
+        let record = &self.decider.record;
+        let reading =
+            if disrupted.is_empty() { self.observer.read(now, record) } else { self.observer.read_all(now, record) }?;
+
+        let decision = self.decider.decide(&reading);
+
+        self.report_overlaps(&reading, &disrupted);
+        for report in decision.reports {
+            self.report(report);
+        }
+        self.carry_out(decision.step, &reading)?;
+        if decision.needs_evaluation {
+            self.api.evaluate(&self.decider.record.job)?;
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, step: Step, reading: &Reading) -> Result<(), Halt> {
+        match step {
+            Step::ReadAgain(after) => self.next_look = Instant::now() + after,
+            Step::Wait(why) => self.wait(why),
+            Step::Confirm => self.confirm()?,
+            Step::Disturb(batch) => self.begin_batch(&reading.now, batch)?,
+            Step::SlotFailed(failure) => self.skip_or_stop(reading, &failure)?,
+            Step::Fail(why) => return Err(self.fail(reading, &why)),
+            Step::Complete(warnings) => return Err(self.complete(reading, warnings)),
+        }
+        Ok(())
+    }
+
+    fn wait(&mut self, why: String) {
+        if self.decider.record.note != why {
+            self.say.fact(EventKind::Waiting, &[], &why);
+            self.decider.record.note = why;
+        }
+        // Counting can mean a request for each allocation.
+        self.next_look = Instant::now() + 2 * TICK;
+    }
+
+    fn confirm(&mut self) -> Result<(), Halt> {
+        let answer = self.ask("Go on with the next batch? [Y/n/time to wait between batches]")?;
+        match (&*answer, answer.parse()) {
+            ("" | "y" | "yes", _) => self.decider.record.batch_ended = None,
+            ("n" | "no", _) => {
+                self.say.fact(EventKind::Paused, &[], &format!("paused: {}", self.decider.record.progress()));
+                return Err(self.close(Status::Paused, "the next batch was declined"));
+            }
+            (_, Ok(wait)) => self.decider.record.settings.batch_wait = wait,
+            // The error quotes the answer, which could be a password that was meant for another window.
+            (_, Err(e)) => self.say.aside(EventKind::Warning, &[], &e),
+        }
+        Ok(())
     }
 
     fn sync(&mut self) -> Result<(), Halt> {
-        self.record.events.append(self.say.take_unrecorded());
-        match self.lease.renew(&self.record)? {
+        self.decider.record.events.append(self.say.take_unrecorded());
+        match self.lease.renew(&self.decider.record)? {
             Hold::Kept => Ok(()),
             Hold::Ordered(status) => {
                 self.say.fact(status.into(), &[], &format!("{} from elsewhere", status.name()));
@@ -225,13 +271,15 @@ impl<'a> Driver<'a> {
 
     /// Keeps the record alive, and obeys it, while a person thinks.
     fn ask(&mut self, question: &'static str) -> Result<String, Halt> {
-        self.record.note = "waiting for an answer at the driver's terminal".into();
-        self.say.note_for_followers(&self.record.note);
+        self.decider.record.note = "waiting for an answer at the driver's terminal".into();
+        self.say.note_for_followers(&self.decider.record.note);
+        let asked = Instant::now();
         let (sender, answers) = channel();
         thread::spawn(move || sender.send(prompt(question)));
         loop {
             if let Ok(answer) = answers.recv_timeout(TICK) {
-                self.record.note.clear();
+                self.decider.record.note.clear();
+                self.decider.discount(asked.elapsed());
                 return Ok(answer);
             }
             match self.sync() {

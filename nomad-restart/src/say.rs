@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeSet;
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use jiff::civil::Date;
@@ -14,7 +15,11 @@ use crate::detach::Launcher;
 use crate::event::{Event, EventKind};
 use crate::http::Error;
 use crate::model::{JobName, short};
-use crate::record::{Intent, Status};
+use crate::reading::JobNow;
+use crate::record::{Record, Status};
+use crate::slot::Slot;
+
+const MOST_NAMED: usize = 10;
 
 pub struct Say {
     json: bool,
@@ -135,8 +140,8 @@ impl Say {
     }
 
     /// What no pause can stop.
-    pub fn still_restarting(&self, intents: &[Intent]) {
-        let allocs: Vec<_> = intents.iter().map(|intent| &*intent.alloc).collect();
+    pub fn still_restarting(&self, slots: &[Slot]) {
+        let allocs: Vec<_> = slots.iter().map(|slot| &*slot.alloc).collect();
         if !allocs.is_empty() {
             self.fact(EventKind::Restarting, &allocs, "still restarting; Nomad finishes that by itself");
         }
@@ -152,6 +157,23 @@ impl Say {
             options += &format!("--namespace {} ", quoted(&self.namespace));
         }
         options
+    }
+
+    /// Names the slots that a failed restart owes, and the ways to settle them.
+    pub fn how_to_settle(&self, record: &Record, now: &JobNow) {
+        let Some(names) = owed_names(record) else { return };
+        let job = format!("{}{}", self.location_options(), quoted(&self.job));
+        if now.job.is_system() && record.owed_slots().any(|slot| slot.is_vacant(now)) {
+            self.fact(
+                EventKind::Advice,
+                &[],
+                &format!("To place the job again after the repair: nomad job eval {job}"),
+            );
+        }
+        let text = format!(
+            "This restart and the next count {names} as down until healthy again. To give that up: nomad-restart --cancel {job}"
+        );
+        self.fact(EventKind::Advice, &[], &text);
     }
 
     pub fn how_to_go_on(&self) {
@@ -173,6 +195,16 @@ impl Say {
         }
         Ok(is_yes(&prompt(&format!("{question} [y/N]"))))
     }
+}
+
+/// Returns `None` if the restart owes no slot.
+fn owed_names(record: &Record) -> Option<String> {
+    let names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
+    let mut text = Vec::from_iter(names.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
+    if names.len() > MOST_NAMED {
+        text += &format!(" and {} more", names.len() - MOST_NAMED);
+    }
+    (!names.is_empty()).then_some(text)
 }
 
 pub fn has_terminal() -> bool {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use jiff::SignedDuration;
 
-use crate::model::Alloc;
+use crate::model::{Alloc, Group, Job};
 
 /// Sums of times up to this cannot overflow.
 const LONGEST: Duration = Duration::from_secs(1 << 40);
@@ -86,6 +86,15 @@ impl Scope {
     pub fn covers(&self, alloc: &Alloc) -> bool {
         self.has_group(&alloc.task_group)
             && (self.tasks.is_empty() || alloc.tasks().any(|(name, _)| self.names_task(name)))
+    }
+
+    pub fn covers_group(&self, group: &Group) -> bool {
+        self.has_group(&group.name) && (self.tasks.is_empty() || self.tasks.iter().any(|task| group.has_task(task)))
+    }
+
+    /// Returns true if the restart stops allocations that only an evaluation replaces.
+    pub fn evaluates(&self, job: &Job) -> bool {
+        self.replace && job.is_system()
     }
 
     /// Nomad restarts in place only what is running.

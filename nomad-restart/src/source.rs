@@ -1,5 +1,6 @@
 //! The questions that a restart asks about a job. Nomad's API answers them, and so does the simulation in the tests.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -39,7 +40,10 @@ pub trait Source {
 
     fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error>;
 
-    fn ineligible_nodes(&self) -> Result<Vec<Node>, Error>;
+    /// Returns at least the ineligible nodes, which include all that drain, and the nodes with these IDs.
+    fn ineligible_nodes_and(&self, ids: &BTreeSet<&str>) -> Result<Vec<Node>, Error>;
+
+    fn is_node_removed(&self, node: &str) -> Result<bool, Error>;
 
     fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error>;
 

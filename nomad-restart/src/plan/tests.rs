@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use proptest::prelude::*;
@@ -7,10 +7,12 @@ use proptest::test_runner::RngSeed;
 use serde_json::{from_value, json};
 
 use super::*;
-use crate::checks;
+use crate::checks::{self, CheckKeys};
 use crate::consul::AllocHealth;
+use crate::reading::JobNow;
 use crate::registration::Registration;
 use crate::settings::tests::settings;
+use crate::source::Moment;
 
 /// An allocation as Nomad and Consul report it. A check's status can also be `stale` or `missing`.
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +43,7 @@ impl Report {
         let task = |state: &str| json!({ "State": state, "StartedAt": started, "Failed": state == "dead" });
         let alloc = json!({
             "ID": number.to_string(), "Name": format!("web.front[{number}]"), "ClientStatus": self.client,
-            "DesiredStatus": "run", "DesiredTransition": { "Migrate": self.is_drained },
+            "TaskGroup": "front", "DesiredStatus": "run", "DesiredTransition": { "Migrate": self.is_drained },
             "TaskStates": { "srv": task(self.main), "logs": task(self.sidecar) },
         });
         let services = json!([
@@ -70,6 +72,7 @@ impl Report {
             checks,
             passed: CheckKeys::new(),
             has_unseen_checks: false,
+            is_client_silent: false,
             registration: Registration::InOrder,
             age,
             failing_for: age,
@@ -91,10 +94,21 @@ impl Report {
 
 /// The numbers of the next batch, or the reason why there is none. The first `done` allocations are not due.
 fn next(reports: &[Report], want: usize, settings: &Settings, done: usize) -> Result<Vec<usize>, String> {
-    let seen: Vec<_> = reports.iter().enumerate().rev().map(|(number, report)| report.observe(number)).collect();
-    match GroupNow::new("front", want, &seen, settings, &CheckKeys::new()).next(|alloc| number(&alloc.name) >= done) {
-        Step::Restart(batch) => Ok(batch.iter().map(|seen| number(&seen.alloc.name)).collect()),
-        Step::Wait(why) | Step::Stop(why) => Err(why),
+    let seen = Vec::from_iter(reports.iter().enumerate().map(|(number, report)| report.observe(number)));
+    let now = JobNow {
+        job: from_value(json!({ "Type": "service", "TaskGroups": [{ "Name": "front", "Count": want }] })).unwrap(),
+        allocs: seen.iter().map(|seen| seen.alloc.clone()).collect(),
+        time: Moment { instant: Instant::now(), wall: Timestamp::UNIX_EPOCH },
+        watched_for: Duration::ZERO,
+    };
+    let mut record = Record::begin(&now, settings.clone(), None);
+    record.restarted = (0..done).map(|number| number.to_string()).collect();
+    let observations = seen.into_iter().map(|seen| (seen.alloc.id.clone(), seen)).collect();
+    let reading =
+        Reading { now, observations, deployment: None, evaluations: Vec::new(), nodes: None, unreplaced: Vec::new() };
+    match GroupNow::new(&reading.now.job.task_groups[0], &reading, &record, &BTreeSet::new()).next() {
+        NextBatch::Restart(batch) => Ok(batch.iter().map(|seen| number(&seen.alloc.name)).collect()),
+        NextBatch::Wait(why) | NextBatch::Stop(why) => Err(why),
     }
 }
 

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use super::{Driver, End, Halt, TICK};
 use crate::event::EventKind;
 use crate::http::Error;
-use crate::member::Member;
+use crate::reading::Reading;
 use crate::record::{Record, Status};
-use crate::unreplaced::Unreplaced;
 
 /// How long a driver that has ended waits for its open requests.
 const LAST_CALLS: Duration = Duration::from_secs(3);
+const PURGED: &str = "somebody purged the job";
 
 impl Driver<'_> {
     pub(super) fn end(mut self, halt: Halt) -> Result<End, Error> {
@@ -28,10 +28,10 @@ impl Driver<'_> {
             return end;
         }
         let since = Instant::now();
-        while self.members.iter().any(Member::is_calling) && since.elapsed() < LAST_CALLS {
+        while self.requests.is_any_open() && since.elapsed() < LAST_CALLS {
             thread::sleep(TICK / 10);
         }
-        if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.record.is_over() {
+        if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.decider.record.is_over() {
             self.say.how_to_go_on();
         }
         self.say.how_to_look_back();
@@ -42,7 +42,7 @@ impl Driver<'_> {
         if !self.lease.was_held() {
             return;
         }
-        if self.record.status == Status::Running {
+        if self.decider.record.status == Status::Running {
             // Unlike a paused record, a failed one does not block the next start.
             self.close(if error.may_pass() { Status::Paused } else { Status::Failed }, &error.to_string());
         }
@@ -51,56 +51,68 @@ impl Driver<'_> {
     }
 
     fn release(&mut self) -> End {
-        self.record.events.append(self.say.take_unrecorded());
-        if let Err(e) = self.lease.release(&mut self.record) {
+        self.decider.record.events.append(self.say.take_unrecorded());
+        if let Err(e) = self.lease.release(&mut self.decider.record) {
             self.say.aside(
                 EventKind::Trouble,
                 &[],
                 &format!("could not write the record, so it will look abandoned after 45 s: {e}"),
             );
         }
-        self.record.status.into()
+        self.decider.record.status.into()
     }
 
-    pub(super) fn complete(&mut self) -> Halt {
-        if !self.record.skipped.is_empty() {
-            let ids: Vec<_> = self.record.skipped.iter().map(|intent| self.say.id(&intent.alloc)).collect();
-            return self.fail(&format!("{} did not come back", ids.join(", ")));
+    pub(super) fn end_with_purge(&mut self) -> Halt {
+        for slot in std::mem::take(&mut self.decider.record.restarting) {
+            self.report_gone(&slot.alloc, PURGED);
         }
-        let others = match self.record.total.saturating_sub(self.record.restarted.len()) {
+        self.close(Status::Cancelled, PURGED);
+        Error::Other(format!("{PURGED}; the restart has ended")).into()
+    }
+
+    pub(super) fn complete(&mut self, reading: &Reading, warnings: Vec<String>) -> Halt {
+        self.warn_of_unreplaced(reading);
+        self.warnings.extend(warnings);
+        let others = match self.decider.record.total.saturating_sub(self.decider.record.restarted.len()) {
             0 => String::new(),
             others => format!("; {others} ended or replaced by others in between"),
         };
         self.repeat_warnings();
-        self.say.fact(EventKind::Complete, &[], &format!("done: {}{others}", self.record.progress()));
+        self.say.fact(EventKind::Complete, &[], &format!("done: {}{others}", self.decider.record.progress()));
         self.close(Status::Complete, "")
     }
 
-    pub(super) fn fail(&mut self, why: &str) -> Halt {
+    pub(super) fn fail(&mut self, reading: &Reading, why: &str) -> Halt {
         self.say.fact(EventKind::Failed, &[], why);
-        self.stop(why)
+        self.stop(reading, why)
     }
 
-    pub(super) fn stop(&mut self, note: &str) -> Halt {
+    pub(super) fn stop(&mut self, reading: &Reading, note: &str) -> Halt {
+        self.warn_of_unreplaced(reading);
         self.repeat_warnings();
-        let Record { total, restarted, restarting, skipped, .. } = &self.record;
+        let Record { total, restarted, restarting, skipped, .. } = &self.decider.record;
         let untouched = total.saturating_sub(restarted.len() + restarting.len() + skipped.len() + self.gone);
-        self.say.fact(EventKind::Stopped, &[], &format!("stopped: {}, {untouched} untouched", self.record.progress()));
+        self.say.fact(
+            EventKind::Stopped,
+            &[],
+            &format!("stopped: {}, {untouched} untouched", self.decider.record.progress()),
+        );
+        self.say.how_to_settle(&self.decider.record, &reading.now);
         self.close(Status::Failed, note)
     }
 
     /// Gives the record its last status. The note also gets the warnings, for `--resume` and for earlier releases.
     pub(super) fn close(&mut self, status: Status, note: &str) -> Halt {
-        self.record.restarting.retain(|intent| !self.members.iter().any(|m| m.intent == *intent && m.is_untouched()));
+        self.decider.withdraw_unsent();
         let notes = [note].into_iter().chain(self.warnings.iter().map(String::as_str));
-        self.record.note = Vec::from_iter(notes.filter(|note| !note.is_empty())).join("; ");
-        self.record.status = status;
+        self.decider.record.note = Vec::from_iter(notes.filter(|note| !note.is_empty())).join("; ");
+        self.decider.record.status = status;
         Halt::Closed
     }
 
     /// These warnings come first, because the note of the record is cut if it is too long.
-    pub(super) fn warn_of(&mut self, unreplaced: &[Unreplaced]) {
-        self.warnings.splice(..0, unreplaced.iter().map(|failed| failed.text(self.say)));
+    fn warn_of_unreplaced(&mut self, reading: &Reading) {
+        self.warnings.splice(..0, reading.unreplaced.iter().map(|failed| failed.text(&reading.now.job, self.say)));
     }
 
     fn repeat_warnings(&mut self) {

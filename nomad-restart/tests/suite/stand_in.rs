@@ -390,7 +390,7 @@ impl Cluster {
     }
 
     fn silent(kind: &'static str, count: usize, address: String) -> Cluster {
-        let started = Timestamp::now() - Duration::from_secs(60);
+        let started = Timestamp::now() - Duration::from_secs(86_400);
         let state = State {
             kind,
             allocs: (0..count).map(|i| Alloc::new(i, 12, started)).collect(),

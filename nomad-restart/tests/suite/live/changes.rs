@@ -26,9 +26,9 @@ fn unhealthy_replacement(lab: &Lab) {
     });
 }
 
-/// A restart that stays in its first batch.
+/// A restart that stays in its first batch. No allocation is old enough to count towards a floor.
 pub fn held(lab: &Lab, args: &str) -> Running {
-    lab.restart(&format!("-verbose -min-healthy-time=5m {args}")).until("it has to stay up")
+    lab.restart(&format!("-verbose -min-healthy-time=5m -min-running=0 {args}")).until("it has to stay up")
 }
 
 fn is_gone(text: &str) {

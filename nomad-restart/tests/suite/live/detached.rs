@@ -27,10 +27,11 @@ fn closed_terminal(lab: &Lab) {
 fn killed_driver(lab: &Lab) {
     lab.deploy(&web("orphaned", 2));
     keeps(lab, "orphaned", 1, 2, || {
-        let driver = Detached::new(lab.command(PROGRAM, "--detach --yes --min-healthy-time=5m orphaned"));
+        let driver =
+            Detached::new(lab.command(PROGRAM, "--detach --yes --min-healthy-time=5m --min-running=0 orphaned"));
         until("the first restart", || restart_counts(lab, "orphaned").contains(&1));
         driver.kill();
-        has(&lab.restart(&format!("--attach {}", driver.id)).exits(0), "done: 2 of 2");
+        has(&lab.restart(&format!("--attach --min-running=1 {}", driver.id)).exits(0), "done: 2 of 2");
     });
     assert_eq!(restart_counts(lab, "orphaned"), [1; 2]);
 }

@@ -1,8 +1,9 @@
-//! Measures how long the wait before a batch has made no progress.
+//! Measures how long a wait between batches has made no progress.
 
+use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-/// How far the thing that is waited for has come. A greater number is progress.
+/// How far the thing that is waited for has come.
 #[derive(Clone, Copy)]
 pub enum Milestone {
     /// The index of a deployment's last change.
@@ -10,6 +11,7 @@ pub enum Milestone {
     /// The number of allocations that have begun to migrate.
     Migrations(usize),
     AllocationsUp(usize),
+    SlotsOwed(usize),
 }
 
 /// Keeps the best milestone of each kind, so that a wait also ends if its reasons take turns.
@@ -18,23 +20,25 @@ pub struct Stall {
     deployment: Option<u64>,
     migrations: Option<usize>,
     allocations_up: Option<usize>,
+    slots_owed: Option<Reverse<usize>>,
 }
 
 impl Stall {
-    pub fn new() -> Stall {
-        Stall { since: Instant::now(), deployment: None, migrations: None, allocations_up: None }
+    pub fn new(since: Instant) -> Stall {
+        Stall { since, deployment: None, migrations: None, allocations_up: None, slots_owed: None }
     }
 
-    pub fn time_without_progress(&mut self, reached: Milestone) -> Duration {
+    pub fn time_without_progress(&mut self, reached: Milestone, time: Instant) -> Duration {
         let is_progress = match reached {
             Milestone::Deployment(index) => raise(&mut self.deployment, index),
             Milestone::Migrations(count) => raise(&mut self.migrations, count),
             Milestone::AllocationsUp(count) => raise(&mut self.allocations_up, count),
+            Milestone::SlotsOwed(count) => raise(&mut self.slots_owed, Reverse(count)),
         };
         if is_progress {
-            self.since = Instant::now();
+            self.since = time;
         }
-        self.since.elapsed()
+        time - self.since
     }
 }
 

@@ -1,0 +1,245 @@
+//! Decides the next step of a restart:
+//!
+//! ```text
+//! the record + one reading of the job, with its time → the next step
+//! ```
+//!
+//! Nothing here sends a request, reads a clock, sleeps or prints. `run` does all that around the decision, and
+//! `simulation` drives the same decision through thousands of restarts to check this law:
+//!
+//! - An allocation that may serve is disturbed only if `--min-running` others were proven in the last reading.
+//! - A restart does not complete while it owes a slot.
+//! - A run restarts no allocation twice, and completes only if none is due.
+//!
+//! `watch` judges one owed slot, and `between` decides what happens when no batch is under way.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use crate::drain::DrainWatch;
+use crate::model::{Alloc, Group};
+use crate::plan::GroupNow;
+use crate::reading::Reading;
+use crate::record::Record;
+use crate::slot::{JOB_STOPPED, Slot};
+use crate::source::Moment;
+
+mod between;
+mod stall;
+mod vacancy;
+mod watch;
+
+pub use between::time_to_watch;
+use stall::Stall;
+use watch::Watch;
+pub use watch::{Origin, Progress, Settlement};
+
+/// How often to send a request that has no effect.
+const ATTEMPTS: usize = 3;
+
+pub struct Decision {
+    pub reports: Vec<SlotReport>,
+    /// Only an evaluation replaces an allocation of a system job that `--replace` has stopped.
+    pub needs_evaluation: bool,
+    pub step: Step,
+}
+
+/// What has become of one slot of the batch.
+pub struct SlotReport {
+    pub alloc: String,
+    pub progress: Progress,
+    pub took: Duration,
+    /// The number of allocations that are restarted, up to and including this report.
+    pub restarted: usize,
+}
+
+#[derive(Debug)]
+pub enum Step {
+    /// Read the job again after this time, or at the next tick if that is later.
+    ReadAgain(Duration),
+    /// No batch can begin, for this reason.
+    Wait(String),
+    /// Ask whether the next batch may begin.
+    Confirm,
+    /// Write the record, which has noted their slots. Then send their requests, and call [`Decider::sent`].
+    Disturb(Vec<Alloc>),
+    /// Stop the restart, or call [`Decider::skip`].
+    SlotFailed(SlotFailure),
+    Fail(String),
+    /// The restart is complete, with these warnings.
+    Complete(Vec<String>),
+}
+
+#[derive(Debug)]
+pub struct SlotFailure {
+    /// The ID of the disturbed allocation.
+    pub alloc: String,
+    /// The ID of the allocation that failed, which can be a replacement.
+    pub culprit: String,
+    pub why: String,
+}
+
+/// The record, and what one driver remembers of its earlier readings.
+pub struct Decider {
+    pub record: Record,
+    pub drains: DrainWatch,
+    origin: Origin,
+    /// The slots of `record.restarting` whose requests may have been sent, by the IDs of their allocations.
+    batch: BTreeMap<String, Watch>,
+    /// The slots of `record.owed`, by the IDs of their allocations.
+    owed: BTreeMap<String, Watch>,
+    /// How often the request for an allocation had no effect.
+    attempts: BTreeMap<String, usize>,
+    stall: Option<Stall>,
+}
+
+impl Decider {
+    pub fn new(record: Record, origin: Origin, time: Instant) -> Decider {
+        Decider {
+            batch: record.restarting.iter().map(|slot| (slot.alloc.clone(), Watch::inherited(time))).collect(),
+            record,
+            drains: DrainWatch::default(),
+            origin,
+            owed: BTreeMap::new(),
+            attempts: BTreeMap::new(),
+            stall: None,
+        }
+    }
+
+    pub fn decide(&mut self, reading: &Reading) -> Decision {
+        self.withdraw_unsent();
+        let unsettled = self.review(reading);
+        let mut decision = if self.record.restarting.is_empty() {
+            Decision { reports: Vec::new(), needs_evaluation: false, step: self.between_batches(reading, &unsettled) }
+        } else {
+            self.watch_batch(reading)
+        };
+        // The last reports of the batch are still of interest.
+        if reading.now.job.stop {
+            decision.step = Step::Fail(JOB_STOPPED.into());
+        }
+        decision
+    }
+
+    /// Learns from a reading, and settles slots that are owed outside the batch. Describes those that remain.
+    pub fn review(&mut self, reading: &Reading) -> Vec<String> {
+        self.record.nodes.update(reading);
+        self.record.expect_readiness(reading.observations.values());
+        self.drains.remember(&reading.now);
+        let mut unsettled = Vec::new();
+        for slot in self.record.owed.clone() {
+            let watch = self.owed.entry(slot.alloc.clone()).or_insert(Watch::without_request(reading.now.time.instant));
+            match watch.judge(&slot, reading, &self.record) {
+                Progress::Settled(_) => {
+                    self.owed.remove(&slot.alloc);
+                    self.record.owed.retain(|other| other.alloc != slot.alloc);
+                }
+                Progress::Waiting(why) | Progress::Untouched(why) | Progress::Failed { why, .. } => {
+                    unsettled.push(format!("{slot} is still owed: {why}"));
+                }
+            }
+        }
+        unsettled
+    }
+
+    /// Returns a group's budget, in which an owed slot counts as wanted and as down.
+    pub fn budget<'a>(&'a self, group: &'a Group, reading: &'a Reading) -> GroupNow<'a> {
+        let unproven = BTreeSet::from_iter(self.batch.values().chain(self.owed.values()).flat_map(Watch::unproven));
+        GroupNow::new(group, reading, &self.record, &unproven)
+    }
+
+    fn watch_batch(&mut self, reading: &Reading) -> Decision {
+        let mut decision =
+            Decision { reports: Vec::new(), needs_evaluation: false, step: Step::ReadAgain(Duration::ZERO) };
+        for slot in self.record.restarting.clone() {
+            let Some(watch) = self.batch.get_mut(&slot.alloc) else { continue };
+            let mut progress = watch.judge_until_deadline(&slot, reading, &self.record);
+            if matches!(progress, Progress::Waiting(_)) {
+                decision.needs_evaluation |= watch.takes_evaluation(&slot, &reading.now, &self.record);
+            }
+            let took = watch.duration(&reading.now);
+            if let Progress::Untouched(why) = &progress
+                && self.count_attempt(&slot) >= ATTEMPTS
+            {
+                progress = Progress::Failed { culprit: slot.alloc.clone(), why: format!("did not restart: {why}") };
+            }
+            match &progress {
+                Progress::Waiting(_) => {}
+                Progress::Untouched(_) => self.leave_batch(&slot.alloc),
+                Progress::Settled(settlement) => self.settle(&slot, settlement, reading),
+                Progress::Failed { culprit, why } => {
+                    let failure = SlotFailure { alloc: slot.alloc.clone(), culprit: culprit.clone(), why: why.clone() };
+                    decision.step = Step::SlotFailed(failure);
+                }
+            }
+            let restarted = self.record.restarted.len();
+            decision.reports.push(SlotReport { alloc: slot.alloc, progress, took, restarted });
+            if matches!(decision.step, Step::SlotFailed(_)) {
+                break;
+            }
+        }
+        decision
+    }
+
+    fn count_attempt(&mut self, slot: &Slot) -> usize {
+        let attempts = self.attempts.entry(slot.alloc.clone()).or_default();
+        *attempts += 1;
+        *attempts
+    }
+
+    fn settle(&mut self, slot: &Slot, settlement: &Settlement, reading: &Reading) {
+        self.leave_batch(&slot.alloc);
+        let record = &mut self.record;
+        match settlement {
+            Settlement::Proven { is_checked, .. } => record.note_restarted(slot, *is_checked, reading.now.time.wall),
+            Settlement::Finished => record.note_restarted(slot, false, reading.now.time.wall),
+            Settlement::Displaced if !record.settings.scope.replace => record.unconfirmed.push(slot.clone()),
+            Settlement::Displaced | Settlement::Unwanted(_) => {}
+        }
+    }
+
+    fn leave_batch(&mut self, alloc: &str) {
+        self.batch.remove(alloc);
+        self.record.restarting.retain(|slot| slot.alloc != alloc);
+        self.record.note.clear();
+    }
+
+    /// A batch is safe only for the reading that chose it. If its requests were not sent then, it has to be chosen again.
+    pub fn withdraw_unsent(&mut self) {
+        self.record.restarting.retain(|slot| self.batch.contains_key(&slot.alloc));
+    }
+
+    pub fn sent(&mut self, alloc: &str, time: Instant) {
+        self.batch.insert(alloc.to_owned(), Watch::sent(self.origin, time));
+    }
+
+    /// Notes that nobody knows whether the request for an allocation has arrived.
+    pub fn lost_answer(&mut self, alloc: &str, why: String, time: Instant) {
+        if let Some(watch) = self.batch.get_mut(alloc) {
+            watch.doubt_request(why, time);
+        }
+    }
+
+    /// Notes that Nomad has refused the request for an allocation, so that its slot is not owed.
+    pub fn refused(&mut self, alloc: &str) {
+        self.leave_batch(alloc);
+    }
+
+    /// Goes on without a slot that has failed. It stays owed.
+    pub fn skip(&mut self, alloc: &str, time: Moment) {
+        if let Some(slot) = self.record.restarting.iter().find(|slot| slot.alloc == alloc).cloned() {
+            self.record.skipped.push(slot.clone());
+            self.record.owe(slot);
+        }
+        self.owed.retain(|alloc, _| self.record.owed.iter().any(|slot| slot.alloc == *alloc));
+        self.record.batch_ended = Some(time.wall);
+        self.leave_batch(alloc);
+    }
+
+    /// Notes that the job could not be read for a time, which counts neither for nor against a slot.
+    pub fn discount(&mut self, gap: Duration) {
+        for watch in self.batch.values_mut().chain(self.owed.values_mut()) {
+            watch.discount(gap);
+        }
+    }
+}

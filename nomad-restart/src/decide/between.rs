@@ -1,0 +1,190 @@
+//! Decides what happens while no batch is under way: the next batch begins, something holds it back, or the restart ends.
+
+use std::time::Duration;
+
+use super::stall::{Milestone, Stall};
+use super::{Decider, Step};
+use crate::drain::NEXT_STOP;
+use crate::health::Observation;
+use crate::model::{Group, short};
+use crate::plan::NextBatch;
+use crate::reading::Reading;
+use crate::settings::{BatchWait, Period};
+use crate::slot::Slot;
+use crate::unreplaced;
+
+/// How long to watch a job before the first batch. This gives clients time to report restarts that began just before.
+const REPORT_LAG: Duration = Duration::from_secs(2);
+
+/// Returns how long a driver has to watch a job before it begins a batch in a group with this floor.
+pub fn time_to_watch(floor: usize, group: &Group, reading: &Reading) -> Duration {
+    if floor == 0 { Duration::ZERO } else { hidden_delay(group, reading).saturating_add(REPORT_LAG) }
+}
+
+fn hidden_delay(group: &Group, reading: &Reading) -> Duration {
+    reading.observations_of(&group.name).map(Observation::hidden_delay).max().unwrap_or_default()
+}
+
+/// A wait that fails if it makes no progress.
+struct Obstacle {
+    why: String,
+    remedy: &'static str,
+    reached: Milestone,
+    /// The wait may take this much longer than others.
+    grace: Duration,
+}
+
+impl Decider {
+    /// Returns why a new restart should not even begin.
+    pub fn refusal(&self, reading: &Reading) -> Option<String> {
+        let now = &reading.now;
+        if self.record.next_group(now).is_none() {
+            let is_down = !reading.unreplaced.is_empty() || self.record.owed.iter().any(|slot| slot.is_vacant(now));
+            return is_down.then(|| self.nothing_runs(reading));
+        }
+        // Such a restart begins with an evaluation, which replaces the failed allocations.
+        if self.record.settings.scope.evaluates(&now.job) {
+            return None;
+        }
+        now.job.task_groups.iter().find_map(|group| {
+            let budget = self.budget(group, reading);
+            match budget.next() {
+                NextBatch::Restart(_) => None,
+                _ => budget.dead_end_without(unreplaced::count_in(&reading.unreplaced, group)),
+            }
+        })
+    }
+
+    /// Says that the groups to restart have no live allocation, and how many they should have.
+    pub fn nothing_runs(&self, reading: &Reading) -> String {
+        let wanted: usize = self.record.groups(&reading.now).map(|group| self.budget(group, reading).want).sum();
+        let is_down = self.record.groups(&reading.now).all(|group| reading.now.live(&group.name).next().is_none());
+        if wanted == 0 || !is_down {
+            return "no allocation is running".into();
+        }
+        format!("no allocation is running in the groups to restart (0 of {wanted} run)")
+    }
+
+    /// `unsettled` describes the slots that are still owed.
+    pub(super) fn between_batches(&mut self, reading: &Reading, unsettled: &[String]) -> Step {
+        let now = &reading.now;
+        let Some(group) = self.record.next_group(now) else { return self.conclude(reading, unsettled) };
+        if self.record.is_resting(now.time) {
+            return match self.record.settings.batch_wait {
+                BatchWait::Fixed(wait) => Step::Wait(format!("waiting {wait} between batches")),
+                BatchWait::Ask => Step::Confirm,
+            };
+        }
+        self.record.batch_ended = None;
+        if let Some(obstacle) = self.other_work(group, reading) {
+            return self.wait_for(obstacle, reading);
+        }
+        let budget = self.budget(group, reading);
+        match budget.next() {
+            NextBatch::Stop(why) => Step::Fail(why),
+            NextBatch::Wait(why) => {
+                if let Some(why) = budget.dead_end_without(unreplaced::count_in(&reading.unreplaced, group)) {
+                    return Step::Fail(why);
+                }
+                let obstacle = Obstacle {
+                    why: format!("waiting: {why}"),
+                    remedy: "repair that, or resume with a lower --min-running",
+                    reached: Milestone::AllocationsUp(budget.up()),
+                    grace: group.shutdown(),
+                };
+                self.wait_for(obstacle, reading)
+            }
+            NextBatch::Restart(_) if now.watched_for < time_to_watch(budget.floor(), group, reading) => {
+                watch_first(group, reading)
+            }
+            NextBatch::Restart(batch) => {
+                let allocs = batch.iter().map(|seen| seen.alloc.clone()).collect();
+                self.record.restarting = batch.iter().map(|seen| Slot::new(seen, now, self.record.excused())).collect();
+                self.record.note.clear();
+                self.stall = None;
+                Step::Disturb(allocs)
+            }
+        }
+    }
+
+    /// A deployment or a drain stops allocations without regard to the restart, so it goes first.
+    fn other_work(&mut self, group: &Group, reading: &Reading) -> Option<Obstacle> {
+        if let Some(deployment) = &reading.deployment {
+            return Some(Obstacle {
+                why: format!("waiting for deployment {}, which is {}", short(&deployment.id), deployment.status),
+                remedy: "promote, resume or fail it",
+                reached: Milestone::Deployment(deployment.modify_index),
+                grace: Duration::ZERO,
+            });
+        }
+        let wait = self.drains.look(reading, group, &self.record)?;
+        Some(Obstacle {
+            why: format!("waiting for {}", wait.subject(&group.name)),
+            remedy: wait.remedy(),
+            reached: Milestone::Migrations(self.drains.migrations()),
+            grace: group.shutdown().saturating_add(NEXT_STOP),
+        })
+    }
+
+    fn wait_for(&mut self, Obstacle { why, remedy, reached, grace }: Obstacle, reading: &Reading) -> Step {
+        let time = reading.now.time.instant;
+        let waited = self.stall.get_or_insert(Stall::new(time)).time_without_progress(reached, time);
+        let settings = &self.record.settings;
+        if waited <= settings.healthy_deadline.0 + settings.min_healthy_time.0 + grace {
+            return Step::Wait(why);
+        }
+        Step::Fail(format!("gave up after {} s of {why}; {remedy}", waited.as_secs()))
+    }
+
+    /// Decides how a restart ends once no allocation is due.
+    fn conclude(&mut self, reading: &Reading, unsettled: &[String]) -> Step {
+        let scope = &self.record.settings.scope;
+        if !reading.unreplaced.is_empty()
+            && !reading.now.allocs.iter().any(|alloc| alloc.is_live() && scope.covers(alloc))
+        {
+            return Step::Fail(self.nothing_runs(reading));
+        }
+        if !self.record.skipped.is_empty() {
+            let ids = Vec::from_iter(self.record.skipped.iter().map(|slot| short(&slot.alloc)));
+            return Step::Fail(format!("{} did not come back", ids.join(", ")));
+        }
+        if let Some(first) = unsettled.first() {
+            let obstacle = Obstacle {
+                why: format!("waiting: {first}"),
+                remedy: "repair that, or give the slot up with --cancel",
+                reached: Milestone::SlotsOwed(unsettled.len()),
+                grace: Duration::ZERO,
+            };
+            return self.wait_for(obstacle, reading);
+        }
+        Step::Complete(self.last_warnings(reading))
+    }
+
+    /// Describes what is wrong with slots that the restart does not owe.
+    fn last_warnings(&self, reading: &Reading) -> Vec<String> {
+        let now = &reading.now;
+        let mut warnings =
+            Vec::from_iter(self.record.groups(now).filter_map(|group| self.budget(group, reading).shortfall()));
+        for alloc in now.allocs.iter().filter(|alloc| now.is_displaced(alloc) && self.record.is_due(alloc)) {
+            warnings.push(format!(
+                "{} was replaced while node {} is disconnected; if the node returns, its old tasks may run on",
+                alloc.short(),
+                alloc.node_name
+            ));
+        }
+        warnings
+    }
+}
+
+/// A restart that somebody requested before this driver began could still be invisible.
+fn watch_first(group: &Group, reading: &Reading) -> Step {
+    let delay = hidden_delay(group, reading);
+    if delay.is_zero() {
+        return Step::ReadAgain(REPORT_LAG.saturating_sub(reading.now.watched_for));
+    }
+    Step::Wait(format!(
+        "waiting: {}: its shutdown_delay of {} could hide an earlier restart",
+        group.name,
+        Period(delay)
+    ))
+}

@@ -1,0 +1,283 @@
+//! Judges one owed slot, from the request that disturbs it until it is settled.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+
+use super::vacancy;
+use crate::health::{Health, Observation, up_word};
+use crate::model::{Alloc, Group};
+use crate::reading::{JobNow, Reading};
+use crate::record::Record;
+use crate::registration::LOOK;
+use crate::settings::Scope;
+use crate::slot::{Occupancy, Slot};
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Origin {
+    FirstDriver,
+    /// Somebody resumed the restart before this batch.
+    LaterDriver,
+    /// The slot was left unfinished before. Whatever failed then may have been repaired.
+    Inherited,
+}
+
+#[derive(Debug)]
+pub enum Progress {
+    Waiting(String),
+    Settled(Settlement),
+    /// The request had no effect. The allocation has to be chosen again, since the budget may have changed.
+    Untouched(String),
+    Failed {
+        culprit: String,
+        why: String,
+    },
+}
+
+/// These are the only ways in which a disturbed slot stops being owed.
+#[derive(Debug)]
+pub enum Settlement {
+    /// A proven allocation holds it. `holder` is `None` if nothing shows which one.
+    Proven { holder: Option<String>, is_checked: bool },
+    /// A proven replacement holds it, but the disturbed allocation is disconnected and may not have got its request.
+    Displaced,
+    /// A batch allocation did its work after the restart.
+    Finished,
+    /// The job no longer wants it, for this reason.
+    Unwanted(String),
+}
+
+enum Request {
+    /// The slot only has to be filled, whether or not its allocation has restarted.
+    None,
+    Sent,
+    /// Nobody knows whether the request has arrived, and it has had no visible effect since then.
+    InDoubt {
+        since: Instant,
+        why: String,
+    },
+}
+
+/// An unbroken series of readings in which an allocation was healthy.
+#[derive(Clone, Copy)]
+struct HealthySince {
+    started: Option<Timestamp>,
+    /// The age of its tasks in the first of those readings.
+    age: Duration,
+}
+
+pub struct Watch {
+    since: Instant,
+    request: Request,
+    origin: Origin,
+    /// The holders that were healthy in the last reading.
+    healthy: BTreeMap<String, HealthySince>,
+    /// The holders that were not proven in the last reading.
+    unproven: Vec<String>,
+    evaluated: Option<Instant>,
+}
+
+impl Watch {
+    pub fn sent(origin: Origin, since: Instant) -> Watch {
+        Watch { since, request: Request::Sent, origin, healthy: BTreeMap::new(), unproven: Vec::new(), evaluated: None }
+    }
+
+    /// The driver that noted the slot may have died before its request, or after it.
+    pub fn inherited(since: Instant) -> Watch {
+        let request = Request::InDoubt { since, why: "its last driver saw no answer".into() };
+        Watch { request, ..Watch::sent(Origin::Inherited, since) }
+    }
+
+    pub fn without_request(since: Instant) -> Watch {
+        Watch { request: Request::None, ..Watch::sent(Origin::Inherited, since) }
+    }
+
+    pub fn doubt_request(&mut self, why: String, since: Instant) {
+        self.request = Request::InDoubt { since, why };
+    }
+
+    pub fn discount(&mut self, gap: Duration) {
+        self.since += gap;
+        self.healthy.clear();
+    }
+
+    pub fn duration(&self, now: &JobNow) -> Duration {
+        now.time.instant.saturating_duration_since(self.since)
+    }
+
+    pub fn unproven(&self) -> impl Iterator<Item = &str> {
+        self.unproven.iter().map(String::as_str)
+    }
+
+    /// Returns true if it is time to ask the scheduler again to fill the slot.
+    pub fn takes_evaluation(&mut self, slot: &Slot, now: &JobNow, record: &Record) -> bool {
+        let is_due = record.settings.scope.evaluates(&now.job)
+            && slot.is_vacant(now)
+            && self.evaluated.is_none_or(|time| now.time.instant > time + LOOK);
+        if is_due {
+            self.evaluated = Some(now.time.instant);
+        }
+        is_due
+    }
+
+    pub fn judge_until_deadline(&mut self, slot: &Slot, reading: &Reading, record: &Record) -> Progress {
+        let progress = self.judge(slot, reading, record);
+        let Progress::Waiting(why) = &progress else { return progress };
+        let deadline = record.settings.healthy_deadline;
+        let shutdown = slot.groups(&reading.now).map(Group::shutdown).max().unwrap_or_default();
+        // An allocation that came up just in time still has to stay up.
+        let grace = if self.healthy.is_empty() { Duration::ZERO } else { record.settings.min_healthy_time.0 };
+        if self.duration(&reading.now) < deadline.0 + shutdown + grace {
+            return progress;
+        }
+        let last = slot.history(&reading.now).pop().map_or(&slot.alloc, |alloc| &alloc.id);
+        let culprit = self.unproven.first().unwrap_or(last);
+        let is_checked = match reading.observations.get(culprit) {
+            Some(seen) => seen.is_checked(record.excused()),
+            None => slot.groups(&reading.now).any(Group::has_any_checks),
+        };
+        let why = format!("is not {} after {deadline}: {why}", up_word(is_checked));
+        Progress::Failed { culprit: culprit.clone(), why }
+    }
+
+    pub fn judge(&mut self, slot: &Slot, reading: &Reading, record: &Record) -> Progress {
+        let now = &reading.now;
+        let was_healthy = std::mem::take(&mut self.healthy);
+        self.unproven.clear();
+        if let Some(failure) = self.new_failure(slot, now, &record.settings.scope) {
+            return failure;
+        }
+        let occupancy = slot.occupancy(now);
+        let holder = match occupancy {
+            Occupancy::Unwanted(why) => return Progress::Settled(Settlement::Unwanted(why.into())),
+            Occupancy::Vacant => return vacancy::judge(slot, reading, &record.settings.scope),
+            Occupancy::HeldBy(alloc) if alloc.has_finished() => return Progress::Settled(finished(slot, alloc)),
+            Occupancy::HeldBy(alloc) => Some(alloc.id.clone()),
+            Occupancy::HeldByOneOf(_) => None,
+        };
+        let mut first_obstacle = None;
+        let mut is_checked = true;
+        for alloc in occupancy.holders().into_iter().filter(|alloc| !alloc.has_finished()) {
+            let proof = match reading.observations.get(&alloc.id) {
+                Some(seen) => self.prove(slot, seen, was_healthy.get(&alloc.id).copied(), now, record),
+                None => Err(Progress::Waiting("its health has not been read yet".into())),
+            };
+            match proof {
+                Ok(proof) => is_checked &= proof.is_checked,
+                Err(obstacle) => {
+                    self.unproven.push(alloc.id.clone());
+                    first_obstacle.get_or_insert(obstacle);
+                }
+            }
+        }
+        if let Some(obstacle) = first_obstacle {
+            return obstacle;
+        }
+        if now.alloc(&slot.alloc).is_some_and(|own| now.is_displaced(own)) {
+            return Progress::Settled(Settlement::Displaced);
+        }
+        Progress::Settled(Settlement::Proven { holder, is_checked })
+    }
+
+    /// A failure that follows this driver's request stops the restart, even if Nomad replaces the allocation.
+    fn new_failure(&self, slot: &Slot, now: &JobNow, scope: &Scope) -> Option<Progress> {
+        if self.origin == Origin::Inherited || now.job.stop {
+            return None;
+        }
+        for alloc in slot.history(now) {
+            if alloc.is_unreachable() || (scope.replace && alloc.id == slot.alloc) {
+                continue;
+            }
+            if alloc.has_failed() {
+                return Some(Progress::failed(alloc, "its tasks failed"));
+            }
+            if alloc.has_finished() && !now.job.is_batch() {
+                return Some(Progress::failed(alloc, "its tasks ended"));
+            }
+        }
+        None
+    }
+
+    /// Returns the proof for a holder of the slot, or what stands in its way.
+    fn prove(
+        &mut self,
+        slot: &Slot,
+        seen: &Observation,
+        earlier: Option<HealthySince>,
+        now: &JobNow,
+        record: &Record,
+    ) -> Result<Proof, Progress> {
+        let alloc = &seen.alloc;
+        if alloc.id == slot.alloc {
+            self.await_request(slot, seen, now.time.instant, &record.settings.scope)?;
+        }
+        let excused = record.excused() | &slot.unready;
+        let is_checked = seen.is_checked(&excused);
+        // A client judges a new allocation once and for all, so after a repair only present health counts.
+        let has_verdict = slot.is_older_than(alloc) && now.job.is_service();
+        let is_binding = self.origin == Origin::FirstDriver || (self.origin == Origin::LaterDriver && !is_checked);
+        if has_verdict && is_binding && alloc.client_verdict() == Some(false) {
+            return Err(Progress::failed(alloc, "its client calls it unhealthy"));
+        }
+        let since = match earlier {
+            Some(since) if since.started == alloc.started() => since,
+            _ => HealthySince { started: alloc.started(), age: seen.age },
+        };
+        let health = seen.health(&excused);
+        if health == Health::Up {
+            self.healthy.insert(alloc.id.clone(), since);
+        }
+        if let Some(why) = health.proven(seen.age.saturating_sub(since.age), record.settings.min_healthy_time).problem()
+        {
+            return Err(Progress::Waiting(why.into()));
+        }
+        if has_verdict && alloc.client_verdict().is_none() && !(self.origin == Origin::Inherited && is_checked) {
+            return Err(Progress::Waiting(format!("the client has not yet judged its replacement {}", alloc.short())));
+        }
+        Ok(Proof { is_checked })
+    }
+
+    /// Succeeds once the old processes of the disturbed allocation are gone.
+    fn await_request(&mut self, slot: &Slot, seen: &Observation, time: Instant, scope: &Scope) -> Result<(), Progress> {
+        let old = Vec::from_iter(seen.old_tasks(scope, slot.started));
+        let has_effect = !scope.replace && old.iter().all(|(_, task)| task.is_signalled());
+        match &mut self.request {
+            Request::None => Ok(()),
+            // While its client does not answer, the servers' view may be old.
+            Request::InDoubt { since, .. } if !has_effect && !scope.replace && seen.is_client_silent => {
+                *since = time;
+                Err(Progress::Waiting(format!("node {} does not answer", seen.alloc.node_name)))
+            }
+            Request::InDoubt { since, why } if !has_effect => {
+                if time.saturating_duration_since(*since) > LOOK + seen.group.shutdown_delay() {
+                    return Err(Progress::Untouched(why.clone()));
+                }
+                Err(Progress::Waiting(why.clone()))
+            }
+            _ if scope.replace => Err(Progress::Waiting("it has not stopped yet".into())),
+            _ => match old.first() {
+                Some((name, _)) => Err(Progress::Waiting(format!("task {name} has not started again"))),
+                None => Ok(()),
+            },
+        }
+    }
+}
+
+struct Proof {
+    /// True if checks stand behind it, and not only running tasks.
+    is_checked: bool,
+}
+
+impl Progress {
+    pub(super) fn failed(culprit: &Alloc, why: &str) -> Progress {
+        Progress::Failed { culprit: culprit.id.clone(), why: why.into() }
+    }
+}
+
+fn finished(slot: &Slot, holder: &Alloc) -> Settlement {
+    if holder.id == slot.alloc && holder.started() == slot.started {
+        return Settlement::Unwanted("it ended by itself".into());
+    }
+    Settlement::Finished
+}

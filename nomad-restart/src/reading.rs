@@ -1,0 +1,130 @@
+//! One reading of a job: everything that the next decision can know. `observe` gathers it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use crate::health::Observation;
+use crate::model::{Alloc, Deployment, Evaluation, Job, Node};
+use crate::source::Moment;
+use crate::unreplaced::Unreplaced;
+
+pub struct Reading {
+    pub now: JobNow,
+    /// The health of the allocations that matter to the next step, by their IDs. One that is missing counts as down.
+    pub observations: BTreeMap<String, Observation>,
+    /// The active deployment. It is not read while a batch is watched.
+    pub deployment: Option<Deployment>,
+    /// They explain why a slot is vacant, and are read only then.
+    pub evaluations: Vec<Evaluation>,
+    /// `None` if the token cannot read nodes.
+    pub nodes: Option<Nodes>,
+    pub unreplaced: Vec<Unreplaced>,
+}
+
+impl Reading {
+    pub fn observations_of(&self, group: &str) -> impl Iterator<Item = &Observation> {
+        self.observations.values().filter(move |seen| seen.alloc.task_group == group)
+    }
+
+    pub fn node(&self, id: &str) -> Option<&Node> {
+        self.nodes.as_ref()?.get(id)
+    }
+}
+
+/// The nodes that are ineligible, and those on which a system job lacks its allocation.
+#[derive(Default)]
+pub struct Nodes {
+    pub listed: Vec<Node>,
+    /// Nomad has answered that these nodes do not exist.
+    pub removed: BTreeSet<String>,
+    /// A drain of these nodes is under way, and applies to this job.
+    pub draining: BTreeSet<String>,
+}
+
+impl Nodes {
+    pub fn get(&self, id: &str) -> Option<&Node> {
+        self.listed.iter().find(|node| node.id == id)
+    }
+
+    /// Completes "the node" if a system job no longer wants it. A drain that ended before `since` left the job running.
+    pub fn why_unwanted(&self, id: &str, since: Timestamp) -> Option<&'static str> {
+        if self.removed.contains(id) {
+            return Some("was removed");
+        }
+        let node = self.get(id)?;
+        if node.status == "down" {
+            return Some("is down");
+        }
+        (self.draining.contains(id) || node.was_drained_since(since)).then_some("is drained")
+    }
+}
+
+/// A job with all of its allocations.
+#[derive(Clone)]
+pub struct JobNow {
+    pub job: Job,
+    pub allocs: Vec<Alloc>,
+    /// When the allocations were read.
+    pub time: Moment,
+    /// The time since this program first read them.
+    pub watched_for: Duration,
+}
+
+impl JobNow {
+    pub fn alloc(&self, id: &str) -> Option<&Alloc> {
+        self.allocs.iter().find(|alloc| alloc.id == id)
+    }
+
+    pub fn of_group(&self, group: &str) -> impl Iterator<Item = &Alloc> {
+        self.allocs.iter().filter(move |alloc| alloc.task_group == group)
+    }
+
+    pub fn live(&self, group: &str) -> impl Iterator<Item = &Alloc> {
+        self.of_group(group).filter(|alloc| alloc.is_live() && !self.is_displaced(alloc))
+    }
+
+    /// Every allocation that Nomad creates from now on has a higher index.
+    pub fn last_index(&self) -> u64 {
+        self.allocs.iter().map(|alloc| alloc.create_index).fold(self.job.create_index, u64::max)
+    }
+
+    /// Returns true if the allocation's client is disconnected, and another allocation has its place until it returns.
+    pub fn is_displaced(&self, alloc: &Alloc) -> bool {
+        alloc.client_status == "unknown"
+            && alloc.is_live()
+            && alloc.next().is_some()
+            && self.newer_in_place_of(alloc).any(Alloc::is_live)
+    }
+
+    /// Returns true if the allocation's client has returned, and Nomad has yet to stop it or its replacement.
+    pub fn runs_beside_replacement(&self, alloc: &Alloc) -> bool {
+        self.linked_to(alloc).any(Alloc::is_live)
+    }
+
+    /// Follows `NextAllocation` up to the first allocation that Nomad has collected.
+    pub fn linked_to<'a>(&'a self, alloc: &Alloc) -> impl Iterator<Item = &'a Alloc> + use<'a> {
+        std::iter::successors(self.next_of(alloc), |alloc| self.next_of(alloc))
+    }
+
+    /// Returns the allocation that took this one's place. Nomad does not always link them, and may have collected a link.
+    pub fn successor(&self, alloc: &Alloc) -> Option<&Alloc> {
+        if alloc.is_live() && !self.is_displaced(alloc) {
+            return None;
+        }
+        self.next_of(alloc).or_else(|| self.newer_in_place_of(alloc).max_by_key(|other| other.create_index))
+    }
+
+    fn next_of(&self, alloc: &Alloc) -> Option<&Alloc> {
+        self.alloc(alloc.next()?).filter(|next| next.create_index > alloc.create_index)
+    }
+
+    fn newer_in_place_of(&self, alloc: &Alloc) -> impl Iterator<Item = &Alloc> {
+        self.allocs.iter().filter(move |other| {
+            other.create_index > alloc.create_index
+                && other.name == alloc.name
+                && (!self.job.is_per_node() || other.node_id == alloc.node_id)
+        })
+    }
+}

@@ -1,0 +1,258 @@
+//! Stores a record as the items of a Nomad variable, in text that a person can read with `nomad var get`.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::str::FromStr;
+
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::{Record, STATUSES};
+use crate::checks::CheckKeys;
+use crate::event::EventLog;
+use crate::say::excerpt;
+use crate::settings::{OnError, Scope, Settings};
+use crate::slot::{Place, Slot, SlotNote};
+
+/// Nomad allows this much for the keys and values of a variable.
+const VARIABLE_BYTES: usize = 64 << 10;
+/// The room for the IDs of allocations.
+const ROOM: usize = 60_000;
+const ID_BYTES: usize = 37;
+const TIME_BYTES: usize = 32;
+/// The limit for the note, and for each list of checks.
+const ITEM_BYTES: usize = 1200;
+
+impl Record {
+    /// Returns true if a variable can hold the IDs of all allocations, the start times of one batch, and the owed slots.
+    pub fn has_room(&self) -> bool {
+        let batch = self.settings.batch(self.total).min(self.total);
+        (self.total + self.owed.len()) * ID_BYTES + (batch + self.owed.len()) * TIME_BYTES < ROOM
+    }
+
+    pub fn items(&self) -> BTreeMap<String, String> {
+        let Settings { batch_size, batch_wait, min_running, min_healthy_time, healthy_deadline, on_error, scope } =
+            &self.settings;
+        // If an allocation is in several lists, the last list has its newest note.
+        let slots = [&self.unconfirmed, &self.owed, &self.skipped, &self.restarting].into_iter().flatten();
+        let notes = BTreeMap::from_iter(slots.clone().map(|slot| (&slot.alloc, &slot.note)));
+        let unready = slots.filter(|slot| !slot.unready.is_empty());
+        let unready = BTreeMap::from_iter(unready.map(|slot| (&slot.alloc, &slot.unready)));
+        // The next driver can do without these lists.
+        let if_short = |list: Value| Some(list.to_string()).filter(|text| text.len() <= ITEM_BYTES).unwrap_or_default();
+        let mut items = vec![
+            ("id", self.id.clone()),
+            ("job", self.job.clone()),
+            ("status", self.status.name().into()),
+            ("driver", self.driver.clone()),
+            ("batch_size", batch_size.to_string()),
+            ("batch_wait", batch_wait.to_string()),
+            ("min_running", min_running.map(|amount| amount.to_string()).unwrap_or_default()),
+            ("min_healthy_time", min_healthy_time.to_string()),
+            ("healthy_deadline", healthy_deadline.to_string()),
+            ("on_error", on_error.name().into()),
+            ("groups", json!(scope.groups).to_string()),
+            ("tasks", json!(scope.tasks).to_string()),
+            ("all_tasks", scope.all_tasks.to_string()),
+            ("replace", scope.replace.to_string()),
+            ("no_shutdown_delay", scope.no_shutdown_delay.to_string()),
+            ("last_index", self.last_index.to_string()),
+            ("total", self.total.to_string()),
+            ("restarting", slots_text(&self.restarting)),
+            ("skipped", slots_text(&self.skipped)),
+            ("owed", slots_text(&self.owed)),
+            ("unconfirmed", slots_text(&self.unconfirmed)),
+            ("checked", self.checked.to_string()),
+            ("consul", self.consul.to_string()),
+            ("unready", if_short(json!(unready))),
+            ("never_ready", if_short(json!(self.never_ready))),
+            ("batch_ended", self.batch_ended.map(|time| time.to_string()).unwrap_or_default()),
+            ("restarted", self.restarted.join(" ")),
+            ("started", self.started.to_string()),
+            ("updated", self.updated.to_string()),
+            ("note", excerpt(&self.note, ITEM_BYTES)),
+            ("token_expires", self.token_expires.map(|time| time.to_string()).unwrap_or_default()),
+        ];
+        // Without these items, the next driver finds the slots and nodes as it does for a record of an earlier release.
+        for (key, value) in [("slots", json!(notes)), ("nodes", json!(self.nodes))] {
+            let text = value.to_string();
+            if size(&items) + text.len() < ROOM {
+                items.push((key, text));
+            }
+        }
+        let events = ("events", self.events.text(VARIABLE_BYTES.saturating_sub(size(&items) + "events".len())));
+        items.into_iter().chain([events]).map(|(key, value)| (key.to_owned(), value)).collect()
+    }
+
+    pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
+        let text = |key: &str| items.get(key).map(String::as_str).unwrap_or_default();
+        let status = STATUSES.iter().find(|(_, name)| *name == text("status"));
+        // Records of earlier versions lack the optional items.
+        let lacks_batch_end = !items.contains_key("batch_ended") && !text("restarted").is_empty();
+        Ok(Record {
+            id: text("id").into(),
+            job: text("job").into(),
+            status: status.ok_or_else(|| format!("its status is {:?}", text("status")))?.0,
+            driver: text("driver").into(),
+            settings: Settings {
+                batch_size: required(items, "batch_size")?,
+                batch_wait: required(items, "batch_wait")?,
+                min_running: optional(items, "min_running")?,
+                min_healthy_time: required(items, "min_healthy_time")?,
+                healthy_deadline: required(items, "healthy_deadline")?,
+                on_error: optional(items, "on_error")?.unwrap_or(OnError::Fail),
+                scope: Scope {
+                    groups: structured(items, "groups")?,
+                    tasks: structured(items, "tasks")?,
+                    all_tasks: optional(items, "all_tasks")?.unwrap_or(false),
+                    replace: required(items, "replace")?,
+                    no_shutdown_delay: optional(items, "no_shutdown_delay")?.unwrap_or(false),
+                },
+            },
+            last_index: required(items, "last_index")?,
+            total: required(items, "total")?,
+            restarting: read_slots(items, "restarting")?,
+            skipped: read_slots(items, "skipped")?,
+            owed: read_slots(items, if items.contains_key("owed") { "owed" } else { "skipped" })?,
+            unconfirmed: read_slots(items, "unconfirmed")?,
+            nodes: structured(items, "nodes")?,
+            checked: optional(items, "checked")?.unwrap_or(false),
+            consul: optional(items, "consul")?.unwrap_or(false),
+            never_ready: structured(items, "never_ready")?,
+            batch_ended: optional(items, if lacks_batch_end { "updated" } else { "batch_ended" })?,
+            restarted: text("restarted").split_whitespace().map(str::to_owned).collect(),
+            started: required(items, "started")?,
+            updated: required(items, "updated")?,
+            note: text("note").into(),
+            token_expires: optional(items, "token_expires")?,
+            events: EventLog::read(text("events")),
+        })
+    }
+}
+
+fn slots_text(slots: &[Slot]) -> String {
+    let texts = slots.iter().map(|slot| match slot.started {
+        Some(started) => format!("{}@{started}", slot.alloc),
+        None => slot.alloc.clone(),
+    });
+    Vec::from_iter(texts).join(" ")
+}
+
+/// Reads a list of allocations, and joins it with what the other items say about their slots.
+fn read_slots(items: &BTreeMap<String, String>, key: &str) -> Result<Vec<Slot>, String> {
+    let unready: BTreeMap<String, CheckKeys> = structured(items, "unready")?;
+    let notes: BTreeMap<String, SlotNote> = structured(items, "slots")?;
+    let unknown = SlotNote {
+        place: Place::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
+        index: required(items, "last_index")?,
+        time: required(items, "started")?,
+    };
+    let mut slots = Vec::new();
+    for text in items.get(key).into_iter().flat_map(|list| list.split_whitespace()) {
+        let (alloc, started) = match text.split_once('@') {
+            Some((alloc, started)) => (alloc, Some(value(key, started)?)),
+            None => (text, None),
+        };
+        slots.push(Slot {
+            alloc: alloc.into(),
+            started,
+            unready: unready.get(alloc).cloned().unwrap_or_default(),
+            note: notes.get(alloc).unwrap_or(&unknown).clone(),
+        });
+    }
+    Ok(slots)
+}
+
+fn size(items: &[(&str, String)]) -> usize {
+    items.iter().map(|(key, value)| key.len() + value.len()).sum()
+}
+
+fn value<T: FromStr<Err: Display>>(key: &str, text: &str) -> Result<T, String> {
+    text.parse().map_err(|e| format!("its {key} is {text:?}: {e}"))
+}
+
+fn required<T: FromStr<Err: Display>>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
+    value(key, items.get(key).map_or("", String::as_str))
+}
+
+fn optional<T: FromStr<Err: Display>>(items: &BTreeMap<String, String>, key: &str) -> Result<Option<T>, String> {
+    items.get(key).filter(|text| !text.is_empty()).map(|text| value(key, text)).transpose()
+}
+
+/// An optional item in JSON.
+fn structured<T: DeserializeOwned + Default>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
+    let Some(json) = optional(items, key)? else { return Ok(T::default()) };
+    serde_json::from_value(json).map_err(|e| format!("its {key} is invalid: {e}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+
+    use super::*;
+    use crate::event::{Event, EventKind};
+    use crate::record::Status;
+
+    #[test]
+    fn a_record_is_read_back() {
+        let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
+        let place = Place::Count { group: "g".into(), name: Some("web.g[0]".into()) };
+        let note = SlotNote { place, index: 60, time: started };
+        let slot = |alloc: &str, started| Slot {
+            alloc: alloc.into(),
+            started,
+            unready: ["g/ready".into()].into(),
+            note: note.clone(),
+        };
+        let mut events = EventLog::default();
+        events.append(vec![Event::new(EventKind::Failed, &["5a32032b"], "its tasks failed")]);
+        let record = Record {
+            id: "4f0c11aa".into(),
+            job: "web".into(),
+            status: Status::Failed,
+            driver: "alice-12345678".into(),
+            settings: crate::settings::tests::settings("25%", Some("4")),
+            last_index: 54,
+            total: 6,
+            restarting: vec![slot("551e106b", Some(started)), slot("5a32032b", None)],
+            restarted: vec!["e1ccf80b".into(), "26935044".into()],
+            started,
+            updated: started,
+            skipped: vec![slot("7c1d9e02", Some(started))],
+            owed: vec![slot("0b7e41c3", None)],
+            unconfirmed: vec![slot("9d2f6a58", Some(started))],
+            nodes: serde_json::from_value(json!({ "g": ["n1"] })).unwrap(),
+            checked: true,
+            consul: true,
+            never_ready: Some(["g/a b".into()].into()),
+            batch_ended: Some(started),
+            note: "5a32032b failed".into(),
+            token_expires: Some(started),
+            events,
+        };
+        let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
+        assert!(wordy.items().values().map(String::len).sum::<usize>() < 3000);
+        assert_eq!(Record::read(&record.items()), Ok(record));
+    }
+
+    #[test]
+    fn the_largest_record_fits_into_a_variable_with_its_last_events() {
+        let mut record = Record::new("web", Settings::default(), 1, Timestamp::now());
+        let total = (1..).take_while(|total| Record { total: *total, ..record.clone() }.has_room()).last().unwrap();
+        record.restarted = (0..total).map(|i| format!("{i:036}")).collect();
+        record.nodes = serde_json::from_value(json!({ "g": record.restarted })).unwrap();
+        record.note = "ü".repeat(70_000);
+        record.events.append(vec![Event::new(EventKind::Warning, &[], &record.note); 50]);
+        let items = record.items();
+        assert!(items.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>() <= VARIABLE_BYTES);
+        assert_eq!(Record::read(&items).unwrap().events.last_number(), 50);
+    }
+
+    #[test]
+    fn a_foreign_variable_is_refused() {
+        assert!(Record::read(&BTreeMap::new()).is_err());
+        let items = BTreeMap::from([("status".into(), "running".into()), ("batch_size".into(), "x".into())]);
+        let error = Record::read(&items).unwrap_err();
+        assert_eq!(error, "its batch_size is \"x\": \"x\" is neither a number nor a percentage; try 2 or 25%");
+    }
+}

@@ -1,0 +1,74 @@
+//! Sends the requests that restart or stop allocations. Each has a thread, because its answer can take minutes.
+
+use std::thread::{self, JoinHandle};
+use std::time::Instant;
+
+use crate::api::Api;
+use crate::decide::Decider;
+use crate::http::Error;
+use crate::model::{Alloc, Job};
+use crate::settings::Scope;
+
+#[derive(Default)]
+pub struct Requests(Vec<OpenRequest>);
+
+struct OpenRequest {
+    alloc: String,
+    thread: JoinHandle<Result<(), Error>>,
+}
+
+impl Requests {
+    pub fn send(&mut self, api: &Api, scope: &Scope, job: &Job, alloc: Alloc) {
+        let evaluates = scope.evaluates(job);
+        let api = api.clone();
+        let scope = scope.clone();
+        let id = alloc.id.clone();
+        self.0.push(OpenRequest { alloc: id, thread: thread::spawn(move || request(&api, &scope, &alloc, evaluates)) });
+    }
+
+    pub fn is_any_open(&self) -> bool {
+        self.0.iter().any(|request| !request.thread.is_finished())
+    }
+
+    /// Passes on the answers that have arrived. Fails if Nomad has refused a request for good.
+    pub fn deliver_answers(&mut self, decider: &mut Decider) -> Result<(), Error> {
+        // A late answer about a slot that has left the batch changes nothing.
+        self.0.retain(|request| decider.record.is_in_batch(&request.alloc));
+        let mut result = Ok(());
+        for OpenRequest { alloc, thread } in self.0.extract_if(.., |request| request.thread.is_finished()) {
+            match thread.join() {
+                Ok(Ok(())) => {}
+                // Nomad also answers 404 while it cannot reach the client.
+                Ok(Err(e)) if e.may_pass() || e.is_missing() => {
+                    decider.lost_answer(&alloc, e.to_string(), Instant::now())
+                }
+                Ok(Err(e)) => {
+                    decider.refused(&alloc);
+                    result = Err(e);
+                }
+                Err(_) => decider.lost_answer(&alloc, "the request broke off".into(), Instant::now()),
+            }
+        }
+        result
+    }
+}
+
+fn request(api: &Api, scope: &Scope, alloc: &Alloc, evaluates: bool) -> Result<(), Error> {
+    if scope.replace {
+        api.stop(&alloc.id, scope.no_shutdown_delay)?;
+        if evaluates {
+            // This is sent at once, so that a pause leaves no node empty. The driver repeats it, and reports errors.
+            let _ = api.evaluate(&alloc.job);
+        }
+        return Ok(());
+    }
+    if scope.tasks.is_empty() {
+        return api.restart(&alloc.id, scope.all_tasks);
+    }
+    // The tasks restart side by side, so that a pause does not come between them.
+    thread::scope(|threads| {
+        let named = alloc.tasks().filter(|(name, _)| scope.names_task(name));
+        let calls: Vec<_> = named.map(|(name, _)| threads.spawn(move || api.restart_task(&alloc.id, name))).collect();
+        calls.into_iter().try_for_each(|call| call.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
+}

@@ -1,0 +1,220 @@
+//! A slot is what a job wants filled: one of a group's count, or a node of a system job.
+//!
+//! The record notes a slot before the restart disturbs its allocation. The restart then owes the slot until a proven
+//! allocation holds it, or the job demonstrably no longer wants it. Nomad can collect an ended allocation at any moment,
+//! so the note has everything that is needed to find the slot without it.
+//!
+//! This file finds who holds a slot:
+//!
+//! 1. the disturbed allocation, if it stays;
+//! 2. otherwise a later allocation that Nomad has linked to it, or that has its name or its node;
+//! 3. otherwise, if the group has its whole count, one of the allocations that have joined it since. Nothing shows which
+//!    one, so they all have to be proven. If none has joined, the job no longer wants the slot.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::checks::CheckKeys;
+use crate::health::Observation;
+use crate::model::{Alloc, Group, short};
+use crate::reading::JobNow;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Slot {
+    /// The ID of the allocation that the restart disturbs.
+    pub alloc: String,
+    /// When that allocation's tasks had started. A later start shows that the restart has happened.
+    pub started: Option<Timestamp>,
+    /// Readiness checks that passed elsewhere but not here, and are not waited for.
+    pub unready: CheckKeys,
+    pub note: SlotNote,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SlotNote {
+    pub place: Place,
+    /// Only an allocation that was created after this index can be a replacement.
+    pub index: u64,
+    pub time: Timestamp,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Place {
+    /// One of a group's count. The allocation's name is left out if another allocation shared it.
+    Count {
+        group: String,
+        name: Option<String>,
+    },
+    Node {
+        group: String,
+        id: String,
+        name: String,
+    },
+    /// The record has only the allocation's ID, as before 0.10.0. The restart had `total` allocations in `groups`, which
+    /// is empty for the whole job.
+    Unknown {
+        groups: Vec<String>,
+        total: usize,
+    },
+}
+
+pub enum Occupancy<'a> {
+    HeldBy(&'a Alloc),
+    HeldByOneOf(Vec<&'a Alloc>),
+    Vacant,
+    /// The job no longer wants the slot, for this reason.
+    Unwanted(&'static str),
+}
+
+impl<'a> Occupancy<'a> {
+    pub fn holders(&self) -> Vec<&'a Alloc> {
+        match self {
+            Occupancy::HeldBy(alloc) => vec![alloc],
+            Occupancy::HeldByOneOf(allocs) => allocs.clone(),
+            Occupancy::Vacant | Occupancy::Unwanted(_) => Vec::new(),
+        }
+    }
+}
+
+impl Place {
+    /// Returns the place that an allocation had among those that existed at `index`.
+    fn of(alloc: &Alloc, now: &JobNow, index: u64) -> Place {
+        let group = alloc.task_group.clone();
+        if now.job.is_per_node() {
+            return Place::Node { group, id: alloc.node_id.clone(), name: alloc.node_name.clone() };
+        }
+        let is_shared = now
+            .live(&group)
+            .any(|other| other.name == alloc.name && other.id != alloc.id && other.create_index <= index);
+        Place::Count { group, name: (!is_shared).then(|| alloc.name.clone()) }
+    }
+
+    fn has(&self, alloc: &Alloc) -> bool {
+        match self {
+            Place::Count { group, name } => alloc.task_group == *group && name.as_ref() == Some(&alloc.name),
+            Place::Node { group, id, .. } => alloc.task_group == *group && alloc.node_id == *id,
+            Place::Unknown { .. } => false,
+        }
+    }
+}
+
+impl Slot {
+    pub fn new(seen: &Observation, now: &JobNow, excused: &CheckKeys) -> Slot {
+        let index = now.last_index();
+        Slot {
+            alloc: seen.alloc.id.clone(),
+            started: seen.alloc.started(),
+            unready: seen.unready().filter(|key| !excused.contains(*key)).cloned().collect(),
+            note: SlotNote { place: Place::of(&seen.alloc, now, index), index, time: now.time.wall },
+        }
+    }
+
+    /// Fills in an unknown place, if the allocation still exists.
+    pub fn locate(&mut self, now: &JobNow) {
+        if let (Place::Unknown { .. }, Some(alloc)) = (&self.note.place, now.alloc(&self.alloc)) {
+            self.note.place = Place::of(alloc, now, self.note.index);
+        }
+    }
+
+    pub fn is_same(&self, other: &Slot) -> bool {
+        let is_exact = matches!(self.note.place, Place::Node { .. } | Place::Count { name: Some(_), .. });
+        self.alloc == other.alloc || (is_exact && self.note.place == other.note.place)
+    }
+
+    pub fn may_be_in(&self, name: &str) -> bool {
+        match &self.note.place {
+            Place::Count { group, .. } | Place::Node { group, .. } => group == name,
+            Place::Unknown { groups, .. } => groups.is_empty() || groups.iter().any(|group| group == name),
+        }
+    }
+
+    /// Returns the slot's group, or all groups in which an unknown place can be.
+    pub fn groups<'a>(&self, now: &'a JobNow) -> impl Iterator<Item = &'a Group> {
+        now.job.task_groups.iter().filter(|group| self.may_be_in(&group.name))
+    }
+
+    pub fn node(&self) -> Option<&str> {
+        match &self.note.place {
+            Place::Node { id, .. } => Some(id),
+            Place::Count { .. } | Place::Unknown { .. } => None,
+        }
+    }
+
+    pub fn is_older_than(&self, alloc: &Alloc) -> bool {
+        self.note.index < alloc.create_index
+    }
+
+    /// Returns the disturbed allocation and its replacements, oldest first, as far as Nomad still has them.
+    pub fn history<'a>(&self, now: &'a JobNow) -> Vec<&'a Alloc> {
+        let mut history = Vec::from_iter(now.alloc(&self.alloc));
+        let linked = Vec::from_iter(history.iter().flat_map(|own| now.linked_to(own)).map(|alloc| &alloc.id));
+        let later = now.allocs.iter().filter(|alloc| self.is_older_than(alloc) && !alloc.is_canary());
+        history.extend(later.filter(|alloc| linked.contains(&&alloc.id) || self.note.place.has(alloc)));
+        history.sort_by_key(|alloc| alloc.create_index);
+        history
+    }
+
+    pub fn is_vacant(&self, now: &JobNow) -> bool {
+        matches!(self.occupancy(now), Occupancy::Vacant)
+    }
+
+    pub fn occupancy<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
+        if now.job.stop {
+            return Occupancy::Unwanted(JOB_STOPPED);
+        }
+        if self.groups(now).all(|group| group.count == 0) {
+            return Occupancy::Unwanted("its group was removed or scaled to 0");
+        }
+        let mut holders = self.history(now);
+        holders.retain(|alloc| holds_a_slot(alloc, now));
+        match holders[..] {
+            [] => self.occupancy_by_count(now),
+            [holder] => Occupancy::HeldBy(holder),
+            [own, ..] if own.id == self.alloc => Occupancy::HeldBy(own),
+            _ => Occupancy::HeldByOneOf(holders),
+        }
+    }
+
+    fn occupancy_by_count<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
+        let allocs = now.allocs.iter().filter(|alloc| self.may_be_in(&alloc.task_group) && !alloc.is_canary());
+        let holders = Vec::from_iter(allocs.filter(|alloc| holds_a_slot(alloc, now)));
+        // An allocation that has a replacement and still holds a slot has returned from a disconnect.
+        let mut joined = holders.clone();
+        joined.retain(|alloc| self.is_older_than(alloc) || alloc.next().is_some());
+        let is_full = match self.note.place {
+            Place::Node { .. } => false,
+            Place::Unknown { total, .. } if now.job.is_per_node() => holders.len() >= total && !joined.is_empty(),
+            _ => self
+                .groups(now)
+                .all(|group| holders.iter().filter(|alloc| alloc.task_group == group.name).count() >= group.count),
+        };
+        if !is_full {
+            Occupancy::Vacant
+        } else if joined.is_empty() {
+            Occupancy::Unwanted("its group has its whole count without it")
+        } else {
+            Occupancy::HeldByOneOf(joined)
+        }
+    }
+}
+
+pub const JOB_STOPPED: &str = "somebody stopped the job";
+
+/// An allocation of a batch job keeps its slot after it has finished.
+fn holds_a_slot(alloc: &Alloc, now: &JobNow) -> bool {
+    let stays = alloc.is_live() && !alloc.is_leaving() && !alloc.has_failed() && !now.is_displaced(alloc);
+    stays || (now.job.is_batch() && alloc.has_finished())
+}
+
+impl fmt::Display for Slot {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match &self.note.place {
+            Place::Count { name: Some(name), .. } => f.write_str(name),
+            Place::Node { group, name, .. } => write!(f, "{group} on node {name}"),
+            _ => write!(f, "the slot of {}", short(&self.alloc)),
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Counts the slots that a group should have filled. The default of `--min-running` follows from that number.
+//!
+//! Only a service states it. A system job wants every node on which it has run, and the record remembers those, so that
+//! the number does not sink when Nomad collects a failed allocation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::model::Group;
+use crate::reading::{JobNow, Reading};
+use crate::record::Record;
+
+pub fn count(group: &Group, now: &JobNow, record: &Record) -> usize {
+    if now.job.is_service() {
+        return group.count;
+    }
+    let vacant = record.owed_slots().filter(|slot| slot.may_be_in(&group.name) && slot.is_vacant(now));
+    let without_node = vacant.filter(|slot| slot.node().is_none());
+    now.live(&group.name).count() + vacant_nodes(&group.name, now, record).len() + without_node.count()
+}
+
+/// Returns the IDs of the nodes on which a group should have a live allocation, and has none.
+pub fn vacant_nodes<'r>(group: &str, now: &JobNow, record: &'r Record) -> BTreeSet<&'r str> {
+    let owed = record.owed_slots().filter(|slot| slot.may_be_in(group)).filter_map(|slot| slot.node());
+    let remembered = record.nodes.0.get(group).into_iter().flatten().map(String::as_str);
+    let mut nodes = BTreeSet::from_iter(owed.chain(remembered));
+    for alloc in now.live(group) {
+        nodes.remove(&*alloc.node_id);
+    }
+    nodes
+}
+
+/// The IDs of the nodes that each group of a system job wants.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct WantedNodes(BTreeMap<String, BTreeSet<String>>);
+
+impl WantedNodes {
+    /// A node is forgotten when its allocation is stopped or lost, or when the node is down, drained or removed.
+    pub fn update(&mut self, reading: &Reading) {
+        let now = &reading.now;
+        let mut earlier = std::mem::take(&mut self.0);
+        if !now.job.is_system() || now.job.stop {
+            return;
+        }
+        for group in now.job.task_groups.iter().filter(|group| group.count > 0) {
+            let mut wanted = earlier.remove(&group.name).unwrap_or_default();
+            let mut allocs = Vec::from_iter(now.of_group(&group.name));
+            allocs.sort_by_key(|alloc| alloc.create_index);
+            for alloc in allocs {
+                if alloc.is_live() || alloc.awaits_replacement() {
+                    wanted.insert(alloc.node_id.clone());
+                } else if !alloc.is_preempted() && alloc.next().is_none() {
+                    wanted.remove(&alloc.node_id);
+                }
+            }
+            if let Some(nodes) = &reading.nodes {
+                wanted.retain(|id| nodes.why_unwanted(id, Timestamp::MIN).is_none());
+            }
+            self.0.insert(group.name.clone(), wanted);
+        }
+    }
+}
