@@ -57,6 +57,8 @@ mod run;
 mod say;
 mod secrets;
 mod settings;
+#[cfg(test)]
+mod simulation;
 mod slot;
 mod source;
 mod start;

@@ -1,0 +1,54 @@
+//! Checks the law of the restart (see `decide`) in seeded stories on a simulated clock.
+//!
+//! A `story` draws a job, options and events from its seed. The `operator` runs the program's own observer, decision and
+//! record against a simulated `cluster`, whose `scheduler` must agree with the `recordings` of a real Nomad. The `judge`
+//! knows the true slot and process of every allocation, which the cluster's `answers` do not show.
+//!
+//! `RESTART_SEEDS=FROM..TO` chooses other seeds. A failure prints its seed and everything that happened.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+mod answers;
+mod cluster;
+mod judge;
+mod operator;
+mod recordings;
+mod scheduler;
+mod story;
+
+fn seeds(default: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("RESTART_SEEDS") else { return default };
+    let (from, to) = text.split_once("..").expect("RESTART_SEEDS is FROM..TO");
+    from.parse().unwrap()..to.parse().unwrap()
+}
+
+fn check(seeds: Range<u64>) {
+    let mut exits = BTreeMap::<_, usize>::new();
+    let mut broken = Vec::new();
+    for seed in seeds {
+        let outcome = operator::play(story::Story::draw(seed));
+        for exit in outcome.exits {
+            *exits.entry(exit).or_default() += 1;
+        }
+        if let Some(violation) = outcome.violation {
+            if broken.is_empty() {
+                println!("{}", outcome.log.join("\n"));
+            }
+            broken.push(format!("seed {seed}: {violation}"));
+        }
+    }
+    println!("The commands ended as follows: {exits:?}");
+    assert!(broken.is_empty(), "{} stories break the law:\n{}", broken.len(), broken.join("\n"));
+}
+
+#[test]
+fn the_law_holds_in_a_sample() {
+    check(seeds(0..200));
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_law_holds_in_many_stories() {
+    check(seeds(200..10_200));
+}

@@ -1,0 +1,371 @@
+//! The true state of a simulated cluster with one job: its nodes, its allocations and their processes.
+
+use fastrand::Rng;
+
+/// A time or a duration on the simulated clock.
+pub type Seconds = u64;
+
+/// The first allocations start at 0, so they have long been healthy at this time.
+pub const BEGINNING: Seconds = 1000;
+/// The servers miss a frozen client after this time.
+const HEARTBEAT_GRACE: Seconds = 4;
+const RESTART_DELAY: Seconds = 3;
+/// A client calls a new allocation healthy once it has served for this time.
+const VERDICT_TIME: Seconds = 2;
+
+#[derive(Clone, Debug)]
+pub struct JobSpec {
+    pub is_system: bool,
+    /// The count of each group. A system job uses only the number of groups.
+    pub counts: Vec<usize>,
+    pub nodes: usize,
+    /// The job has a `disconnect` block.
+    pub survives_disconnect: bool,
+    /// The first two allocations of each group have the same name.
+    pub repeats_name: bool,
+}
+
+/// The true identity of a slot. A system job numbers its slots as the nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SlotId {
+    pub group: usize,
+    pub number: usize,
+}
+
+#[derive(Clone, Copy)]
+pub struct WantedSlot {
+    pub id: SlotId,
+    /// The number in the names of its allocations.
+    pub name: usize,
+}
+
+/// How a process goes wrong after it has served for a time.
+#[derive(Clone, Copy, Debug)]
+pub struct Fault {
+    pub kind: FaultKind,
+    pub after: Seconds,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum FaultKind {
+    /// The process exits, and its client starts it again.
+    Crash,
+    /// The process exits, and its allocation fails.
+    Fail,
+    /// The process runs on, but no longer serves.
+    Hang,
+}
+
+#[derive(Clone, Copy)]
+pub struct Process {
+    pub started: Seconds,
+    pub ready: Seconds,
+    pub fault: Option<Fault>,
+}
+
+impl Process {
+    pub fn is_broken(&self, time: Seconds) -> bool {
+        self.fault.is_some_and(|fault| time >= self.ready + fault.after)
+    }
+
+    pub fn serves(&self, time: Seconds) -> bool {
+        time >= self.ready && !self.is_broken(time)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Desired {
+    Run,
+    Stop,
+    Evict,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum ClientStatus {
+    Pending,
+    Running,
+    Complete,
+    Failed,
+    Lost,
+    Unknown,
+}
+
+/// What the servers have heard from an allocation's client.
+#[derive(Clone, Copy)]
+pub struct ClientReport {
+    pub status: ClientStatus,
+    pub started: Option<Seconds>,
+    pub is_task_running: bool,
+    pub verdict: Option<bool>,
+}
+
+pub struct SimAlloc {
+    /// The ID is also the index at which the allocation was created.
+    pub id: u64,
+    pub slot: SlotId,
+    pub name: usize,
+    pub node: usize,
+    pub desired: Desired,
+    pub is_migrating: bool,
+    pub is_canary: bool,
+    /// A deployment is going to replace it.
+    pub is_outdated: bool,
+    pub next: Option<u64>,
+    pub report: ClientReport,
+    pub process: Option<Process>,
+    /// When the client starts a new process, in place of any that runs.
+    pub next_start: Option<Seconds>,
+    pub failed_at: Option<Seconds>,
+}
+
+impl SimAlloc {
+    pub fn has_ended(&self) -> bool {
+        matches!(self.report.status, ClientStatus::Complete | ClientStatus::Failed | ClientStatus::Lost)
+    }
+
+    pub fn is_live(&self) -> bool {
+        self.desired == Desired::Run && !self.has_ended()
+    }
+
+    pub fn is_connected(&self) -> bool {
+        self.is_live() && self.report.status != ClientStatus::Unknown
+    }
+
+    pub fn fail(&mut self, time: Seconds) {
+        self.process = None;
+        self.next_start = None;
+        self.failed_at = Some(time);
+    }
+
+    /// The client of an allocation stops it if it should, and tells the servers about its task.
+    fn synchronize(&mut self, time: Seconds) {
+        let report = &mut self.report;
+        if self.desired != Desired::Run {
+            self.process = None;
+            report.status = ClientStatus::Complete;
+        } else if self.failed_at.is_some() {
+            report.status = ClientStatus::Failed;
+            report.verdict.get_or_insert(false);
+        } else if let Some(process) = self.process {
+            report.status = ClientStatus::Running;
+            report.started = Some(process.started);
+            if process.serves(time) && time >= process.ready + VERDICT_TIME {
+                report.verdict.get_or_insert(true);
+            }
+        } else {
+            report.status = ClientStatus::Pending;
+        }
+        report.is_task_running = self.process.is_some();
+    }
+}
+
+#[derive(Clone, Default)]
+pub struct SimNode {
+    pub frozen_since: Option<Seconds>,
+    /// The servers have noticed that its client is frozen.
+    pub is_missed: bool,
+    pub is_collected: bool,
+    pub is_ineligible: bool,
+    pub is_draining: bool,
+    /// A drain has ended, and the node has not been eligible since.
+    pub is_drained: bool,
+    pub last_drain: Option<Seconds>,
+    /// A job of higher priority fills it.
+    pub is_full: bool,
+}
+
+/// Something that others do to the cluster. Allocations are given by their IDs, and nodes by their numbers.
+#[derive(Clone, Copy, Debug)]
+pub enum Event {
+    Collect,
+    Evaluate,
+    Restart(u64),
+    Stop(u64),
+    Fail(u64),
+    Drain(usize),
+    Ineligible(usize),
+    Eligible(usize),
+    Preempt(usize),
+    Release(usize),
+    Freeze(usize),
+    Thaw(usize),
+    Scale {
+        group: usize,
+        count: usize,
+    },
+    Canary,
+    Promote,
+    /// Every process that starts from now on has this fault.
+    Break(Fault),
+    /// New processes are sound again, and the faulty ones are restarted.
+    Repair,
+}
+
+pub struct Cluster {
+    pub spec: JobSpec,
+    pub time: Seconds,
+    pub index: u64,
+    pub nodes: Vec<SimNode>,
+    pub slots: Vec<WantedSlot>,
+    pub allocs: Vec<SimAlloc>,
+    pub needs_evaluation: bool,
+    pub is_blocked: bool,
+    pub is_deploying: bool,
+    pub awaits_promotion: bool,
+    fault: Option<Fault>,
+    rng: Rng,
+}
+
+impl Cluster {
+    pub fn new(spec: JobSpec, rng: Rng) -> Cluster {
+        let mut slots = Vec::new();
+        for (group, count) in spec.counts.iter().enumerate() {
+            for number in 0..if spec.is_system { spec.nodes } else { *count } {
+                let name = if spec.is_system || (spec.repeats_name && number == 1) { 0 } else { number };
+                slots.push(WantedSlot { id: SlotId { group, number }, name });
+            }
+        }
+        let mut cluster = Cluster {
+            nodes: vec![SimNode::default(); spec.nodes],
+            spec,
+            time: 0,
+            index: 10,
+            slots: slots.clone(),
+            allocs: Vec::new(),
+            needs_evaluation: false,
+            is_blocked: false,
+            is_deploying: false,
+            awaits_promotion: false,
+            fault: None,
+            rng,
+        };
+        for slot in slots {
+            cluster.place(slot);
+        }
+        for _ in 0..10 {
+            cluster.tick();
+        }
+        cluster.time = BEGINNING;
+        cluster
+    }
+
+    pub fn alloc(&self, id: u64) -> Option<&SimAlloc> {
+        self.allocs.iter().find(|alloc| alloc.id == id)
+    }
+
+    pub fn is_down(&self, node: usize) -> bool {
+        self.nodes[node].is_missed && !self.spec.survives_disconnect
+    }
+
+    pub fn is_reachable(&self, alloc: &SimAlloc) -> bool {
+        self.nodes[alloc.node].frozen_since.is_none()
+    }
+
+    /// Lets one second pass. The scheduler comes first, so that a reading can see what it has yet to react to.
+    pub fn tick(&mut self) {
+        self.time += 1;
+        for node in &mut self.nodes {
+            if !node.is_missed && node.frozen_since.is_some_and(|since| self.time >= since + HEARTBEAT_GRACE) {
+                node.is_missed = true;
+                self.needs_evaluation = true;
+            }
+        }
+        self.schedule();
+        self.run_clients();
+    }
+
+    /// The processes of a frozen client go on, but the servers hear nothing of them.
+    fn run_clients(&mut self) {
+        let time = self.time;
+        for alloc in self.allocs.iter_mut().filter(|alloc| !alloc.has_ended()) {
+            if alloc.next_start.take_if(|start| *start <= time).is_some() {
+                alloc.process = Some(Process { started: time, ready: time + self.rng.u64(1..=4), fault: self.fault });
+            }
+            match alloc.process.filter(|process| process.is_broken(time)).and_then(|process| process.fault) {
+                Some(Fault { kind: FaultKind::Crash, .. }) => {
+                    alloc.process = None;
+                    alloc.next_start = Some(time + RESTART_DELAY);
+                }
+                Some(Fault { kind: FaultKind::Fail, .. }) => alloc.fail(time),
+                Some(Fault { kind: FaultKind::Hang, .. }) | None => {}
+            }
+            if self.nodes[alloc.node].frozen_since.is_none() {
+                alloc.synchronize(time);
+            }
+        }
+    }
+
+    pub fn apply(&mut self, event: Event) {
+        let time = self.time;
+        match event {
+            Event::Collect => self.collect(),
+            Event::Evaluate => {}
+            Event::Restart(id) => {
+                let lag = self.rng.u64(1..=3);
+                self.change(
+                    |alloc| alloc.id == id && alloc.process.is_some(),
+                    |alloc| alloc.next_start = Some(time + lag),
+                );
+            }
+            Event::Stop(id) => self.change(|alloc| alloc.id == id, |alloc| alloc.is_migrating = true),
+            Event::Fail(id) => self.change(|alloc| alloc.id == id, |alloc| alloc.fail(time)),
+            Event::Drain(node) => {
+                self.nodes[node].is_ineligible = true;
+                self.nodes[node].is_draining = true;
+            }
+            Event::Ineligible(node) => self.nodes[node].is_ineligible = true,
+            Event::Eligible(node) => {
+                let node = &mut self.nodes[node];
+                node.is_ineligible = false;
+                node.is_draining = false;
+                node.is_drained = false;
+            }
+            Event::Preempt(node) => {
+                self.nodes[node].is_full = true;
+                self.change(|alloc| alloc.node == node, |alloc| alloc.desired = Desired::Evict);
+            }
+            Event::Release(node) => self.nodes[node].is_full = false,
+            Event::Freeze(node) => _ = self.nodes[node].frozen_since.get_or_insert(time),
+            Event::Thaw(node) => {
+                let node = &mut self.nodes[node];
+                node.frozen_since = None;
+                node.is_missed = false;
+                node.is_collected = false;
+            }
+            Event::Scale { group, count } => self.scale(group, count),
+            Event::Canary => self.deploy_canary(),
+            Event::Promote => self.promote(),
+            Event::Break(fault) => self.fault = Some(fault),
+            Event::Repair => {
+                self.fault = None;
+                let is_faulty = |alloc: &SimAlloc| alloc.process.is_some_and(|process| process.fault.is_some());
+                self.change(is_faulty, |alloc| alloc.next_start = Some(time));
+            }
+        }
+        self.needs_evaluation |= matches!(
+            event,
+            Event::Evaluate
+                | Event::Stop(_)
+                | Event::Eligible(_)
+                | Event::Preempt(_)
+                | Event::Release(_)
+                | Event::Thaw(_)
+        );
+    }
+
+    /// Changes the live allocations that `is_chosen` selects.
+    pub fn change(&mut self, is_chosen: impl Fn(&SimAlloc) -> bool, change: impl Fn(&mut SimAlloc)) {
+        for alloc in self.allocs.iter_mut().filter(|alloc| alloc.is_live() && is_chosen(alloc)) {
+            change(alloc);
+        }
+    }
+
+    fn collect(&mut self) {
+        let mut allocs = std::mem::take(&mut self.allocs);
+        allocs.retain(|alloc| !alloc.has_ended() || self.awaits_reschedule(alloc));
+        self.allocs = allocs;
+        for node in 0..self.nodes.len() {
+            self.nodes[node].is_collected = self.is_down(node);
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Plays a story as a persistent operator would: a restart that was killed is resumed, and one that has failed is resumed
+//! or repeated without a repair. After a few failures, everything is repaired, and the next command has to complete.
+//!
+//! This file takes the place of `start` and `run`. A record passes from one command to the next only as a variable's items.
+
+use std::collections::BTreeMap;
+
+use super::answers::{JOB, SimulatedApi};
+use super::cluster::{BEGINNING, Cluster, Event, Seconds};
+use super::judge::{Judge, Violation};
+use super::story::Story;
+use crate::decide::{Decider, Origin, Progress, Step};
+use crate::observe::Observer;
+use crate::record::{Record, Status};
+use crate::settings::OnError;
+use crate::source::Source;
+
+const FAILURES_BEFORE_REPAIR: usize = 3;
+const MOST_KILLS: usize = 2;
+/// Every restart has ended by this time.
+const END_OF_TIME: Seconds = BEGINNING + 3000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Exit {
+    Complete,
+    Failed,
+    Killed,
+}
+
+pub struct Outcome {
+    pub exits: Vec<Exit>,
+    pub violation: Option<Violation>,
+    pub log: Vec<String>,
+}
+
+struct Operator<'a> {
+    api: &'a SimulatedApi,
+    story: Story,
+    judge: Judge,
+    variable: Option<BTreeMap<String, String>>,
+    exits: Vec<Exit>,
+    log: Vec<String>,
+}
+
+pub fn play(mut story: Story) -> Outcome {
+    let api = SimulatedApi::new(Cluster::new(story.spec.clone(), story.rng.fork()), story.can_read_nodes);
+    let log = vec![format!("{story:?}")];
+    let mut operator = Operator { api: &api, story, judge: Judge::default(), variable: None, exits: Vec::new(), log };
+    let violation = operator.restart_until_complete().err();
+    Outcome { exits: operator.exits, violation, log: operator.log }
+}
+
+impl Operator<'_> {
+    fn restart_until_complete(&mut self) -> Result<(), Violation> {
+        loop {
+            // Before the first command, the pause lets a client disconnect and return.
+            let pause = self.story.rng.choice([0, 0, 2, 8, 25]).unwrap();
+            self.pass(pause);
+            let exit = match self.variable.as_ref().map(|items| Record::read(items).unwrap()) {
+                Some(last) if last.status == Status::Running || self.story.rng.bool() => self.resume(last)?,
+                last => self.begin(last.as_ref())?,
+            };
+            self.exits.push(exit);
+            self.note(format!("{exit:?}"));
+            match exit {
+                Exit::Complete => return self.judge.check_completion(&self.api.cluster.borrow()),
+                Exit::Failed if self.story.is_mild => return Err("the restart failed without a reason".into()),
+                Exit::Failed if self.count(Exit::Failed) == FAILURES_BEFORE_REPAIR => {
+                    self.story.calm_down(self.time());
+                    self.pass(120);
+                }
+                Exit::Failed | Exit::Killed => {}
+            }
+        }
+    }
+
+    fn begin(&mut self, last: Option<&Record>) -> Result<Exit, Violation> {
+        self.note("nomad-restart".into());
+        let mut observer = Observer::new(self.api);
+        let now = observer.job(JOB).unwrap().unwrap();
+        let record = Record::begin(&now, self.story.settings.clone(), last);
+        let reading = observer.read_all(now, &record).unwrap();
+        let mut decider = Decider::new(record, Origin::FirstDriver, self.api.time().instant);
+        decider.review(&reading);
+        if let Some(why) = decider.refusal(&reading) {
+            self.note(why);
+            return Ok(Exit::Failed);
+        }
+        self.judge.begin_run(&self.api.cluster.borrow(), &self.story.settings);
+        if decider.record.has_no_work() {
+            return Ok(Exit::Complete);
+        }
+        self.drive(observer, decider)
+    }
+
+    fn resume(&mut self, mut record: Record) -> Result<Exit, Violation> {
+        self.note("nomad-restart --resume".into());
+        record.settings = self.story.settings.clone();
+        record.resume(self.api.time().wall);
+        self.drive(Observer::new(self.api), Decider::new(record, Origin::LaterDriver, self.api.time().instant))
+    }
+
+    fn drive(&mut self, mut observer: Observer, mut decider: Decider) -> Result<Exit, Violation> {
+        if self.story.spec.is_system && self.story.settings.scope.replace {
+            self.apply(Event::Evaluate);
+        }
+        while self.time() < END_OF_TIME {
+            if let Some(exit) = self.tick(&mut observer, &mut decider)? {
+                if exit == Exit::Failed {
+                    decider.record.status = Status::Failed;
+                }
+                self.variable = Some(decider.record.items());
+                return Ok(exit);
+            }
+            self.pass(1);
+        }
+        Err("the restart never ended".into())
+    }
+
+    fn tick(&mut self, observer: &mut Observer, decider: &mut Decider) -> Result<Option<Exit>, Violation> {
+        decider.withdraw_unsent();
+        let now = observer.job(JOB).unwrap().unwrap();
+        let reading = observer.read(now, &decider.record).unwrap();
+        self.judge.note_reading(&self.api.cluster.borrow());
+        let decision = decider.decide(&reading);
+        for report in decision.reports.iter().filter(|report| !matches!(report.progress, Progress::Waiting(_))) {
+            self.note(format!("{}: {:?}", report.alloc, report.progress));
+        }
+        match decision.step {
+            Step::ReadAgain(_) | Step::Wait(_) | Step::Confirm => {}
+            Step::Disturb(batch) => {
+                let batch = Vec::from_iter(batch.iter().map(|alloc| alloc.id.parse().unwrap()));
+                return self.disturb(&batch, decider);
+            }
+            Step::SlotFailed(failure) if self.story.settings.on_error == OnError::Ask => {
+                decider.skip(&failure.alloc, self.api.time());
+            }
+            Step::SlotFailed(_) => return Ok(Some(Exit::Failed)),
+            Step::Fail(why) => {
+                self.note(why);
+                return Ok(Some(Exit::Failed));
+            }
+            Step::Complete(_) => return Ok(Some(Exit::Complete)),
+        }
+        if decision.needs_evaluation {
+            self.apply(Event::Evaluate);
+        }
+        Ok(self.is_killed(80).then_some(Exit::Killed))
+    }
+
+    /// The write of the record can fail, and the driver can die before each request.
+    fn disturb(&mut self, batch: &[u64], decider: &mut Decider) -> Result<Option<Exit>, Violation> {
+        self.note(format!("the batch is {batch:?}"));
+        self.judge.check_batch(batch, &self.api.cluster.borrow(), &self.story.settings)?;
+        if self.happens_once_in(20) {
+            return Ok(None);
+        }
+        for id in batch {
+            if self.is_killed(20) {
+                return Ok(Some(Exit::Killed));
+            }
+            decider.sent(&id.to_string(), self.api.time().instant);
+            if !self.deliver(*id)? || self.happens_once_in(10) {
+                decider.lost_answer(&id.to_string(), "no answer".into(), self.api.time().instant);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns false if the request does not arrive.
+    fn deliver(&mut self, id: u64) -> Result<bool, Violation> {
+        let replace = self.story.settings.scope.replace;
+        let cluster = self.api.cluster.borrow();
+        let alloc = cluster.alloc(id).unwrap();
+        if (!replace && !cluster.is_reachable(alloc)) || (!self.story.is_mild && self.happens_once_in(10)) {
+            return Ok(false);
+        }
+        if replace && cluster.spec.is_system && self.story.can_read_nodes && cluster.nodes[alloc.node].is_ineligible {
+            return Err(format!("{id} was stopped on an ineligible node"));
+        }
+        self.judge.check_request(alloc, cluster.time)?;
+        drop(cluster);
+        self.apply(if replace { Event::Stop(id) } else { Event::Restart(id) });
+        Ok(true)
+    }
+
+    fn pass(&mut self, seconds: Seconds) {
+        for _ in 0..seconds {
+            self.api.cluster.borrow_mut().tick();
+            self.judge.follow(&self.api.cluster.borrow(), &self.story.settings);
+            let events = self.story.events(&self.api.cluster.borrow(), self.judge.some_owed_slot());
+            for event in events {
+                self.apply(event);
+            }
+        }
+    }
+
+    fn apply(&mut self, event: Event) {
+        self.api.cluster.borrow_mut().apply(event);
+        if !matches!(event, Event::Collect) {
+            self.note(format!("{event:?}"));
+            self.judge.follow(&self.api.cluster.borrow(), &self.story.settings);
+        }
+    }
+
+    fn is_killed(&mut self, odds: u8) -> bool {
+        self.count(Exit::Killed) < MOST_KILLS && self.happens_once_in(odds)
+    }
+
+    fn happens_once_in(&mut self, odds: u8) -> bool {
+        self.story.rng.u8(0..odds) == 0
+    }
+
+    fn count(&self, exit: Exit) -> usize {
+        self.exits.iter().filter(|other| **other == exit).count()
+    }
+
+    fn time(&self) -> Seconds {
+        self.api.cluster.borrow().time
+    }
+
+    /// Each line lists the live allocations with their slots, names and nodes.
+    fn note(&mut self, text: String) {
+        let cluster = self.api.cluster.borrow();
+        let live = cluster.allocs.iter().filter(|alloc| alloc.is_live());
+        let live = live.map(|alloc| {
+            format!("{}={}.{}[{}]@{}", alloc.id, alloc.slot.group, alloc.slot.number, alloc.name, alloc.node)
+        });
+        self.log.push(format!("{} {text} | {}", cluster.time, Vec::from_iter(live).join(" ")));
+    }
+}

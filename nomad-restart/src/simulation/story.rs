@@ -1,0 +1,154 @@
+//! Draws a job, the options of its restart, and what others do to the cluster.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use super::answers::group_name;
+use super::cluster::{BEGINNING, Cluster, Event, Fault, FaultKind, JobSpec, Seconds, SlotId};
+use crate::settings::{Amount, BatchWait, OnError, Period, Scope, Settings};
+
+/// Disturbances begin within this time.
+const BUSY_TIME: Seconds = 50;
+/// In a mild story, a disturbance lasts at most this long.
+const SHORT: Seconds = 20;
+
+#[derive(Debug)]
+pub struct Story {
+    pub rng: Rng,
+    pub spec: JobSpec,
+    pub settings: Settings,
+    pub can_read_nodes: bool,
+    /// Tasks are sound, disturbances end in time, and the floor leaves room. No command may then fail.
+    pub is_mild: bool,
+    /// Garbage is collected at this interval.
+    collection: Option<Seconds>,
+    /// A disturbance begins at each of these times.
+    disturbances: Vec<Seconds>,
+    planned: Vec<PlannedEvent>,
+}
+
+#[derive(Debug)]
+struct PlannedEvent {
+    time: Seconds,
+    event: Event,
+}
+
+impl Story {
+    pub fn draw(seed: u64) -> Story {
+        let mut rng = Rng::with_seed(seed);
+        let is_mild = rng.u8(0..3) == 0;
+        let groups = if rng.u8(0..4) == 0 { 2 } else { 1 };
+        let spec = JobSpec {
+            is_system: rng.u8(0..5) < 2,
+            counts: (0..groups).map(|_| rng.usize(1..=5)).collect(),
+            nodes: rng.usize(2..=4),
+            survives_disconnect: rng.bool(),
+            repeats_name: rng.u8(0..4) == 0,
+        };
+        let mut planned = Vec::new();
+        if !is_mild && rng.u8(0..4) > 0 {
+            let kind = rng.choice([FaultKind::Crash, FaultKind::Fail, FaultKind::Hang]).unwrap();
+            let event = Event::Break(Fault { kind, after: rng.u64(0..12) });
+            planned.push(PlannedEvent { time: BEGINNING + rng.u64(0..20), event });
+        }
+        Story {
+            settings: draw_settings(&mut rng, &spec, is_mild),
+            spec,
+            can_read_nodes: rng.u8(0..3) > 0,
+            is_mild,
+            collection: rng.choice([None, Some(1), Some(4), Some(15)]).unwrap(),
+            disturbances: (0..rng.u8(0..=5)).map(|_| BEGINNING + rng.u64(1..BUSY_TIME)).collect(),
+            planned,
+            rng,
+        }
+    }
+
+    /// Returns the events of this second. They often hit `owed`, a slot that the restart has disturbed.
+    pub fn events(&mut self, cluster: &Cluster, owed: Option<SlotId>) -> Vec<Event> {
+        if self.disturbances.contains(&cluster.time) {
+            self.disturb(cluster, owed);
+        }
+        let due = self.planned.extract_if(.., |planned| planned.time <= cluster.time);
+        let mut events = Vec::from_iter(due.map(|planned| planned.event));
+        if self.collection.is_some_and(|interval| cluster.time.is_multiple_of(interval)) {
+            events.push(Event::Collect);
+        }
+        events
+    }
+
+    /// Ends every disturbance and fault at once, after which the story is mild.
+    pub fn calm_down(&mut self, time: Seconds) {
+        self.disturbances.clear();
+        for planned in &mut self.planned {
+            planned.time = time;
+        }
+        self.planned.push(PlannedEvent { time, event: Event::Repair });
+        self.planned.push(PlannedEvent { time: time + SHORT, event: Event::Evaluate });
+        self.settings.min_running = None;
+        self.is_mild = true;
+    }
+
+    fn disturb(&mut self, cluster: &Cluster, owed: Option<SlotId>) {
+        let mut live = Vec::from_iter(cluster.allocs.iter().filter(|alloc| alloc.is_live()));
+        if self.rng.bool() && live.iter().any(|alloc| Some(alloc.slot) == owed) {
+            live.retain(|alloc| Some(alloc.slot) == owed);
+        }
+        let Some(target) = self.rng.choice(live) else { return };
+        let node = target.node;
+        let nodes = if self.rng.bool() { 0..self.spec.nodes } else { node..node + 1 };
+        // `--replace` gives up at once if a system job's last node is ineligible.
+        let needs_eligible = self.is_mild && self.spec.is_system && self.settings.scope.replace;
+        let events = match self.rng.u8(0..9) {
+            0 => vec![Event::Stop(target.id)],
+            1 => vec![Event::Drain(node)],
+            2 => nodes.map(Event::Preempt).collect(),
+            3 if !needs_eligible => nodes.map(Event::Ineligible).collect(),
+            4 if !self.spec.is_system => vec![Event::Scale { group: target.slot.group, count: self.draw_count() }],
+            5 => vec![Event::Canary],
+            6 if !self.is_mild => vec![Event::Fail(target.id)],
+            _ => vec![Event::Freeze(node)],
+        };
+        let longest = if self.is_mild || self.rng.bool() { SHORT } else { 10 * SHORT };
+        let end = cluster.time + self.rng.u64(3..=longest);
+        for event in events {
+            self.planned.push(PlannedEvent { time: cluster.time, event });
+            self.planned.extend(ending(event).map(|event| PlannedEvent { time: end, event }));
+        }
+    }
+
+    fn draw_count(&mut self) -> usize {
+        match self.settings.min_running {
+            Some(Amount::Number(floor)) if self.is_mild => self.rng.usize(floor + 1..=6),
+            _ => self.rng.usize(0..=6),
+        }
+    }
+}
+
+fn ending(event: Event) -> Option<Event> {
+    match event {
+        Event::Stop(_) | Event::Fail(_) => Some(Event::Evaluate),
+        Event::Drain(node) | Event::Ineligible(node) => Some(Event::Eligible(node)),
+        Event::Preempt(node) => Some(Event::Release(node)),
+        Event::Freeze(node) => Some(Event::Thaw(node)),
+        Event::Canary => Some(Event::Promote),
+        _ => None,
+    }
+}
+
+fn draw_settings(rng: &mut Rng, spec: &JobSpec, is_mild: bool) -> Settings {
+    let seconds = |seconds| Period(Duration::from_secs(seconds));
+    // A system job can be left with a single node.
+    let fewest_nodes = if is_mild { 1 } else { spec.nodes };
+    let fewest = if spec.is_system { fewest_nodes } else { *spec.counts.iter().min().unwrap() };
+    let groups = if rng.u8(0..5) == 0 { vec![group_name(0)] } else { Vec::new() };
+    Settings {
+        batch_size: Amount::Number(rng.choice([1, 1, 1, 2, 3]).unwrap()),
+        batch_wait: BatchWait::Fixed(seconds(rng.choice([0, 0, 0, 6]).unwrap())),
+        min_running: (rng.u8(0..4) == 0).then(|| Amount::Number(rng.usize(0..fewest))),
+        min_healthy_time: seconds(rng.choice([0, 3, 6, 6, 9]).unwrap()),
+        healthy_deadline: seconds(if is_mild { 3 * BUSY_TIME } else { SHORT }),
+        on_error: if rng.u8(0..5) == 0 { OnError::Ask } else { OnError::Fail },
+        scope: Scope { groups, replace: rng.bool(), ..Scope::default() },
+    }
+}
