@@ -51,6 +51,16 @@ pub fn up_word(is_checked: bool) -> &'static str {
     if is_checked { "healthy" } else { "running" }
 }
 
+/// How far the servers' view of an allocation can be trusted.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Contact {
+    Steady,
+    /// Its client was asked and did not answer, so the view may be old.
+    Silent,
+    /// Its client has just returned from a disconnect, and Nomad has yet to stop it or its replacement.
+    JustRestored,
+}
+
 /// Everything known about one allocation at one moment.
 #[derive(Clone, Debug)]
 pub struct Observation {
@@ -62,8 +72,7 @@ pub struct Observation {
     pub passed: CheckKeys,
     /// It has checks in Consul, and no Consul is configured.
     pub has_unseen_checks: bool,
-    /// Its client was asked, and did not answer.
-    pub is_client_silent: bool,
+    pub contact: Contact,
     pub registration: Registration,
     /// How long its tasks have run.
     pub age: Duration,
@@ -78,6 +87,9 @@ impl Observation {
         if alloc.is_unreachable() {
             return Health::Unproven(format!("node {} does not answer", alloc.node_name));
         }
+        if self.contact == Contact::JustRestored {
+            return Health::Unproven(format!("node {} has only just returned", alloc.node_name));
+        }
         if alloc.is_leaving() {
             return Health::Unproven("it is leaving its node".into());
         }
@@ -89,7 +101,7 @@ impl Observation {
         });
         let idle = idle.or_else(|| self.running_main_tasks().next().is_none().then(|| "no main task runs".into()));
         if let Some(why) = idle {
-            let may_serve = alloc.tasks().any(|(_, task)| task.is_running());
+            let may_serve = self.contact == Contact::Silent || alloc.tasks().any(|(_, task)| task.is_running());
             return if may_serve { Health::Degraded(why) } else { Health::Down(why) };
         }
         if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.is_running() && task.is_signalled()) {
@@ -192,7 +204,7 @@ mod tests {
             checks,
             passed: CheckKeys::new(),
             has_unseen_checks: false,
-            is_client_silent: false,
+            contact: Contact::Steady,
             registration: Registration::InOrder,
             age: Duration::ZERO,
             failing_for: CONFIRMATION,

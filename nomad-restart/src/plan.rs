@@ -47,9 +47,6 @@ impl<'a> Candidate<'a> {
     fn new(seen: &'a Observation, reading: &Reading, record: &Record, unproven: &BTreeSet<&str>) -> Candidate<'a> {
         let alloc = &seen.alloc;
         let health = match seen.health(record.excused()).proven(seen.age, record.settings.min_healthy_time) {
-            _ if reading.now.runs_beside_replacement(alloc) => {
-                Health::Unproven("Nomad has yet to choose between it and its replacement".into())
-            }
             // It may get no traffic.
             Health::Up if alloc.is_canary() => Health::Degraded("it is an unpromoted canary".into()),
             Health::Up if unproven.contains(&*alloc.id) => Health::Degraded("its slot is still owed".into()),

@@ -98,11 +98,6 @@ impl JobNow {
             && self.newer_in_place_of(alloc).any(Alloc::is_live)
     }
 
-    /// Returns true if the allocation's client has returned, and Nomad has yet to stop it or its replacement.
-    pub fn runs_beside_replacement(&self, alloc: &Alloc) -> bool {
-        self.linked_to(alloc).any(Alloc::is_live)
-    }
-
     /// Follows `NextAllocation` up to the first allocation that Nomad has collected.
     pub fn linked_to<'a>(&'a self, alloc: &Alloc) -> impl Iterator<Item = &'a Alloc> + use<'a> {
         std::iter::successors(self.next_of(alloc), |alloc| self.next_of(alloc))

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use super::vacancy;
-use crate::health::{Health, Observation, up_word};
+use crate::health::{Contact, Health, Observation, up_word};
 use crate::model::{Alloc, Group};
 use crate::reading::{JobNow, Reading};
 use crate::record::Record;
@@ -245,7 +245,7 @@ impl Watch {
         match &mut self.request {
             Request::None => Ok(()),
             // While its client does not answer, the servers' view may be old.
-            Request::InDoubt { since, .. } if !has_effect && !scope.replace && seen.is_client_silent => {
+            Request::InDoubt { since, .. } if !has_effect && !scope.replace && seen.contact == Contact::Silent => {
                 *since = time;
                 Err(Progress::Waiting(format!("node {} does not answer", seen.alloc.node_name)))
             }

@@ -7,11 +7,14 @@ use jiff::Timestamp;
 
 use crate::checks::{self, CheckKeys, Verdict};
 use crate::consul::{self, AllocHealth, ConsulReader, ConsulStatus, ReadOptions};
-use crate::health::Observation;
+use crate::health::{Contact, Observation};
 use crate::http::{Client, Error};
 use crate::model::{Alloc, Check, Group, Job, Provider, RegisteredService};
 use crate::registration::{Absence, Registration, is_group_service};
 use crate::source::Source;
+
+/// How long Nomad may take to choose between an allocation that has returned and its replacement.
+const RECONCILIATION: Duration = Duration::from_secs(5);
 
 /// The present start of an allocation's tasks.
 struct TaskStart {
@@ -50,6 +53,8 @@ pub struct HealthReader<'a> {
     consul_reader: Option<ConsulReader<Client>>,
     versions: HashMap<u64, Job>,
     starts: HashMap<String, TaskStart>,
+    /// When allocations were last seen to be disconnected, if that was within [`RECONCILIATION`].
+    disconnected: HashMap<String, Instant>,
     /// Nodes that have already cost a timeout in this round.
     silent_nodes: HashSet<String>,
     /// The job's services in Nomad's catalog, read at most once in a round.
@@ -66,6 +71,7 @@ impl<'a> HealthReader<'a> {
             consul_reader: None,
             versions: HashMap::new(),
             starts: HashMap::new(),
+            disconnected: HashMap::new(),
             silent_nodes: HashSet::new(),
             services: None,
             is_first_round: true,
@@ -83,6 +89,10 @@ impl<'a> HealthReader<'a> {
         self.services = None;
         let live = allocs.iter().filter(|alloc| alloc.is_live());
         self.consul_allocs = live.clone().map(|alloc| alloc.id.clone()).collect();
+        let now = self.source.time().instant;
+        self.disconnected.retain(|_, time| now - *time < RECONCILIATION);
+        self.disconnected
+            .extend(live.clone().filter(|alloc| alloc.is_unreachable()).map(|alloc| (alloc.id.clone(), now)));
         self.starts = live.map(|alloc| (alloc.id.clone(), self.take_start(alloc))).collect();
         self.is_first_round = false;
     }
@@ -112,8 +122,8 @@ impl<'a> HealthReader<'a> {
             start.earlier = Duration::ZERO;
         }
         let mut seen = self.of(job, alloc)?;
-        if awaits_restart && !seen.group.has_checks(Provider::Nomad) {
-            seen.is_client_silent = self.nomad_checks(alloc)?.is_none();
+        if awaits_restart && !seen.group.has_checks(Provider::Nomad) && self.nomad_checks(alloc)?.is_none() {
+            seen.contact = Contact::Silent;
         }
         Ok(seen)
     }
@@ -121,11 +131,14 @@ impl<'a> HealthReader<'a> {
     fn with_checks(&mut self, alloc: &Alloc, group: Group, start: &mut TaskStart) -> Result<Observation, Error> {
         let now = self.source.time().instant;
         let age = start.earlier + (now - start.first_seen);
-        let mut is_client_silent = false;
+        let mut contact =
+            if self.disconnected.contains_key(&alloc.id) { Contact::JustRestored } else { Contact::Steady };
         let mut checks = Vec::new();
         if group.has_checks(Provider::Nomad) {
             let results = self.nomad_checks(alloc)?;
-            is_client_silent = results.is_none();
+            if results.is_none() {
+                contact = Contact::Silent;
+            }
             checks = checks::of_nomad(&group, &results.unwrap_or_default(), start.time);
         }
         let has_unseen_checks = group.has_checks(Provider::Consul) && !consul::is_configured();
@@ -159,7 +172,7 @@ impl<'a> HealthReader<'a> {
             checks,
             passed: start.passed.clone(),
             has_unseen_checks,
-            is_client_silent,
+            contact,
             registration,
             age,
             failing_for,

@@ -9,6 +9,7 @@ use serde_json::{from_value, json};
 use super::*;
 use crate::checks::{self, CheckKeys};
 use crate::consul::AllocHealth;
+use crate::health::Contact;
 use crate::reading::JobNow;
 use crate::registration::Registration;
 use crate::settings::tests::settings;
@@ -72,7 +73,7 @@ impl Report {
             checks,
             passed: CheckKeys::new(),
             has_unseen_checks: false,
-            is_client_silent: false,
+            contact: Contact::Steady,
             registration: Registration::InOrder,
             age,
             failing_for: age,
