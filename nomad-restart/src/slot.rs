@@ -8,9 +8,10 @@
 //!
 //! 1. the disturbed allocation, if it stays;
 //! 2. otherwise a later allocation that Nomad has linked to it, or that has its name or its node;
-//! 3. otherwise, if the group has its whole count, one of the allocations that have joined it since. Nothing shows which
-//!    one, so they all have to be proven. If none has joined, the job no longer wants the slot.
+//! 3. otherwise, if the group has its whole count, an allocation that is new or whose name repeats. Nothing shows which
+//!    one, so they all have to be proven. If there is none, the job no longer wants the slot.
 
+use std::collections::HashMap;
 use std::fmt;
 
 use jiff::Timestamp;
@@ -20,6 +21,8 @@ use crate::checks::CheckKeys;
 use crate::health::Observation;
 use crate::model::{Alloc, Group, short};
 use crate::reading::JobNow;
+
+pub const JOB_STOPPED: &str = "somebody stopped the job";
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Slot {
@@ -43,10 +46,11 @@ pub struct SlotNote {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Place {
-    /// One of a group's count. The allocation's name is left out if another allocation shared it.
+    /// One of a group's count. If another allocation shared its name, the name does not identify a replacement.
     Count {
         group: String,
-        name: Option<String>,
+        name: String,
+        is_shared: bool,
     },
     Node {
         group: String,
@@ -64,17 +68,19 @@ pub enum Place {
 pub enum Occupancy<'a> {
     HeldBy(&'a Alloc),
     HeldByOneOf(Vec<&'a Alloc>),
-    Vacant,
+    /// Nothing shows that an allocation holds it, although one of these may.
+    Vacant(Vec<&'a Alloc>),
     /// The job no longer wants the slot, for this reason.
     Unwanted(&'static str),
 }
 
 impl<'a> Occupancy<'a> {
+    /// Returns the allocations that hold the slot, or may.
     pub fn holders(&self) -> Vec<&'a Alloc> {
         match self {
             Occupancy::HeldBy(alloc) => vec![alloc],
-            Occupancy::HeldByOneOf(allocs) => allocs.clone(),
-            Occupancy::Vacant | Occupancy::Unwanted(_) => Vec::new(),
+            Occupancy::HeldByOneOf(allocs) | Occupancy::Vacant(allocs) => allocs.clone(),
+            Occupancy::Unwanted(_) => Vec::new(),
         }
     }
 }
@@ -89,12 +95,12 @@ impl Place {
         let is_shared = now
             .live(&group)
             .any(|other| other.name == alloc.name && other.id != alloc.id && other.create_index <= index);
-        Place::Count { group, name: (!is_shared).then(|| alloc.name.clone()) }
+        Place::Count { group, name: alloc.name.clone(), is_shared }
     }
 
     fn has(&self, alloc: &Alloc) -> bool {
         match self {
-            Place::Count { group, name } => alloc.task_group == *group && name.as_ref() == Some(&alloc.name),
+            Place::Count { group, name, is_shared } => alloc.task_group == *group && alloc.name == *name && !is_shared,
             Place::Node { group, id, .. } => alloc.task_group == *group && alloc.node_id == *id,
             Place::Unknown { .. } => false,
         }
@@ -120,7 +126,7 @@ impl Slot {
     }
 
     pub fn is_same(&self, other: &Slot) -> bool {
-        let is_exact = matches!(self.note.place, Place::Node { .. } | Place::Count { name: Some(_), .. });
+        let is_exact = matches!(self.note.place, Place::Node { .. } | Place::Count { is_shared: false, .. });
         self.alloc == other.alloc || (is_exact && self.note.place == other.note.place)
     }
 
@@ -158,7 +164,7 @@ impl Slot {
     }
 
     pub fn is_vacant(&self, now: &JobNow) -> bool {
-        matches!(self.occupancy(now), Occupancy::Vacant)
+        matches!(self.occupancy(now), Occupancy::Vacant(_))
     }
 
     pub fn occupancy<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
@@ -171,6 +177,7 @@ impl Slot {
         let mut holders = self.history(now);
         holders.retain(|alloc| holds_a_slot(alloc, now));
         match holders[..] {
+            [] if self.node().is_some() => Occupancy::Vacant(Vec::new()),
             [] => self.occupancy_by_count(now),
             [holder] => Occupancy::HeldBy(holder),
             [own, ..] if own.id == self.alloc => Occupancy::HeldBy(own),
@@ -181,27 +188,36 @@ impl Slot {
     fn occupancy_by_count<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
         let allocs = now.allocs.iter().filter(|alloc| self.may_be_in(&alloc.task_group) && !alloc.is_canary());
         let holders = Vec::from_iter(allocs.filter(|alloc| holds_a_slot(alloc, now)));
-        // An allocation that has a replacement and still holds a slot has returned from a disconnect.
-        let mut joined = holders.clone();
-        joined.retain(|alloc| self.is_older_than(alloc) || alloc.next().is_some());
+        let candidates = self.candidates_among(&holders, now);
         let is_full = match self.note.place {
-            Place::Node { .. } => false,
-            Place::Unknown { total, .. } if now.job.is_per_node() => holders.len() >= total && !joined.is_empty(),
+            Place::Unknown { total, .. } if now.job.is_per_node() => holders.len() >= total && !candidates.is_empty(),
             _ => self
                 .groups(now)
                 .all(|group| holders.iter().filter(|alloc| alloc.task_group == group.name).count() >= group.count),
         };
         if !is_full {
-            Occupancy::Vacant
-        } else if joined.is_empty() {
+            Occupancy::Vacant(candidates)
+        } else if candidates.is_empty() {
             Occupancy::Unwanted("its group has its whole count without it")
         } else {
-            Occupancy::HeldByOneOf(joined)
+            Occupancy::HeldByOneOf(candidates)
         }
     }
-}
 
-pub const JOB_STOPPED: &str = "somebody stopped the job";
+    /// An older allocation has a slot of its own, unless its name repeats. It can then be an original that has returned
+    /// from a disconnect, or the replacement of one.
+    fn candidates_among<'a>(&self, allocs: &[&'a Alloc], now: &JobNow) -> Vec<&'a Alloc> {
+        let mut uses = HashMap::<&str, usize>::new();
+        if let Place::Count { name, .. } = &self.note.place {
+            uses.insert(name, 1);
+        }
+        for alloc in allocs {
+            *uses.entry(&alloc.name).or_default() += 1;
+        }
+        let repeats = |name: &str| !now.job.is_per_node() && uses.get(name).is_some_and(|uses| *uses > 1);
+        allocs.iter().copied().filter(|alloc| self.is_older_than(alloc) || repeats(&alloc.name)).collect()
+    }
+}
 
 /// An allocation of a batch job keeps its slot after it has finished.
 fn holds_a_slot(alloc: &Alloc, now: &JobNow) -> bool {
@@ -212,9 +228,9 @@ fn holds_a_slot(alloc: &Alloc, now: &JobNow) -> bool {
 impl fmt::Display for Slot {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match &self.note.place {
-            Place::Count { name: Some(name), .. } => f.write_str(name),
+            Place::Count { name, .. } => f.write_str(name),
             Place::Node { group, name, .. } => write!(f, "{group} on node {name}"),
-            _ => write!(f, "the slot of {}", short(&self.alloc)),
+            Place::Unknown { .. } => write!(f, "the slot of {}", short(&self.alloc)),
         }
     }
 }

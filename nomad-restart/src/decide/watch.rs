@@ -131,8 +131,10 @@ impl Watch {
         if self.duration(&reading.now) < deadline.0 + shutdown + grace {
             return progress;
         }
-        let last = slot.history(&reading.now).pop().map_or(&slot.alloc, |alloc| &alloc.id);
-        let culprit = self.unproven.first().unwrap_or(last);
+        let culprit = match self.unproven.first() {
+            Some(holder) if !slot.is_vacant(&reading.now) => holder,
+            _ => slot.history(&reading.now).pop().map_or(&slot.alloc, |last| &last.id),
+        };
         let is_checked = match reading.observations.get(culprit) {
             Some(seen) => seen.is_checked(record.excused()),
             None => slot.groups(&reading.now).any(Group::has_any_checks),
@@ -143,41 +145,51 @@ impl Watch {
 
     pub fn judge(&mut self, slot: &Slot, reading: &Reading, record: &Record) -> Progress {
         let now = &reading.now;
-        let was_healthy = std::mem::take(&mut self.healthy);
-        self.unproven.clear();
+        let occupancy = slot.occupancy(now);
+        let proof = self.prove_all(slot, occupancy.holders(), reading, record);
         if let Some(failure) = self.new_failure(slot, now, &record.settings.scope) {
             return failure;
         }
-        let occupancy = slot.occupancy(now);
-        let holder = match occupancy {
-            Occupancy::Unwanted(why) => return Progress::Settled(Settlement::Unwanted(why.into())),
-            Occupancy::Vacant => return vacancy::judge(slot, reading, &record.settings.scope),
-            Occupancy::HeldBy(alloc) if alloc.has_finished() => return Progress::Settled(finished(slot, alloc)),
-            Occupancy::HeldBy(alloc) => Some(alloc.id.clone()),
-            Occupancy::HeldByOneOf(_) => None,
-        };
+        let is_displaced = now.alloc(&slot.alloc).is_some_and(|own| now.is_displaced(own));
+        Progress::Settled(match (occupancy, proof) {
+            (Occupancy::Unwanted(why), _) => Settlement::Unwanted(why.into()),
+            (Occupancy::Vacant(_), _) => return vacancy::judge(slot, reading, &record.settings.scope),
+            (_, Err(obstacle)) => return obstacle,
+            (_, Ok(_)) if is_displaced => Settlement::Displaced,
+            (Occupancy::HeldBy(alloc), Ok(_)) if alloc.has_finished() => finished(slot, alloc),
+            (Occupancy::HeldBy(alloc), Ok(Proof { is_checked })) => {
+                Settlement::Proven { holder: Some(alloc.id.clone()), is_checked }
+            }
+            (Occupancy::HeldByOneOf(_), Ok(Proof { is_checked })) => Settlement::Proven { holder: None, is_checked },
+        })
+    }
+
+    /// Follows the health of all holders that still run. Returns their proof, or the first obstacle to it.
+    fn prove_all(
+        &mut self,
+        slot: &Slot,
+        holders: Vec<&Alloc>,
+        reading: &Reading,
+        record: &Record,
+    ) -> Result<Proof, Progress> {
+        let was_healthy = std::mem::take(&mut self.healthy);
+        self.unproven.clear();
         let mut first_obstacle = None;
         let mut is_checked = true;
-        for alloc in occupancy.holders().into_iter().filter(|alloc| !alloc.has_finished()) {
+        for alloc in holders.into_iter().filter(|alloc| !alloc.has_finished()) {
             let proof = match reading.observations.get(&alloc.id) {
-                Some(seen) => self.prove(slot, seen, was_healthy.get(&alloc.id).copied(), now, record),
+                Some(seen) => self.prove(slot, seen, was_healthy.get(&alloc.id).copied(), &reading.now, record),
                 None => Err(Progress::Waiting("its health has not been read yet".into())),
             };
             match proof {
                 Ok(proof) => is_checked &= proof.is_checked,
                 Err(obstacle) => {
                     self.unproven.push(alloc.id.clone());
-                    first_obstacle.get_or_insert(obstacle);
+                    first_obstacle.get_or_insert(obstacle.naming(alloc, slot));
                 }
             }
         }
-        if let Some(obstacle) = first_obstacle {
-            return obstacle;
-        }
-        if now.alloc(&slot.alloc).is_some_and(|own| now.is_displaced(own)) {
-            return Progress::Settled(Settlement::Displaced);
-        }
-        Progress::Settled(Settlement::Proven { holder, is_checked })
+        first_obstacle.map_or(Ok(Proof { is_checked }), Err)
     }
 
     /// A failure that follows this driver's request stops the restart, even if Nomad replaces the allocation.
@@ -233,7 +245,7 @@ impl Watch {
             return Err(Progress::Waiting(why.into()));
         }
         if has_verdict && alloc.client_verdict().is_none() && !(self.origin == Origin::Inherited && is_checked) {
-            return Err(Progress::Waiting(format!("the client has not yet judged its replacement {}", alloc.short())));
+            return Err(Progress::Waiting("the client has not yet judged its replacement".into()));
         }
         Ok(Proof { is_checked })
     }
@@ -270,6 +282,16 @@ struct Proof {
 }
 
 impl Progress {
+    /// A wait is reported under the ID of the disturbed allocation, so its reason has to name any other holder.
+    fn naming(self, holder: &Alloc, slot: &Slot) -> Progress {
+        match self {
+            Progress::Waiting(why) if holder.id != slot.alloc => {
+                Progress::Waiting(format!("{why} ({})", holder.short()))
+            }
+            progress => progress,
+        }
+    }
+
     pub(super) fn failed(culprit: &Alloc, why: &str) -> Progress {
         Progress::Failed { culprit: culprit.id.clone(), why: why.into() }
     }

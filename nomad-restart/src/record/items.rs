@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn a_record_is_read_back() {
         let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
-        let place = Place::Count { group: "g".into(), name: Some("web.g[0]".into()) };
+        let place = Place::Count { group: "g".into(), name: "web.g[0]".into(), is_shared: false };
         let note = SlotNote { place, index: 60, time: started };
         let slot = |alloc: &str, started| Slot {
             alloc: alloc.into(),
