@@ -42,6 +42,8 @@ answers! {
         pub reschedule_tracker: Option<RescheduleTracker>,
         pub create_index: u64,
         /// Nanoseconds since 1970.
+        pub create_time: i64,
+        /// Nanoseconds since 1970.
         pub modify_time: i64,
         pub deployment_status: Option<DeploymentStatus>,
         pub desired_transition: Option<DesiredTransition>,

@@ -24,7 +24,7 @@ pub fn count(group: &Group, now: &JobNow, record: &Record) -> usize {
 /// Returns the IDs of the nodes on which a group should have a live allocation, and has none.
 pub fn vacant_nodes<'r>(group: &str, now: &JobNow, record: &'r Record) -> BTreeSet<&'r str> {
     let owed = record.owed_slots().filter(|slot| slot.may_be_in(group)).filter_map(|slot| slot.node());
-    let remembered = record.nodes.0.get(group).into_iter().flatten().map(String::as_str);
+    let remembered = record.nodes.0.get(group).into_iter().flat_map(BTreeMap::keys).map(String::as_str);
     let mut nodes = BTreeSet::from_iter(owed.chain(remembered));
     for alloc in now.live(group) {
         nodes.remove(&*alloc.node_id);
@@ -32,9 +32,9 @@ pub fn vacant_nodes<'r>(group: &str, now: &JobNow, record: &'r Record) -> BTreeS
     nodes
 }
 
-/// The IDs of the nodes that each group of a system job wants.
+/// The IDs of the nodes that each group of a system job wants, each with the second in which the group was placed there.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct WantedNodes(BTreeMap<String, BTreeSet<String>>);
+pub struct WantedNodes(BTreeMap<String, BTreeMap<String, i64>>);
 
 impl WantedNodes {
     /// A node is forgotten when its allocation is stopped or lost, or when the node is down, drained or removed.
@@ -50,13 +50,15 @@ impl WantedNodes {
             allocs.sort_by_key(|alloc| alloc.create_index);
             for alloc in allocs {
                 if alloc.is_live() || alloc.awaits_replacement() {
-                    wanted.insert(alloc.node_id.clone());
+                    wanted.insert(alloc.node_id.clone(), alloc.create_time / 1_000_000_000);
                 } else if !alloc.is_preempted() && alloc.next().is_none() {
                     wanted.remove(&alloc.node_id);
                 }
             }
             if let Some(nodes) = &reading.nodes {
-                wanted.retain(|id| nodes.why_unwanted(id, Timestamp::MIN).is_none());
+                wanted.retain(|id, placed| {
+                    nodes.why_unwanted(id, Timestamp::from_second(*placed).unwrap_or_default()).is_none()
+                });
             }
             self.0.insert(group.name.clone(), wanted);
         }

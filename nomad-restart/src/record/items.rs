@@ -221,7 +221,7 @@ mod tests {
             skipped: vec![slot("7c1d9e02", Some(started))],
             owed: vec![slot("0b7e41c3", None)],
             unconfirmed: vec![slot("9d2f6a58", Some(started))],
-            nodes: serde_json::from_value(json!({ "g": ["n1"] })).unwrap(),
+            nodes: serde_json::from_value(json!({ "g": { "n1": 1 } })).unwrap(),
             checked: true,
             consul: true,
             never_ready: Some(["g/a b".into()].into()),
@@ -240,7 +240,8 @@ mod tests {
         let mut record = Record::new("web", Settings::default(), 1, Timestamp::now());
         let total = (1..).take_while(|total| Record { total: *total, ..record.clone() }.has_room()).last().unwrap();
         record.restarted = (0..total).map(|i| format!("{i:036}")).collect();
-        record.nodes = serde_json::from_value(json!({ "g": record.restarted })).unwrap();
+        let nodes = BTreeMap::from_iter(record.restarted.iter().map(|id| (id, 1)));
+        record.nodes = serde_json::from_value(json!({ "g": nodes })).unwrap();
         record.note = "ü".repeat(70_000);
         record.events.append(vec![Event::new(EventKind::Warning, &[], &record.note); 50]);
         let items = record.items();

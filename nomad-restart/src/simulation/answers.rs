@@ -82,6 +82,7 @@ fn listed(alloc: &SimAlloc) -> Alloc {
         desired_status: desired.into(),
         next_allocation: alloc.next.map(|id| id.to_string()),
         create_index: alloc.id,
+        create_time: timestamp(alloc.created).as_nanosecond() as i64,
         deployment_status: Some(DeploymentStatus { canary: alloc.is_canary, healthy: report.verdict }),
         desired_transition: Some(DesiredTransition { migrate: alloc.is_migrating.then_some(true) }),
         task_states: Some([(TASK.into(), task)].into()),

@@ -102,6 +102,7 @@ pub struct ClientReport {
 pub struct SimAlloc {
     /// The ID is also the index at which the allocation was created.
     pub id: u64,
+    pub created: Seconds,
     pub slot: SlotId,
     pub name: usize,
     pub node: usize,

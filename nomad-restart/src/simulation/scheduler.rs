@@ -113,6 +113,7 @@ impl Cluster {
         self.index += 1;
         self.allocs.push(SimAlloc {
             id: self.index,
+            created: self.time,
             slot: slot.id,
             name: slot.name,
             node,
