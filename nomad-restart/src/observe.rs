@@ -79,8 +79,10 @@ impl<'a> Observer<'a> {
         for slot in record.owed_slots() {
             for alloc in slot.occupancy(&now).holders().into_iter().filter(|alloc| alloc.is_live()) {
                 if !observations.contains_key(&alloc.id) {
-                    let awaits_restart = alloc.id == slot.alloc && !record.settings.scope.replace;
-                    observations.insert(alloc.id.clone(), self.health.of_disturbed(&now.job, alloc, awaits_restart)?);
+                    observations.insert(
+                        alloc.id.clone(),
+                        self.health.of_disturbed(&now.job, alloc, slot, &record.settings.scope)?,
+                    );
                 }
             }
         }

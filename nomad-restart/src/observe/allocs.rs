@@ -11,6 +11,8 @@ use crate::health::{Contact, Observation};
 use crate::http::{Client, Error};
 use crate::model::{Alloc, Check, Group, Job, Provider, RegisteredService};
 use crate::registration::{Absence, Registration, is_group_service};
+use crate::settings::Scope;
+use crate::slot::Slot;
 use crate::source::Source;
 
 /// How long Nomad may take to choose between an allocation that has returned and its replacement.
@@ -115,13 +117,15 @@ impl<'a> HealthReader<'a> {
         observation
     }
 
-    /// Observes the holder of an owed slot. Its age is only the time that it was seen to run. If it `awaits_restart`, its
-    /// client is asked even if it has no checks.
-    pub fn of_disturbed(&mut self, job: &Job, alloc: &Alloc, awaits_restart: bool) -> Result<Observation, Error> {
+    /// Observes the holder of an owed slot. Its age is only the time that it was seen to run.
+    pub fn of_disturbed(&mut self, job: &Job, alloc: &Alloc, slot: &Slot, scope: &Scope) -> Result<Observation, Error> {
         if let Some(start) = self.starts.get_mut(&alloc.id) {
             start.earlier = Duration::ZERO;
         }
         let mut seen = self.of(job, alloc)?;
+        // A restart that the servers do not show may have happened on a silent client, so it is asked even without checks.
+        let awaits_restart =
+            !scope.replace && alloc.id == slot.alloc && seen.old_tasks(scope, slot.started).next().is_some();
         if awaits_restart && !seen.group.has_checks(Provider::Nomad) && self.nomad_checks(alloc)?.is_none() {
             seen.contact = Contact::Silent;
         }
