@@ -237,6 +237,15 @@ mod tests {
     }
 
     #[test]
+    fn the_servers_view_proves_nothing_around_a_disconnect() {
+        let mut seen = Observation { contact: Contact::JustRestored, ..observation("healthiness", "success", 1) };
+        assert!(matches!(seen.health(&CheckKeys::new()), Health::Unproven(_)));
+        seen.alloc.task_states = None;
+        seen.contact = Contact::Silent;
+        assert!(matches!(seen.health(&CheckKeys::new()), Health::Degraded(_)));
+    }
+
+    #[test]
     fn a_readiness_check_counts_unless_it_is_excused() {
         let (unready, excused) = (observation("readiness", "failure", 1), ["g/alive".into()].into());
         assert_eq!(unready.health(&CheckKeys::new()), Health::Degraded("alive is failure".into()));

@@ -23,7 +23,7 @@ fn seeds(default: Range<u64>) -> Range<u64> {
     from.parse().unwrap()..to.parse().unwrap()
 }
 
-fn check(seeds: Range<u64>) {
+fn check(seeds: impl IntoIterator<Item = u64>) {
     let mut exits = BTreeMap::<_, usize>::new();
     let mut broken = Vec::new();
     for seed in seeds {
@@ -45,6 +45,13 @@ fn check(seeds: Range<u64>) {
 #[test]
 fn the_law_holds_in_a_sample() {
     check(seeds(0..200));
+}
+
+/// These stories have coincidences that the sample lacks, such as a client that returns just before a batch, or an old
+/// drain of an ineligible node. A change to the draws gives their seeds other stories.
+#[test]
+fn the_law_holds_in_rare_stories() {
+    check([485, 6250, 6355, 7421, 9483, 17825, 18775, 19281]);
 }
 
 #[test]

@@ -234,3 +234,6 @@ impl fmt::Display for Slot {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

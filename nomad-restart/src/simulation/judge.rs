@@ -90,7 +90,7 @@ impl Judge {
         Ok(())
     }
 
-    pub fn check_completion(&mut self, cluster: &Cluster) -> Result<(), Violation> {
+    pub fn check_completion(&self, cluster: &Cluster) -> Result<(), Violation> {
         if let Some(slot) = self.some_owed_slot() {
             return Err(format!("the restart completed while it owed {slot:?}"));
         }

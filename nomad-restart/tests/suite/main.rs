@@ -14,6 +14,7 @@ mod expiry;
 mod live;
 mod options;
 mod overlaps;
+mod owed;
 mod parents;
 mod program;
 mod scenarios;

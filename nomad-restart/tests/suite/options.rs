@@ -95,14 +95,14 @@ fn a_clock_that_is_ahead_displaces_no_driver() {
 }
 
 /// Each of these releases wrote its record on a real server, when it was interrupted at the second of three allocations.
-const RELEASED_RECORDS: [&str; 4] = [
+pub const RELEASED_RECORDS: [&str; 4] = [
     include_str!("record-db9b751.json"),
     include_str!("record-1ba3880.json"),
     include_str!("record-0e718cc9.json"),
     include_str!("record-08202f51.json"),
 ];
 
-fn with_released_record(record: &str) -> Cluster {
+pub fn with_released_record(record: &str) -> Cluster {
     let items: BTreeMap<String, String> = serde_json::from_str(record).unwrap();
     let cluster = Cluster::new("service", 3);
     let mut state = cluster.state();

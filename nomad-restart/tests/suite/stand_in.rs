@@ -57,6 +57,7 @@ pub struct Alloc {
     next: Option<String>,
     is_stopped: bool,
     is_migrating: bool,
+    is_preempted: bool,
 }
 
 /// Where the job has its service with a check.
@@ -132,6 +133,8 @@ pub struct State {
     /// This drain begins as soon as the program has stopped an allocation.
     pub drain_after_stop: Option<Drain>,
     pub can_read_nodes: bool,
+    /// The node `n1` as the list of nodes has it, unless it was removed.
+    pub first_node: Option<Value>,
     pub service: Service,
     /// How long a restart waits before it ends the old process.
     pub shutdown_delay: Duration,
@@ -175,6 +178,7 @@ impl Alloc {
             next: None,
             is_stopped: false,
             is_migrating: false,
+            is_preempted: false,
         }
     }
 
@@ -218,7 +222,7 @@ impl Alloc {
             "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front",
             "NodeID": self.node, "NodeName": self.node, "CreateIndex": self.create_index,
             "ClientStatus": if self.has_failed { "failed" } else if is_over { "complete" } else { "running" },
-            "DesiredStatus": if self.is_stopped { "stop" } else { "run" },
+            "DesiredStatus": if self.is_preempted { "evict" } else if self.is_stopped { "stop" } else { "run" },
             "NextAllocation": self.next.as_deref().unwrap_or(""),
             "DeploymentStatus": healthy.map(|healthy| json!({ "Healthy": healthy, "Canary": false })),
             "DesiredTransition": { "Migrate": self.is_migrating.then_some(true) },
@@ -270,6 +274,13 @@ impl State {
         (old.is_stopped, old.is_migrating, old.next) = (true, why == Stop::Migration, Some(new.id.clone()));
         self.allocs.push(new);
         self.measure();
+    }
+
+    pub fn preempt_all(&mut self) {
+        for alloc in &mut self.allocs {
+            alloc.is_stopped = true;
+            alloc.is_preempted = true;
+        }
     }
 
     /// Like Nomad's, the drain does not notice restarts in place.
@@ -414,6 +425,7 @@ impl Cluster {
             drain: None,
             drain_after_stop: None,
             can_read_nodes: true,
+            first_node: Some(json!({ "ID": "n1", "Name": "n1" })),
             service: if kind == "service" { Service::OfGroup } else { Service::None },
             shutdown_delay: Duration::ZERO,
             task_shutdown_delay: Duration::ZERO,
@@ -564,7 +576,12 @@ impl Cluster {
                 found(state.deployment.map_or(Value::Null, |status| json!({ "ID": "3be8f164-16e6", "Status": status })))
             }
             ("GET", ["nodes" | "node", ..]) if !state.can_read_nodes => refused(403, "Permission denied"),
-            ("GET", ["nodes"]) => found(json!([{ "ID": "n2", "Name": "n2", "Drain": state.drain.is_some() }])),
+            ("GET", ["nodes"]) => {
+                let second = json!({ "ID": "n2", "Name": "n2", "Drain": state.drain.is_some() });
+                found(state.first_node.iter().cloned().chain([second]).collect())
+            }
+            ("GET", ["node", "n1"]) if state.first_node.is_none() => refused(404, "node not found"),
+            ("PUT", ["job", _, "evaluate"]) => found(json!({ "EvalID": "2dbf554a" })),
             ("GET", ["node", "n2"]) => {
                 let strategy =
                     state.drain.map(|drain| json!({ "IgnoreSystemJobs": drain == Drain::IgnoringSystemJobs }));
