@@ -28,7 +28,7 @@ The least ACL policy:
     }
   }
 Add list-jobs for a job prefix or the namespace *, and submit-job for --replace on a system job.
-Add node { policy = "read" } to see a drain before it stops an allocation."#;
+Add node { policy = "read" } to see a drain before it stops an allocation, and whether a system job's node is gone."#;
 
 /// Restart a Nomad job carefully: each batch has to be healthy before the next one begins
 #[derive(Parser)]
@@ -51,7 +51,7 @@ pub struct Args {
     /// Continue a paused or failed restart. It keeps its options, except those given again
     #[arg(long, group = "action")]
     pub resume: bool,
-    /// End a restart for good
+    /// End a restart for good, and stop counting the allocations that did not come back
     #[arg(long, group = "action")]
     pub cancel: bool,
     /// Answer questions with yes
