@@ -114,7 +114,7 @@ impl Problem {
             count = Some(Vec::from_iter(count.into_iter().chain(own_time)).join(" "));
         }
         let has_count = count.is_some();
-        let worst = self.worst_count().filter(|_| !has_count && !is_recovering).unwrap_or_default();
+        let worst = if has_count || is_recovering { String::new() } else { self.worst_count().unwrap_or_default() };
         let harm = count.map(|count| format!("; {count}")).unwrap_or_default() + &remarks + &worst;
         let whole = facts.predicate(self.open, audience);
         let Some(lead) = facts.described_stages().next() else { return self.account_of_sentence() };
@@ -124,8 +124,8 @@ impl Problem {
         }
         let mut phrase = lead.symptom.phrase(lead.wording(audience));
         // Without a count beside it, the failure of a canary would read as an outage.
-        if !has_count && lead.symptom.scope().is_some_and(FailureScope::has_only_canaries) {
-            phrase.state += " in a canary";
+        if !has_count && let Some(canaries) = lead.symptom.scope().and_then(FailureScope::canary_words) {
+            phrase.state += &format!(" {canaries}");
         }
         let (state, reason) = if is_recovering {
             (ProblemFacts::RECOVERING.to_owned(), Some(sentence))

@@ -45,6 +45,15 @@ struct FailingShare {
 }
 
 impl FailingShare {
+    fn words(&self) -> String {
+        let FailingShare { failing, wanted, group, are_canaries } = self;
+        let group = group.as_ref().map(|name| format!(" in group {name}")).unwrap_or_default();
+        if *are_canaries {
+            return if *failing == 1 { format!("in a canary{group}") } else { format!("in {failing} canaries{group}") };
+        }
+        format!("in {failing} of {}{group}", counted(wanted, "allocation"))
+    }
+
     /// The shares of different groups are not compared, because their allocations can have failed for different reasons.
     fn exceeds(&self, other: &FailingShare) -> bool {
         self.group == other.group && (!self.are_canaries, self.failing) > (!other.are_canaries, other.failing)
@@ -63,23 +72,14 @@ impl FailureScope {
         }
     }
 
-    pub fn has_only_canaries(&self) -> bool {
-        self.share.as_ref().is_some_and(|share| share.are_canaries)
+    /// Returns words such as "in 2 canaries", if only canaries fail.
+    pub fn canary_words(&self) -> Option<String> {
+        self.share.as_ref().filter(|share| share.are_canaries).map(FailingShare::words)
     }
 
     /// The words that follow the symptom, each part with its separator.
     pub fn words(&self, wording: Wording) -> String {
-        let share = self.share.as_ref().map(|FailingShare { failing, wanted, group, are_canaries }| {
-            let group = group.as_ref().map(|name| format!(" in group {name}")).unwrap_or_default();
-            if *are_canaries {
-                return if *failing == 1 {
-                    format!("in a canary{group}")
-                } else {
-                    format!("in {failing} canaries{group}")
-                };
-            }
-            format!("in {failing} of {}{group}", counted(wanted, "allocation"))
-        });
+        let share = self.share.as_ref().map(FailingShare::words);
         let has_moved = self.share.as_ref().is_some_and(|share| share.failing == 1 && self.nodes.len() > 1);
         let when = if has_moved && wording.tense == Tense::Past { " at different times" } else { "" };
         let nodes = (!self.nodes.is_empty()).then(|| format!("on {}{when}", self.nodes));
