@@ -1,4 +1,7 @@
 //! How one task has fared. The task of a replacement takes over the record of the task before it.
+//!
+//! That takes two steps. `handed_down` runs at the placement, because a replacement is on probation before it has failed.
+//! `continue_failures` runs at each snapshot, which can be the first evidence of the predecessor.
 
 use std::time::Duration;
 
@@ -50,6 +53,7 @@ pub struct TrackedTask {
     /// When the task's last steady run ended, in this allocation or an earlier one.
     pub(super) down_since: Option<Mark>,
     /// The events that are lost leave time for a steady run, so the task's failures do not continue its predecessor's.
+    /// Only the first reading of the events shows this, and each later snapshot must respect it.
     may_have_worked_unseen: bool,
     /// What ended the last run, until the task is started again.
     trigger: Option<Box<RestartTrigger>>,
@@ -468,3 +472,6 @@ impl TrackedTask {
         TrackedTask { name, good, run, down_since, clean_exits, ..TrackedTask::default() }
     }
 }
+
+#[cfg(test)]
+mod tests;
