@@ -7,6 +7,7 @@ use rusqlite::Connection;
 use serde_json::{Value, json};
 
 use super::production::{report, text};
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run_to};
 
 fn purge(name: &str) -> String {
@@ -158,8 +159,7 @@ fn a_quiet_audit_warns_of_an_error_that_changed_in_a_gap() {
 fn a_stored_fault_gains_its_cause_and_keeps_its_id() {
     let folder = tempfile::tempdir().unwrap();
     let ledger = path_in(folder.path(), "ledger.db");
-    let archive = fs::File::open(purge("raft.tar.xz")).unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(archive, false)).unpack(folder.path().join("copy")).unwrap();
+    unpack_into(purge("raft.tar.xz"), folder.path().join("copy"));
     let stored = || {
         let sql = "SELECT group_concat(id || ' ' || cause_rule) FROM fault";
         Connection::open(&ledger).unwrap().query_row(sql, [], |row| row.get::<_, String>(0)).unwrap()

@@ -1,13 +1,12 @@
 //! The audit explains a count that is too low because allocations survived a purge.
 
-use std::fs::File;
-
 use raftscope::audit::finding::{Cause, Rule};
 use raftscope::audit::mechanism::Mechanism;
 use serde_json::{Value, json};
 
 use super::production::{report, text};
 use crate::compare::separations::entries_of;
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run_to};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::write_entries;
@@ -71,7 +70,7 @@ fn the_cause_stays_when_one_of_several_survivors_is_replaced() {
 #[test]
 fn the_plan_is_named_if_the_purge_is_older_than_the_log() {
     let (dir, log) = (tempfile::tempdir().unwrap(), case("service.tar.gz"));
-    tar::Archive::new(flate2::read::GzDecoder::new(File::open(&log).unwrap())).unpack(&dir).unwrap();
+    unpack_into(&log, &dir);
     // The server has a snapshot at entry 30, which registered the job again.
     let store = dir.path().join("raft/raft.db");
     std::fs::remove_file(&store).unwrap();

@@ -18,6 +18,7 @@ mod job_conditions;
 mod labelled_nights;
 #[cfg(unix)]
 mod laws;
+mod lost_events;
 mod named_objects;
 mod next;
 mod outages;

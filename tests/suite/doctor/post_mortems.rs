@@ -1,10 +1,5 @@
 //! What `doctor --all` and `report` say of problems that have ended. `fixtures/README.md` has the right answers.
 
-use std::fs::{self, File};
-
-use lzma_rust2::XzReader;
-use tempfile::tempdir;
-
 use crate::support::cases::fixture;
 use crate::support::commands::run;
 
@@ -146,29 +141,6 @@ fn a_count_of_one_moment_does_not_stand_for_the_problem() {
         "1 of 3 running for at least 7 s",
     ];
     check("drain-beside-a-canary", REPORT, &present, &[]);
-}
-
-/// Diagnoses a job from the snapshots of a recording, without its log.
-fn diagnose_from_snapshots(archive: &str, job: &str) -> String {
-    let dir = tempdir().unwrap();
-    tar::Archive::new(XzReader::new(File::open(fixture(archive)).unwrap(), true)).unpack(&dir).unwrap();
-    fs::remove_file(dir.path().join("raft/raft.db")).unwrap();
-    run(&["doctor", job, dir.path().join("raft/snapshots").to_str().unwrap()]).stdout
-}
-
-/// A returning client failed to restore a task of `payouts` at 08:02:25. Its replacement worked until 08:03:46, but the
-/// snapshot has lost the events that show it.
-#[test]
-fn a_crash_loop_is_not_dated_back_across_a_possible_steady_run() {
-    let text = diagnose_from_snapshots("reports/drain-beside-a-canary/raft.tar.xz", "payouts");
-    assert!(text.contains("since 08:03:47") && text.contains("nomad/jobs/payouts was changed"), "{text}");
-}
-
-/// The replacement was placed at 07:53:56, and has lost the events of only its first 26 seconds.
-#[test]
-fn a_crash_loop_is_dated_back_across_a_brief_loss_of_events() {
-    let text = diagnose_from_snapshots("incidents/health-checks/a-after.tar.xz", "inventory");
-    assert!(text.contains("since 07:53:01"), "{text}");
 }
 
 #[test]

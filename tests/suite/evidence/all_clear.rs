@@ -2,16 +2,16 @@
 
 use std::fs;
 
-use flate2::read::GzDecoder;
 use tempfile::{TempDir, tempdir};
 
 use super::input::{bytes, info, put};
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, refused, run_to};
 use crate::support::synth::bolt::{Db, Transaction};
 
 fn unpack(name: &str) -> TempDir {
     let dir = tempdir().unwrap();
-    tar::Archive::new(GzDecoder::new(&bytes(&format!("reports/not-nomad/{name}"))[..])).unpack(&dir).unwrap();
+    unpack_into(fixture(&format!("reports/not-nomad/{name}")), &dir);
     dir
 }
 

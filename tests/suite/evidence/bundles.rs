@@ -1,6 +1,6 @@
 //! Debug bundles from real servers.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
@@ -8,6 +8,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::input::{info, put};
 use super::prints::{RELEASES, SECRETS, recorded};
+use crate::support::archives::unpack_into;
 use crate::support::cases;
 use crate::support::commands::{check_schema, refused, run, run_to};
 
@@ -19,8 +20,7 @@ fn audit(code: i32, arguments: &[&str]) -> Value {
 
 /// Unpacks the bundle of all namespaces, and returns its folder.
 fn unpacked(dir: &TempDir, release: &str) -> PathBuf {
-    let packed = File::open(recorded(release, "debug-all.tgz")).unwrap();
-    tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir).unwrap();
+    unpack_into(recorded(release, "debug-all.tgz"), dir);
     fs::read_dir(dir).unwrap().next().unwrap().unwrap().path()
 }
 

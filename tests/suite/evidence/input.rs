@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 use zip::write::SimpleFileOptions;
 
+use crate::support::archives::unpack_into;
 use crate::support::commands::{check_schema, fixture, refused, run, run_to};
 use crate::support::run::cost;
 
@@ -105,8 +106,8 @@ fn a_folder_with_one_json_log_is_read_and_several_are_named() {
 
 #[test]
 fn a_compressed_log_keeps_the_snapshots_beside_it() {
-    let (dir, packed) = (tempdir().unwrap(), bytes("servers/production/run-1.tar.xz"));
-    tar::Archive::new(lzma_rust2::XzReader::new(&packed[..], true)).unpack(&dir).unwrap();
+    let dir = tempdir().unwrap();
+    unpack_into(fixture("servers/production/run-1.tar.xz"), &dir);
     let plain = dir.path().join("raft.db");
     let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&fs::read(&plain).unwrap()).unwrap();

@@ -16,6 +16,7 @@ use raftscope::replay::{self, ReplayPlan, ReplaySource, Replayed, Subscriber};
 use raftscope::types::Index;
 use serde_json::json;
 
+use crate::support::archives::unpack_into;
 use crate::support::commands::{check_schema, run_to};
 use crate::support::dice::{Dice, seed};
 
@@ -462,8 +463,7 @@ fn text_with_a_byte_order_mark_is_read() {
 /// A packed server directory of a real cluster.
 fn unpack(archive: &str) -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
-    let packed = fs::File::open(fixture(archive)).unwrap();
-    tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir.path()).unwrap();
+    unpack_into(fixture(archive), dir.path());
     dir
 }
 

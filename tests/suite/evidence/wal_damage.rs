@@ -2,6 +2,7 @@
 //! panic, never an entry of a damaged batch, every entry of an undamaged one.
 
 use super::never_clean::used;
+use crate::support::archives::unpack_into;
 use crate::support::cases::fixture;
 use crate::support::dice::Dice;
 use std::collections::{BTreeMap, BTreeSet};
@@ -193,8 +194,7 @@ fn a_damaged_log_of_two_segments_gives_every_whole_batch() {
 #[test]
 fn a_damaged_log_of_a_real_server_gives_every_whole_batch() {
     let dir = tempfile::tempdir().unwrap();
-    let packed = fs::File::open(fixture("oracles/real-2.0.5/s3.tar.gz")).unwrap();
-    tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir.path()).unwrap();
+    unpack_into(fixture("oracles/real-2.0.5/s3.tar.gz"), dir.path());
     // The rest of the 64 MiB is zeros.
     run("real-2.0.5 s3", &load(&dir.path().join("s3/wal"), 1 << 20), 15);
 }

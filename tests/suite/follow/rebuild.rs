@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::program::Following;
 use super::{BACKENDS, server};
+use crate::support::archives::unpack_into;
 use crate::support::commands::{check_schema, fixture, refused};
 use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::history::{Entry, LogType};
@@ -82,8 +83,7 @@ fn each_act_of_both_clusters_is_printed_once_whatever_the_new_term() {
 #[ignore = "slow"]
 fn an_id_of_the_lost_cluster_resumes_at_the_start_of_a_real_rebuilt_log() {
     let dir = tempfile::tempdir().unwrap();
-    let packed = fs::File::open(fixture("servers/disasters/rebuild-deletes.tar.xz")).unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(packed, true)).unpack(dir.path()).unwrap();
+    unpack_into(fixture("servers/disasters/rebuild-deletes.tar.xz"), dir.path());
     let raft = dir.path().join("deletes/raft");
     let all = Following::with(&["history", "--follow"], &raft).terminate();
     assert_eq!(all[0]["index"], 2297);

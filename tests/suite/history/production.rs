@@ -1,13 +1,14 @@
 //! `history` and `why` use every entry, and name a sender only on evidence.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::history::command::{history, lines};
+use crate::support::archives::unpack_into;
 use crate::support::cases;
 use crate::support::commands::{check_schema, fixture, run_to};
 use crate::support::run::cost;
@@ -35,7 +36,7 @@ fn why(what: &str, case: &str) -> String {
 /// A copy of a case without the snapshots whose names contain `part`.
 fn without_snapshots(case: &str, part: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(File::open(fixture(case)).unwrap(), true)).unpack(&dir).unwrap();
+    unpack_into(fixture(case), &dir);
     for snapshot in fs::read_dir(dir.path().join("snapshots")).unwrap().map(Result::unwrap) {
         if snapshot.file_name().to_str().unwrap().contains(part) {
             fs::remove_dir_all(snapshot.path()).unwrap();

@@ -11,6 +11,7 @@ use rusqlite::Connection;
 
 use crate::ledger::file::released;
 use crate::ledger::queries::rows;
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, refused, run, run_to};
 use crate::support::synth::bolt::{Db, Transaction};
 use crate::support::synth::history::{Entry, LogType};
@@ -520,8 +521,7 @@ fn a_newer_schema_is_refused_and_left_as_it_is() {
 #[test]
 fn a_child_job_links_schema_4_to_a_later_snapshot() {
     let (dir, db) = released(4, "real-2.0.5-s1-until-180");
-    let packed = fs::File::open(fixture("oracles/real-2.0.5/s2.tar.gz")).unwrap();
-    tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir.path()).unwrap();
+    unpack_into(fixture("oracles/real-2.0.5/s2.tar.gz"), dir.path());
     audit(&db, dir.path().join("s2/snapshots/3-227-1796047640477").to_str().unwrap());
     assert_eq!(ask(&db, "SELECT idx, role FROM snapshot ORDER BY idx"), "0|base\n227|gap\n");
 }

@@ -11,6 +11,7 @@ use super::Metrics;
 use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
 use crate::ledger::file::released;
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::scrape::{ask, scrape_until};
 use crate::support::synth::history::{Entry, LogType};
@@ -88,8 +89,7 @@ fn a_restarted_recorder_serves_the_ids_that_its_ledger_had() {
         [("first-problem-ended", "aab16dea0380"), ("collected", "1bd3c1aab819"), ("rebuilt", "2b4b8cbe149d")]
     {
         let (dir, ledger) = released(10, case);
-        let archive = fs::File::open(fixture(&format!("ledgers/paging/{case}.tar.xz"))).unwrap();
-        tar::Archive::new(lzma_rust2::XzReader::new(archive, true)).unpack(dir.path()).unwrap();
+        unpack_into(fixture(&format!("ledgers/paging/{case}.tar.xz")), dir.path());
         assert!(Metrics::of(&[&ledger]).by("incident_open", "incident").contains_key(paged));
         // The first recorder migrates the ledger, and the second resumes from a checkpoint.
         for _ in 0..2 {

@@ -8,6 +8,7 @@ use std::path::Path;
 use super::Metrics;
 use super::following::Serving;
 use crate::ledger::file::released;
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run_to};
 use crate::support::readable::readable_files;
 
@@ -85,8 +86,7 @@ fn an_audit_continues_the_ledger_with_its_ids_and_starts() {
 fn a_recorder_continues_the_ledger_with_its_ids_and_starts() {
     let (dir, ledger) = released(11, "recorder");
     let server = tempfile::tempdir().unwrap();
-    let archive = fs::File::open(fixture(LOG)).unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(archive, true)).unpack(server.path()).unwrap();
+    unpack_into(fixture(LOG), server.path());
     assert!(has_planted_secret(server.path()));
     // The first recorder takes over from 0.4.0, and the second resumes from what the first one wrote.
     for _ in 0..2 {

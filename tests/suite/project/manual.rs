@@ -13,6 +13,7 @@ use std::process::{Command, Stdio};
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
+use crate::support::archives::unpack_into;
 use crate::support::commands::{copy_tree, fixture, run_to};
 use crate::support::run::raftscope;
 use crate::support::source::read_code;
@@ -215,7 +216,7 @@ fn scene() -> tempfile::TempDir {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);
     let log = fixture("night-1/server.tar.gz");
-    tar::Archive::new(flate2::read::GzDecoder::new(fs::File::open(&log).unwrap())).unpack(path("data")).unwrap();
+    unpack_into(&log, path("data"));
     copy_tree(&path("data/server/raft"), &path("raft"));
     for (name, recording) in [
         ("copy.tar.gz", "night-1/server.tar.gz"),

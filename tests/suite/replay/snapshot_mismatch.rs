@@ -1,7 +1,7 @@
 //! A snapshot that disagrees with the replay in any table gets a warning that names the table.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
@@ -9,6 +9,7 @@ use raftscope::replay;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::synth::server::describe_state;
 
@@ -22,8 +23,7 @@ struct Server {
 impl Server {
     fn unpack() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let archive = File::open(fixture("replay/tables/live-1.11.3/raft.tar.xz")).unwrap();
-        tar::Archive::new(lzma_rust2::XzReader::new(archive, false)).unpack(dir.path()).unwrap();
+        unpack_into(fixture("replay/tables/live-1.11.3/raft.tar.xz"), dir.path());
         let index = |path: &Path| -> u64 { path.to_str().unwrap().rsplit('-').nth(1).unwrap().parse().unwrap() };
         let snapshots = fs::read_dir(dir.path().join("raft/snapshots")).unwrap().map(|entry| entry.unwrap().path());
         let mut snapshots: Vec<PathBuf> = snapshots.collect();

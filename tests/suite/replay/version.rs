@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
 use crate::follow::recordings::Playback;
+use crate::support::archives::unpack_into;
 use crate::support::cases;
 use crate::support::commands::{check_schema, fixture, run_to};
 use crate::support::sampling::every_nth;
@@ -86,8 +87,7 @@ fn assert_live_jobs(replay: &Replay, case: &str) {
 /// The directory to keep, and the folder with raft.db in it.
 fn unpacked(name: &str) -> (TempDir, PathBuf) {
     let dir = tempdir().unwrap();
-    let archive = lzma_rust2::XzReader::new(fs::File::open(fixture(name)).unwrap(), false);
-    tar::Archive::new(archive).unpack(dir.path()).unwrap();
+    unpack_into(fixture(name), dir.path());
     let log = crate::support::run::stamps(dir.path()).into_keys().find(|path| path.ends_with("raft.db")).unwrap();
     (dir, log.parent().unwrap().to_owned())
 }

@@ -9,6 +9,8 @@ use flate2::read::GzDecoder;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::archives::unpack_into;
+
 /// A store of raft data that a folder may hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Store {
@@ -140,8 +142,7 @@ impl Case {
         }
         let archive = self.dir.join(format!("{server}.tar.gz"));
         let target = tempfile::tempdir().unwrap();
-        let file = fs::File::open(&archive).unwrap_or_else(|error| panic!("{}: {error}", archive.display()));
-        tar::Archive::new(GzDecoder::new(file)).unpack(target.path()).unwrap();
+        unpack_into(&archive, target.path());
         (target.path().join(server), Some(target))
     }
 }

@@ -2,6 +2,7 @@
 //! rows with recorded answers.
 
 pub mod answers;
+pub mod archives;
 #[cfg(unix)]
 pub mod browser;
 pub mod cases;

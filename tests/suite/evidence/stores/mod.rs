@@ -8,12 +8,13 @@ mod gaps;
 mod libraries;
 mod old_log;
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, run_to};
 use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::history::{Entry, LogType};
@@ -25,9 +26,7 @@ fn recording(name: &str) -> String {
 
 fn unpacked(name: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(File::open(recording(name)).unwrap(), true))
-        .unpack(dir.path())
-        .unwrap();
+    unpack_into(recording(name), dir.path());
     dir
 }
 

@@ -8,6 +8,7 @@ use raftscope::types::Index;
 use super::any_order::{Cut, ledger_of};
 use super::{ACTS, GAPS, PROBLEMS, TIMELINE, TestLedger, copy};
 use crate::history::command::history;
+use crate::support::archives::unpack_into;
 use crate::support::commands::{fixture, planted_secrets, run_to};
 use crate::support::synth::bolt::Layout;
 use crate::support::synth::history::{Entry, History, LogType, Plot};
@@ -37,8 +38,7 @@ fn a_restore_is_the_same_in_either_order() {
 #[ignore = "slow"]
 fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
     let dir = tempfile::tempdir().unwrap();
-    let packed = fs::File::open(fixture("servers/three_servers/other-backup.tar.xz")).unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(packed, true)).unpack(dir.path()).unwrap();
+    unpack_into(fixture("servers/three_servers/other-backup.tar.xz"), dir.path());
     let files = crate::support::run::stamps(dir.path()).into_keys().map(|path| dir.path().join(path));
     let own = files.into_iter().find(|path| path.ends_with("state.bin") && path.to_str().unwrap().contains("-182-"));
     fs::remove_dir_all(own.unwrap().parent().unwrap()).unwrap();

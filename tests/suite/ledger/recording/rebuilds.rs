@@ -1,10 +1,11 @@
 //! A cluster that was rebuilt from a backup, and a ledger of schema 9 that had recorded the old one.
 
-use std::fs::{self, File};
+use std::fs;
 
 use serde_json::Value;
 
 use super::TestLedger;
+use crate::support::archives::unpack_into;
 use crate::support::commands::{check_schema, fixture, refused};
 
 struct Rebuild {
@@ -16,8 +17,7 @@ struct Rebuild {
 
 fn rebuild(name: &str) -> Rebuild {
     let ledger = TestLedger::new();
-    let archive = File::open(fixture(&format!("servers/disasters/rebuild-{name}.tar.xz"))).unwrap();
-    tar::Archive::new(lzma_rust2::XzReader::new(archive, true)).unpack(ledger.dir.path()).unwrap();
+    unpack_into(fixture(&format!("servers/disasters/rebuild-{name}.tar.xz")), ledger.dir.path());
     let folder = ledger.dir.path().join(name);
     fs::write(&ledger.path, fs::read(folder.join("ledger.db")).unwrap()).unwrap();
     let lines = fs::read_to_string(folder.join("truth.ndjson")).unwrap();
