@@ -186,7 +186,8 @@ phase_of_facts='
     }
     $1 == "alloc" {
         is_current = $2 == version; is_deployed = $2 >= deploy_version; is_live = $4 == "pending" || $4 == "running"
-        is_wanted = is_current && $3 == "run" && $7 == ""
+        # An allocation that has outlived a disconnect still names the replacement that Nomad has stopped.
+        is_wanted = is_current && $3 == "run" && ($7 == "" || is_live)
         slot = is_on_every_node ? $5 SUBSEP $6 : $5
         placed += is_current
         if (!is_current && is_live) { if ($3 == "run") outdated++; else stopping++ }

@@ -203,3 +203,17 @@ fn every_command_of_the_pipeline_on_a_server_runs() {
         assert!(runner.path(file.as_str().unwrap()).exists(), "{file}");
     }
 }
+
+#[test]
+fn the_gate_waits_for_an_allocation_that_has_outlived_its_replacement() {
+    let script = fs::read_to_string(root().join("docs/ci/gate.sh")).unwrap();
+    let program = script.split_once("\nphase_of_facts='").unwrap().1.split_once('\'').unwrap().0;
+    let dir = tempfile::tempdir().unwrap();
+    let facts = dir.path().join("facts");
+    for (status, phase) in [("pending", "busy"), ("running", "quiet"), ("failed", "quiet")] {
+        let job = "job\t0\t10\trunning\tfalse\tfalse\tservice\t0";
+        fs::write(&facts, format!("{job}\nalloc\t0\trun\t{status}\tweb.g[0]\tnode\tnext\teval\n")).unwrap();
+        let answer = Command::new("awk").args(["-F", "\t", program]).arg(&facts).output().unwrap();
+        assert!(answer.stdout.starts_with(phase.as_bytes()), "{status}: {answer:?}");
+    }
+}
