@@ -25,6 +25,7 @@ use crate::fsm::row::{Alloc, Origin, Source};
 use crate::fsm::state::State;
 use crate::model::TaskStage;
 use crate::model::needs::{GroupNeeds, JobNeeds};
+use crate::model::replacements::{is_withdrawn, kept_original};
 use crate::model::settings::DEFAULT_HEALTHY_DEADLINE;
 use crate::model::statuses::{ClientStatus, DeploymentStatus, HasAllocStatus, HasStatus};
 use crate::types::{Index, JobKey};
@@ -302,6 +303,7 @@ impl HealthRecord {
     fn predecessor(&self, linked: Id, job: &JobKey, name: &str, state: Option<&State>) -> Id {
         let Some(state) = state.filter(|_| linked.is_empty()) else { return linked };
         let last = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id));
+        let last = last.map(|last| kept_original(last, |id| state.alloc(id)).unwrap_or(last));
         last.filter(|last| last.client_status() == ClientStatus::Failed).map_or(linked, |last| last.id.clone())
     }
 
@@ -452,7 +454,8 @@ impl HealthRecord {
             let placed = Mark::at(alloc.indexes.create, details.create_time);
             let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
             let slot = (&alloc.job_key, Arc::from(&*details.name));
-            let unlinked = last_failed.remove(&slot).filter(|_| alloc.previous.is_empty());
+            let failed = if is_withdrawn(alloc) { None } else { last_failed.remove(&slot) };
+            let unlinked = if alloc.previous.is_empty() { failed } else { None };
             if alloc.client_status() == ClientStatus::Failed && alloc.job.as_ref().is_some_and(|job| !job.system) {
                 last_failed.insert(slot, &alloc.id);
             }

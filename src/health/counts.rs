@@ -209,7 +209,7 @@ pub struct Slot {
     /// Oldest first.
     pub allocs: Vec<Id>,
     pub count: PhaseCounts,
-    /// When the newest was placed, and the newest that has begun to run.
+    /// When the newest was placed, and the newest that has begun to run. A withdrawn replacement does not count.
     pub placed: Index,
     pub started: Index,
 }
@@ -363,6 +363,17 @@ impl JobAllocs {
                 _ => _ = self.working_on.remove(&row.node_id),
             },
             _ => {}
+        }
+    }
+
+    /// Gives the slot of a withdrawn replacement back to the original, unless a later allocation has taken it.
+    pub(super) fn return_slot(&mut self, withdrawn: &Alloc, tracked: &TrackedAlloc, original: &Alloc) {
+        let key = self.key(withdrawn, tracked);
+        let Some(slot) = self.slots.get_mut(&key) else { return };
+        for newest in [&mut slot.placed, &mut slot.started] {
+            if *newest <= withdrawn.indexes.create {
+                *newest = original.indexes.create;
+            }
         }
     }
 

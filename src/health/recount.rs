@@ -20,6 +20,7 @@ use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::model::TaskStage;
 use crate::model::needs::JobNeeds;
+use crate::model::replacements::kept_original;
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::JobKey;
 
@@ -168,6 +169,9 @@ impl HealthRecord {
             of_job.allocs.preemptors.push(winner.job_key.clone());
         }
         of_job.allocs.count(row, tracked, old, new);
+        if let Some(original) = kept_original(row, |id| state.alloc(id)) {
+            of_job.allocs.return_slot(row, tracked, original);
+        }
         if row.client_status().is_out_of_contact() {
             self.hurt_jobs.entry(row.node_id.clone()).or_default().insert(row.job_key.clone());
         }

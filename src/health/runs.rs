@@ -15,6 +15,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::model::memory::TaskMemory;
+use crate::model::replacements::{has_replacement, is_withdrawn};
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType, HasStatus, JobStatus, JobType};
 use crate::types::{Index, JobKey};
 
@@ -194,7 +195,9 @@ impl HealthRecord {
                 job.job_type() == JobType::Batch
                     && job.groups.iter().all(|group| {
                         let own = current().filter(|alloc| {
-                            alloc.task_group == group.name && alloc.next.is_empty() && !alloc.is_server_terminal()
+                            alloc.task_group == group.name
+                                && !has_replacement(alloc, |id| state.alloc(id))
+                                && !alloc.is_server_terminal()
                         });
                         own.filter(|alloc| alloc.client_status() == ClientStatus::Complete).count() as i64
                             >= group.count
@@ -221,14 +224,15 @@ impl HealthRecord {
             (&self.alloc(&alloc.id).name, (job.job_type() != JobType::Batch).then(|| alloc.node_id.clone()))
         };
         let mut last_placed = foldhash::HashMap::<_, Index>::default();
-        for alloc in &allocs {
+        for alloc in allocs.iter().filter(|alloc| !is_withdrawn(alloc)) {
             let last = last_placed.entry(place_of(alloc)).or_default();
             *last = alloc.indexes.create.max(*last);
         }
         let is_superseded = |alloc: &Alloc| {
             let tracked = self.alloc(&alloc.id);
             let count = job.groups.iter().find(|group| group.name == alloc.task_group).map_or(0, |group| group.count);
-            !alloc.next.is_empty()
+            has_replacement(alloc, |id| state.alloc(id))
+                || is_withdrawn(alloc)
                 || (alloc.is_server_terminal() && version(alloc) < newest_version)
                 || tracked.number().is_some_and(|number| number >= count.max(1))
                 || last_placed.get(&place_of(alloc)).is_some_and(|last| *last > alloc.indexes.create)

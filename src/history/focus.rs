@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
+use crate::model::replacements::has_replacement;
 use crate::model::statuses::{ClientStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, TaskStatus};
 use crate::rows::{LogBodies, Row, StateRow};
 use crate::types::{Index, JobKey};
@@ -47,7 +48,7 @@ impl JobFocus {
             let last = last_placed.entry(slot).or_insert(alloc.indexes.create);
             *last = alloc.indexes.create.max(*last);
         }
-        let ranked = candidates.iter().map(|one| (one.relevance(job, last_placed[&one.slot]), one.alloc));
+        let ranked = candidates.iter().map(|one| (one.relevance(job, last_placed[&one.slot], state), one.alloc));
         let (relevance, alloc) = ranked
             .max_by_key(|&(relevance, alloc)| (relevance, alloc.indexes.modify, alloc.indexes.create, &alloc.id))?;
         let role = match relevance {
@@ -85,14 +86,14 @@ impl<'s> Candidate<'s> {
     }
 
     /// `last_placed` is the entry that created the newest allocation in the same slot.
-    fn relevance(&self, job: &Job, last_placed: Index) -> Relevance {
+    fn relevance(&self, job: &Job, last_placed: Index, state: &State) -> Relevance {
         let alloc = self.alloc;
         if !alloc.is_terminal() {
             return if self.has_restarted { Relevance::Restarted } else { Relevance::Live };
         }
         // Nomad does not link every replacement to the allocation that it replaces.
-        let is_replaced =
-            !alloc.next.is_empty() || (last_placed > alloc.indexes.create && last_placed >= alloc.indexes.modify);
+        let is_replaced = has_replacement(alloc, |id| state.alloc(id))
+            || (last_placed > alloc.indexes.create && last_placed >= alloc.indexes.modify);
         let is_wanted = !job.stop && !alloc.is_server_terminal();
         match alloc.client_status() {
             ClientStatus::Failed if is_wanted && !is_replaced => Relevance::FailedWithoutReplacement,

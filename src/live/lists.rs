@@ -407,8 +407,14 @@ impl JobLists {
     pub fn show_present_failure(&self, now: Timestamp) -> bool {
         let age = |nanos| now.as_duration().saturating_sub(SignedDuration::from_nanos(nanos));
         let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
+        // An allocation that has outlived its replacement keeps the link to it, but no other has taken over its name.
+        let is_last =
+            |alloc: &ListedAlloc| alloc.desired_status == DesiredStatus::Run && alloc.next_allocation.is_empty();
+        let taken: HashSet<_> =
+            self.allocs.iter().filter(|alloc| is_last(alloc) || alloc.is_running()).map(|alloc| &alloc.name).collect();
         let fails = |alloc: &ListedAlloc| {
-            let is_wanted = alloc.desired_status == DesiredStatus::Run && alloc.next_allocation.is_empty();
+            let is_kept = alloc.desired_status == DesiredStatus::Run && !taken.contains(&alloc.name);
+            let is_wanted = is_last(alloc) || alloc.is_running() || is_kept;
             let is_awaited = newest.is_some_and(|last| last.is_active() && last.job_version == alloc.job_version);
             let works = alloc.has_succeeded() || (alloc.is_running() && alloc.is_healthy().unwrap_or(!is_awaited));
             (alloc.has_had_failure() && age(alloc.modify_time) < RECENT_CHANGE)

@@ -8,6 +8,7 @@
 //!   job and builds no row. `resources.rs` adds up the room that a group takes, by the rules in `scheduler.rs`.
 //! - `inputs.rs` says what a task fetches before it starts, and `checks.rs` which health checks a group has.
 //! - `statuses.rs` has the types of jobs, and the statuses of jobs, allocations, evaluations, deployments and nodes.
+//! - `replacements.rs` says whether an allocation was replaced, or has outlived its replacement.
 //! - `fields/` says what a change of each field can break, and `derived/` what Nomad adds to a submitted job.
 //! - `templates.rs` finds the calls in a template, and `dependencies/` the services that a job offers and names.
 //!
@@ -29,6 +30,7 @@ pub mod needs;
 pub mod networks;
 #[cfg(feature = "live")]
 pub mod outline;
+pub(crate) mod replacements;
 pub mod resources;
 pub mod schedule;
 pub mod scheduler;

@@ -2,6 +2,7 @@
 //! that was told to stop counts until it has ended, because it serves requests for as long as the restart waits for it.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::Moment;
@@ -9,6 +10,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job, is_on_every_node};
 use crate::fsm::state::State;
 use crate::health::counts::AllocPhase;
+use crate::model::replacements::is_in_service;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -44,6 +46,16 @@ struct Tenure {
     group: Arc<str>,
     from: Index,
     until: Option<Index>,
+    /// The entries during which it was replaced, each time that it has returned from a disconnect.
+    absences: Vec<Range<Index>>,
+}
+
+impl Tenure {
+    /// Returns true if it had not ended by `last`, and was not absent between the two entries.
+    fn lasts_through(&self, first: Index, last: Index) -> bool {
+        self.until.is_none_or(|until| until > last)
+            && self.absences.iter().all(|absence| absence.end <= first || absence.start > last)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -133,11 +145,15 @@ impl JobCounts {
         if *counts != old {
             self.samples.push((group.clone(), CountSample { at, counts: *counts }));
         }
-        let is_over = after.is_none_or(|alloc| alloc.is_terminal() || !alloc.next.is_empty());
+        let is_linked = !alloc.next.is_empty();
+        let is_over = after.is_none() || alloc.is_terminal() || (is_linked && !is_in_service(alloc));
         match self.tenures.get_mut(&alloc.id) {
             Some(tenure) if is_over => _ = tenure.until.get_or_insert(at.index),
+            Some(tenure) if is_linked => tenure.absences.extend(tenure.until.take().map(|left| left..at.index)),
             None if is_running(alloc) && !is_over => {
-                self.tenures.insert(alloc.id.clone(), Tenure { group: group.clone(), from: at.index, until: None });
+                let absences = Vec::from_iter(is_linked.then_some(Index(0)..at.index));
+                self.tenures
+                    .insert(alloc.id.clone(), Tenure { group: group.clone(), from: at.index, until: None, absences });
             }
             _ => {}
         }
@@ -175,12 +191,17 @@ impl JobCounts {
 
     /// Whether an allocation ran, and had neither ended nor been replaced by that entry.
     pub(super) fn ran_until(&self, alloc: &Id, index: Index) -> bool {
-        self.tenures.get(alloc).is_some_and(|tenure| tenure.until.is_none_or(|until| until > index))
+        self.tenures.get(alloc).is_some_and(|tenure| tenure.lasts_through(index, index))
+    }
+
+    /// Returns true if the allocation had outlived a replacement by that entry. `nomad job restart` then skips it.
+    pub(super) fn had_returned(&self, alloc: &Id, index: Index) -> bool {
+        self.tenures.get(alloc).is_some_and(|tenure| tenure.absences.iter().any(|absence| absence.end <= index))
     }
 
     /// The allocations of these groups that ran from before `first` until after `last`, in order.
     pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
-        let ran = |tenure: &Tenure| tenure.from < first && tenure.until.is_none_or(|until| until > last);
+        let ran = |tenure: &Tenure| tenure.from < first && tenure.lasts_through(first, last);
         let ran = self.tenures.iter().filter(|(_, tenure)| ran(tenure) && groups.contains(&tenure.group));
         let mut ids: Vec<Id> = ran.map(|(id, _)| id.clone()).collect();
         ids.sort();

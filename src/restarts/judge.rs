@@ -53,7 +53,8 @@ impl Bench<'_> {
             // Two calls for some of several allocations can come from anybody.
             [first, second] if members().count() == 2 => {
                 let all = self.counts.running_through(&restart.groups, restart.first, restart.first.prev());
-                let is_whole = all.iter().all(|id| members().any(|member| member.alloc == *id));
+                let mut due = all.iter().filter(|id| !self.counts.had_returned(id, restart.first));
+                let is_whole = due.all(|id| members().any(|member| member.alloc == *id));
                 is_whole && first.wait(second).is_none_or(|wait| wait >= 0)
             }
             _ => members().count() > 1,
@@ -74,7 +75,13 @@ impl Bench<'_> {
         let last = last.or(batches.iter().map(|batch| batch.last).max()).unwrap_or_default();
         let left_out = self.left_out(&batches, &groups, first, last);
         let batch_wait = median(waits(&batches).into_iter().map(|w| w.max(0)).collect());
-        let (status, cut_off) = self.status(&batches, &left_out, batch_wait);
+        let (skipped, due): (Vec<_>, Vec<_>) =
+            left_out.iter().cloned().partition(|id| self.counts.had_returned(id, first));
+        let (status, cut_off) = self.status(&batches, &due, batch_wait);
+        let mut notes = self.notes(&batches, &left_out, cut_off);
+        notes.extend(
+            skipped.iter().map(|id| format!("allocation {id} has outlived a disconnect, and was not restarted")),
+        );
         let started = batches.iter().find_map(|batch| batch.started);
         let finished = batches.last().and_then(|batch| batch.finished).filter(|_| !cut_off);
         let restart = Restart {
@@ -97,7 +104,7 @@ impl Bench<'_> {
             batch_wait,
             cut_off,
             recorded: Vec::new(),
-            notes: self.notes(&batches, &left_out, cut_off),
+            notes,
             below: None,
             left_out,
             batches,

@@ -15,6 +15,7 @@ use crate::entry::body::eval::EvalBody;
 use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::state::State;
+use crate::model::replacements::{has_replacement, is_withdrawn};
 use crate::model::statuses::{
     ClientStatus, DeploymentStatus, DesiredStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobType,
 };
@@ -91,7 +92,8 @@ fn no_placement_reason(key: &JobKey, state: &State) -> Option<NoPlacementReason>
     if job.stop {
         return Some(NoPlacementReason::JobStopped);
     }
-    let mut allocs = Vec::from_iter(state.allocs_of(key).filter(|alloc| alloc.next.is_empty()));
+    let mut allocs = Vec::from_iter(state.allocs_of(key));
+    allocs.retain(|alloc| !has_replacement(alloc, |id| state.alloc(id)) && !is_withdrawn(alloc));
     allocs.retain(|alloc| {
         alloc.job.as_ref().is_some_and(|own| own.create_index == job.indexes.create && own.version == job.version)
     });

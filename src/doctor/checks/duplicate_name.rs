@@ -30,7 +30,7 @@ impl Check for DuplicateName {
             let is_leaving = row.is_terminal()
                 || row.client_status() == ClientStatus::Disconnected
                 || row.disconnected
-                || !row.next.is_empty();
+                || job.cluster.has_replacement(row);
             !is_leaving && !row.health.is_some_and(|health| health.canary) && alloc.tracked.number().is_some()
         };
         let namesake = |alloc: CheckedAlloc<'e>| {

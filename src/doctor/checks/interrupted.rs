@@ -61,7 +61,7 @@ impl Check for Interrupted {
             };
             let evicted = lost.map(|last| evicted_with(job, last)).unwrap_or_default();
             let wait = starting.zip(symptom.wait.as_ref()).and_then(|(alloc, wait)| wait.setting(job, alloc));
-            let inquiry = lost.map(|alloc| match job.cluster.alloc(&alloc.row.next) {
+            let inquiry = lost.map(|alloc| match job.cluster.replacement_of(alloc.row) {
                 Some(next) if symptom.loss == Some(LossKind::Update) && next.version() > alloc.version() => {
                     JobInquiry::Replacement { version: alloc.version(), entry: outage.since.index }
                 }
@@ -115,7 +115,7 @@ fn evicted_with<'e>(job: &CheckedJob<'e>, last: CheckedAlloc<'e>) -> Vec<Checked
     let is_missing = |alloc: &CheckedAlloc<'_>| {
         matches!(Loss::of(alloc.row, alloc.tracked).kind, LossKind::Drain | LossKind::LostNode)
             && alloc.tracked.interrupted.is_some_and(|at| (outage.since.index..=end.index).contains(&at.index))
-            && job.cluster.alloc(&alloc.row.next).is_none_or(|next| next.tracked.interrupted.is_none())
+            && job.cluster.replacement_of(alloc.row).is_none_or(|next| next.tracked.interrupted.is_none())
     };
     let mut allocs = job.all_allocs(&last.row.task_group);
     allocs.retain(|alloc| alloc.row.id == last.row.id || is_missing(alloc));

@@ -23,6 +23,7 @@ use crate::health::restores::RevivedRun;
 use crate::health::timeline::{GroupAllocs, Recovery, ServiceState};
 use crate::model::JobModel;
 use crate::model::needs::JobNeeds;
+use crate::model::replacements::is_withdrawn;
 use crate::model::settings::JobSetting::Canary;
 use crate::model::statuses::{
     ClientStatus, DeploymentStatus, EvalStatus, HasAllocStatus, HasJobType, HasStatus, JobType,
@@ -322,7 +323,8 @@ impl<'e> CheckedJob<'e> {
     }
 
     pub fn is_replaced(&self, alloc: CheckedAlloc<'e>) -> bool {
-        !alloc.row.next.is_empty() || self.slot(alloc).is_some_and(|slot| slot.placed > alloc.row.indexes.create)
+        self.cluster.has_replacement(alloc.row)
+            || self.slot(alloc).is_some_and(|slot| slot.placed > alloc.row.indexes.create)
     }
 
     /// Returns true if one of these allocations has no replacement, and the scheduler is not about to look for one.
@@ -335,9 +337,13 @@ impl<'e> CheckedJob<'e> {
     /// Whether the job still wants an allocation in this one's place, and no replacement has begun to run.
     pub fn is_missed(&self, alloc: CheckedAlloc<'e>) -> bool {
         let Some(group) = self.group(&alloc.row.task_group).filter(|_| !self.row.stop) else { return false };
-        let next = &alloc.row.next;
+        let may_lack_replacement = || {
+            !self.cluster.has_replacement(alloc.row)
+                || self.cluster.state.alloc(&alloc.row.next).is_some_and(|next| !is_withdrawn(next))
+        };
         alloc.tracked.number().is_none_or(|number| number < group.count.max(self.is_on_every_node().into()))
-            && (next.is_empty() || self.cluster.state.alloc(next).is_some())
+            && !is_withdrawn(alloc.row)
+            && may_lack_replacement()
             && self.slot(alloc).is_none_or(|slot| slot.started <= alloc.row.indexes.create)
             && match self.is_on_every_node() {
                 true if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) => {

@@ -20,6 +20,7 @@ use crate::health::nodes::TrackedNode;
 use crate::health::stored::StoredValues;
 use crate::health::{HealthRecord, Mark};
 use crate::model::JobModel;
+use crate::model::replacements::has_replacement;
 use crate::types::{Index, JobKey};
 
 /// What changed the state.
@@ -149,6 +150,16 @@ impl<'e> ClusterView<'e> {
 
     pub fn alloc(&self, id: &Id) -> Option<CheckedAlloc<'e>> {
         Some(CheckedAlloc { row: self.state.alloc(id)?, tracked: self.health.alloc(id) })
+    }
+
+    pub fn has_replacement(&self, alloc: &Alloc) -> bool {
+        has_replacement(alloc, |id| self.state.alloc(id))
+    }
+
+    /// Returns the allocation that Nomad has linked to this one, unless it was withdrawn or collected.
+    pub fn replacement_of(&self, alloc: &Alloc) -> Option<CheckedAlloc<'e>> {
+        let next = self.alloc(&alloc.next)?;
+        self.has_replacement(alloc).then_some(next)
     }
 
     pub fn node(&'e self, id: &Id) -> Option<CheckedNode<'e>> {

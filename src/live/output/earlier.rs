@@ -6,6 +6,7 @@ use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::health::stored::StoredValues;
 use crate::live::extent::is_in_family;
+use crate::model::replacements::has_replacement;
 use crate::model::statuses::{ClientStatus, HasAllocStatus, HasJobType};
 use crate::types::JobKey;
 
@@ -30,7 +31,8 @@ pub(super) fn output_source(
     }
     // An attempt that was replaced matters less, because its run may have succeeded afterwards.
     own.sort_by_key(|alloc| {
-        (alloc.client_status() == ClientStatus::Failed, alloc.next.is_empty(), alloc.indexes.create, alloc.id.clone())
+        let is_last = !has_replacement(alloc, |id| state.alloc(id));
+        (alloc.client_status() == ClientStatus::Failed, is_last, alloc.indexes.create, alloc.id.clone())
     });
     own.iter().rev().find_map(|alloc| failure_in(alloc, stored))
 }

@@ -12,6 +12,7 @@ use super::json::Seconds;
 use super::threshold::Amount;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
+use crate::model::replacements::is_in_service;
 use crate::types::{Index, JobKey};
 
 mod emit;
@@ -138,6 +139,8 @@ impl RestartRequest {
     fn reason_to_skip(&self, alloc: &Alloc) -> Option<String> {
         if !self.includes(&alloc.task_group) {
             Some(format!("it is of group {}", alloc.task_group))
+        } else if !alloc.next.is_empty() && is_in_service(alloc) {
+            Some(format!("it has outlived a disconnect, but the command treats it as replaced by {}", alloc.next))
         } else if !alloc.next.is_empty() {
             Some(format!("already replaced by {}", alloc.next))
         } else if alloc.is_client_terminal() {

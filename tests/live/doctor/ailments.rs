@@ -100,7 +100,7 @@ pub fn failed_runs(sample: &Sample, key: &JobKey) -> Option<usize> {
     let mut runs = sample.family(key);
     runs.retain(|job| job.kind == "batch" && job.periodic.is_none() && job.status == "dead");
     runs.sort_by_key(|job| job.create_index);
-    let has_failed = |job: &&&Job| sample.allocations_of(job).any(Allocation::is_failed_and_unreplaced);
+    let has_failed = |job: &&&Job| sample.allocations_of(job).any(|row| row.is_failed_and_unreplaced(sample));
     (!runs.is_empty()).then(|| runs.iter().rev().take_while(has_failed).count())
 }
 

@@ -76,7 +76,7 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
             let job = active?;
             require(job.status != "dead" && is_short(history, job), || "nothing is left to start".into())?;
             let is_down = |row: &Allocation| {
-                row.desired_status == "run" && row.job_version == job.version && row.is_down_after_failure()
+                row.desired_status == "run" && row.job_version == job.version && row.is_down_after_failure(now)
             };
             require(!now.allocations_of(job).any(is_down), || "an allocation has failed".into())
         }

@@ -187,7 +187,7 @@ impl Count<'_> {
     /// The API does not say whether a task that runs again will fail again, so this gives bounds.
     fn failing(&self, sample: &Sample, job: &Job, is_only_problem: bool) -> Reading {
         let mut allocations = self.allocations(sample, job);
-        allocations.retain(|allocation| allocation.is_live() || allocation.is_failed_and_unreplaced());
+        allocations.retain(|allocation| allocation.is_live() || allocation.is_failed_and_unreplaced(sample));
         let may_fail = |allocation: &&&Allocation| {
             !allocation.is_working()
                 || allocation.task_states.values().any(|task| task.restarts > 0 || !task.failures().is_empty())

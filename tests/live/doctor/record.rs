@@ -269,14 +269,25 @@ impl Allocation {
     }
 
     /// Whether the allocation has failed for good, or one of its tasks waits to be restarted after a failure.
-    pub fn is_down_after_failure(&self) -> bool {
+    pub fn is_down_after_failure(&self, sample: &Sample) -> bool {
         let waits =
             |task: &TaskState| task.failures().last().is_some_and(|last| task.first_start_after(*last).is_none());
-        self.is_failed_and_unreplaced() || (self.is_live() && self.task_states.values().any(waits))
+        self.is_failed_and_unreplaced(sample) || (self.is_live() && self.task_states.values().any(waits))
     }
 
-    pub fn is_failed_and_unreplaced(&self) -> bool {
-        self.client_status == "failed" && self.next_allocation.is_empty()
+    pub fn is_failed_and_unreplaced(&self, sample: &Sample) -> bool {
+        self.client_status == "failed" && (self.next_allocation.is_empty() || self.has_outlived_replacements(sample))
+    }
+
+    /// Nomad keeps the link to a replacement that it stops when the original returns from a disconnect.
+    fn has_outlived_replacements(&self, sample: &Sample) -> bool {
+        let namesakes =
+            sample.allocations.iter().filter(|row| row.namespace == self.namespace && row.name == self.name);
+        let later = Vec::from_iter(namesakes.filter(|row| row.create_index > self.create_index));
+        if later.is_empty() {
+            return self.task_states.values().flat_map(|task| &task.events).any(|event| event.kind == "Reconnected");
+        }
+        later.iter().all(|row| row.desired_description.contains("disconnected client reconnect"))
     }
 }
 

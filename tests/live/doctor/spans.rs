@@ -114,7 +114,7 @@ impl<'r> JobSpans<'r> {
             let is_ailing = |row: &Allocation| {
                 row.desired_status == "run"
                     && row.job_version == job.version
-                    && (row.is_down_after_failure() || waits_for_template(row))
+                    && (row.is_down_after_failure(sample) || waits_for_template(row))
             };
             sample.has_evaluation(job, "blocked") || sample.allocations_of(job).any(is_ailing)
         };

@@ -28,6 +28,7 @@ mod pool_queues;
 mod post_mortems;
 mod printed_states;
 mod recipe;
+mod reconnects;
 mod repairs;
 mod replays;
 mod scenarios;

@@ -57,6 +57,13 @@ impl<'e> CheckedJob<'e> {
         {
             return Some(setting);
         }
+        // Nomad does not reschedule an allocation that has outlived its replacement, but places a new one at once.
+        if failing.alloc.row.is_terminal()
+            && !failing.alloc.row.next.is_empty()
+            && self.cluster.state.known(|| self.cluster.has_replacement(failing.alloc.row)) == Some(false)
+        {
+            return None;
+        }
         let retry = self.cluster.state.known(|| self.retry(failing))?;
         let of_retry = match retry {
             Retry::Never(

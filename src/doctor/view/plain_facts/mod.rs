@@ -87,7 +87,7 @@ fn of_tasks<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
 /// Describes the last allocation that Nomad has stopped or replaced, if that is recent or still matters.
 fn last_stop<'e>(job: &CheckedJob<'e>) -> Option<PlainFact> {
     let stops = job.allocs().filter_map(|alloc| {
-        let replaced = job.cluster.alloc(&alloc.row.next).map(|next| next.tracked.placed);
+        let replaced = job.cluster.replacement_of(alloc.row).map(|next| next.tracked.placed);
         let at = alloc.tracked.stopped.into_iter().chain(replaced).reduce(Mark::earliest)?;
         let is_recent = job.cluster.now.is_within(RECENT_CHANGE, at) || job.row.job_type().is_batch();
         let is_running = alloc.row.client_status() == ClientStatus::Running;
@@ -105,8 +105,10 @@ fn delay(job: &CheckedJob<'_>) -> Option<PlainFact> {
     job.unplaced_group()?;
     let evals = job.pending_evals().filter_map(|eval| Some((eval, cluster.delay_of(eval)?)));
     let (eval, until) = evals.filter(|(_, due)| !cluster.has_come(*due)).min_by_key(|(_, due)| due.time)?;
-    let waiting =
-        cluster.state.allocs_of(&job.row.key).filter(|row| row.followup_eval == eval.id && row.next.is_empty());
+    let waiting = cluster
+        .state
+        .allocs_of(&job.row.key)
+        .filter(|row| row.followup_eval == eval.id && !cluster.has_replacement(row));
     let row = waiting.min_by_key(|row| &row.id)?;
     let purge = if belongs_to(row, job.row) { "" } else { ", and is left over from before the job was purged" };
     let text = format!(

@@ -8,7 +8,7 @@ use crate::words::Tense;
 
 /// `subject` names the allocation and the time of its stop.
 pub fn explain<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, subject: &str) -> Option<PlainFact> {
-    let next = job.cluster.alloc(&alloc.row.next);
+    let next = job.cluster.replacement_of(alloc.row);
     let is_over = alloc.row.is_client_terminal() && next.is_some_and(|next| next.is_healthy() == Some(true));
     let stopped = |reason: String, update| PlainFact {
         text: format!("Nomad stopped {subject}{reason}."),
