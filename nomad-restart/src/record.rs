@@ -150,6 +150,14 @@ impl Record {
         }
     }
 
+    /// Adds a slot to the batch. If it is already owed, the readiness checks that it passed at first still count.
+    pub fn add_to_batch(&mut self, mut slot: Slot) {
+        if let Some(earlier) = self.owed.iter().find(|earlier| earlier.is_same(&slot)) {
+            slot.note.passed.extend(earlier.note.passed.iter().cloned());
+        }
+        self.restarting.push(slot);
+    }
+
     /// Owes a slot outside the batch, in place of any earlier note of it.
     pub fn owe(&mut self, slot: Slot) {
         self.owed.retain(|earlier| !earlier.is_same(&slot));

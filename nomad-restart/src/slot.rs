@@ -41,6 +41,9 @@ pub struct SlotNote {
     /// Only an allocation that was created after this index can be a replacement.
     pub index: u64,
     pub time: Timestamp,
+    /// The readiness checks that passed before the disturbance. They have to pass again, even in a later run.
+    #[serde(default, skip_serializing_if = "CheckKeys::is_empty")]
+    pub passed: CheckKeys,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -114,7 +117,12 @@ impl Slot {
             alloc: seen.alloc.id.clone(),
             started: seen.alloc.started(),
             unready: seen.unready().filter(|key| !excused.contains(*key)).cloned().collect(),
-            note: SlotNote { place: Place::of(&seen.alloc, now, index), index, time: now.time.wall },
+            note: SlotNote {
+                place: Place::of(&seen.alloc, now, index),
+                index,
+                time: now.time.wall,
+                passed: seen.passed.clone(),
+            },
         }
     }
 
@@ -123,6 +131,11 @@ impl Slot {
         if let (Place::Unknown { .. }, Some(alloc)) = (&self.note.place, now.alloc(&self.alloc)) {
             self.note.place = Place::of(alloc, now, self.note.index);
         }
+    }
+
+    /// Returns the readiness checks that may fail in this slot, given those that may fail in the whole job.
+    pub fn excused(&self, in_job: &CheckKeys) -> CheckKeys {
+        &(in_job | &self.unready) - &self.note.passed
     }
 
     pub fn is_same(&self, other: &Slot) -> bool {
@@ -187,7 +200,9 @@ impl Slot {
 
     fn occupancy_by_count<'a>(&self, now: &'a JobNow) -> Occupancy<'a> {
         let allocs = now.allocs.iter().filter(|alloc| self.may_be_in(&alloc.task_group) && !alloc.is_canary());
-        let holders = Vec::from_iter(allocs.filter(|alloc| holds_a_slot(alloc, now)));
+        let mut holders = Vec::from_iter(allocs.filter(|alloc| holds_a_slot(alloc, now)));
+        // What an earlier version of a batch job has finished does not count for the present one.
+        holders.retain(|alloc| !alloc.has_finished() || alloc.job_version == now.job.version);
         let candidates = self.candidates_among(&holders, now);
         let is_full = match self.note.place {
             Place::Unknown { total, .. } if now.job.is_per_node() => holders.len() >= total && !candidates.is_empty(),

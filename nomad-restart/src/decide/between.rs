@@ -99,7 +99,10 @@ impl Decider {
             }
             NextBatch::Restart(batch) => {
                 let allocs = batch.iter().map(|seen| seen.alloc.clone()).collect();
-                self.record.restarting = batch.iter().map(|seen| Slot::new(seen, now, self.record.excused())).collect();
+                let slots = Vec::from_iter(batch.iter().map(|seen| Slot::new(seen, now, self.record.excused())));
+                for slot in slots {
+                    self.record.add_to_batch(slot);
+                }
                 self.record.note.clear();
                 self.stall = None;
                 Step::Disturb(allocs)

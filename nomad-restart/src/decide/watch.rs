@@ -136,7 +136,7 @@ impl Watch {
             _ => slot.history(&reading.now).pop().map_or(&slot.alloc, |last| &last.id),
         };
         let is_checked = match reading.observations.get(culprit) {
-            Some(seen) => seen.is_checked(record.excused()),
+            Some(seen) => seen.is_checked(&slot.excused(record.excused())),
             None => slot.groups(&reading.now).any(Group::has_any_checks),
         };
         let why = format!("is not {} after {deadline}: {why}", up_word(is_checked));
@@ -164,7 +164,7 @@ impl Watch {
         })
     }
 
-    /// Follows the health of all holders that still run. Returns their proof, or the first obstacle to it.
+    /// Follows the health of all holders. Returns their proof, or the first obstacle to it.
     fn prove_all(
         &mut self,
         slot: &Slot,
@@ -176,9 +176,10 @@ impl Watch {
         self.unproven.clear();
         let mut first_obstacle = None;
         let mut is_checked = true;
-        for alloc in holders.into_iter().filter(|alloc| !alloc.has_finished()) {
+        for alloc in holders {
             let proof = match reading.observations.get(&alloc.id) {
                 Some(seen) => self.prove(slot, seen, was_healthy.get(&alloc.id).copied(), &reading.now, record),
+                None if alloc.has_finished() => Ok(Proof { is_checked: false }),
                 None => Err(Progress::Waiting("its health has not been read yet".into())),
             };
             match proof {
@@ -224,7 +225,7 @@ impl Watch {
         if alloc.id == slot.alloc {
             self.await_request(slot, seen, now.time.instant, &record.settings.scope)?;
         }
-        let excused = record.excused() | &slot.unready;
+        let excused = slot.excused(record.excused());
         let is_checked = seen.is_checked(&excused);
         // A client judges a new allocation once and for all, so after a repair only present health counts.
         let has_verdict = slot.is_older_than(alloc) && now.job.is_service();

@@ -146,6 +146,7 @@ fn read_slots(items: &BTreeMap<String, String>, key: &str) -> Result<Vec<Slot>, 
         place: Place::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
         index: required(items, "last_index")?,
         time: required(items, "started")?,
+        passed: CheckKeys::new(),
     };
     let mut slots = Vec::new();
     for text in items.get(key).into_iter().flat_map(|list| list.split_whitespace()) {
@@ -197,7 +198,7 @@ mod tests {
     fn a_record_is_read_back() {
         let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
         let place = Place::Count { group: "g".into(), name: "web.g[0]".into(), is_shared: false };
-        let note = SlotNote { place, index: 60, time: started };
+        let note = SlotNote { place, index: 60, time: started, passed: ["g/warm".into()].into() };
         let slot = |alloc: &str, started| Slot {
             alloc: alloc.into(),
             started,

@@ -6,12 +6,14 @@ use super::*;
 use crate::source::Moment;
 
 /// Reads `ID/NUMBER` or `ID/NUMBER/STATE`. The ID is also its index, and the number is in its name or is its node.
+/// Allocation 0 has an earlier version of the job.
 fn alloc(text: &str, kind: &str) -> Alloc {
     let parts = Vec::from_iter(text.split('/'));
     let state = parts.get(2).copied().unwrap_or("running");
     from_value(json!({
         "ID": parts[0], "CreateIndex": parts[0].parse::<u64>().unwrap(), "TaskGroup": "g", "NodeID": parts[1],
         "Name": format!("web.g[{}]", if kind == "system" { "0" } else { parts[1] }),
+        "JobVersion": if parts[0] == "0" { 0 } else { 1 },
         "DesiredStatus": "run", "ClientStatus": if state == "canary" { "running" } else { state },
         "DeploymentStatus": { "Canary": state == "canary" },
     }))
@@ -20,7 +22,8 @@ fn alloc(text: &str, kind: &str) -> Alloc {
 
 fn job(kind: &str, count: usize, allocs: &str) -> JobNow {
     JobNow {
-        job: from_value(json!({ "Type": kind, "TaskGroups": [{ "Name": "g", "Count": count }] })).unwrap(),
+        job: from_value(json!({ "Type": kind, "Version": 1, "TaskGroups": [{ "Name": "g", "Count": count }] }))
+            .unwrap(),
         allocs: allocs.split_whitespace().map(|text| alloc(text, kind)).collect(),
         time: Moment { instant: Instant::now(), wall: Timestamp::UNIX_EPOCH },
         watched_for: Duration::ZERO,
@@ -29,8 +32,12 @@ fn job(kind: &str, count: usize, allocs: &str) -> JobNow {
 
 /// Notes the slot of allocation 1 at index 9 among the allocations `before`, and says who holds it among those `after`.
 fn occupancy(kind: &str, before: &str, count: usize, after: &str) -> String {
-    let note =
-        SlotNote { place: Place::Unknown { groups: Vec::new(), total: 2 }, index: 9, time: Timestamp::UNIX_EPOCH };
+    let note = SlotNote {
+        place: Place::Unknown { groups: Vec::new(), total: 2 },
+        index: 9,
+        time: Timestamp::UNIX_EPOCH,
+        passed: CheckKeys::new(),
+    };
     let mut slot = Slot { alloc: "1".into(), started: None, unready: CheckKeys::new(), note };
     slot.locate(&job(kind, count, before));
     let now = job(kind, count, after);
@@ -55,6 +62,7 @@ fn a_slot_outlives_its_allocation() {
         ("service", 1, "2/1", "unwanted"),
         ("service", 0, "2/1 10/0", "unwanted"),
         ("batch", 2, "2/1", "vacant"),
+        ("batch", 2, "0/0/complete 2/1", "vacant"),
         ("batch", 2, "2/1 10/0/complete", "held by 10"),
         ("system", 1, "2/1 10/2", "vacant"),
         ("system", 1, "2/1 10/0", "held by 10"),

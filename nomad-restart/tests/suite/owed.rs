@@ -88,3 +88,15 @@ fn a_released_record_owes_its_collected_allocation() {
         has(&run(&cluster, "-resume -healthy-deadline=5m -min-healthy-time=0 web").exits(0), "done: 3 of 3");
     }
 }
+
+#[test]
+fn a_repeated_command_does_not_excuse_the_readiness_check_that_the_restart_broke() {
+    let cluster = Cluster::new("service", 1);
+    cluster.state().check_mode = "readiness";
+    cluster.hold(0);
+    for _ in 0..3 {
+        start(&cluster, "-healthy-deadline=4s").exits(1);
+    }
+    cluster.release(0);
+    start(&cluster, "-batch-size=1").exits(0);
+}

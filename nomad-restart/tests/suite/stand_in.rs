@@ -136,6 +136,7 @@ pub struct State {
     /// The node `n1` as the list of nodes has it, unless it was removed.
     pub first_node: Option<Value>,
     pub service: Service,
+    pub check_mode: &'static str,
     /// How long a restart waits before it ends the old process.
     pub shutdown_delay: Duration,
     /// The task's own `shutdown_delay`, which a restart in place skips.
@@ -234,7 +235,7 @@ impl Alloc {
     }
 
     /// The check runs at every full second. Its result stays until the next one, also if the process is gone by then.
-    fn check(&self) -> Value {
+    fn check(&self, mode: &str) -> Value {
         let time = Timestamp::now().as_second();
         let then = Timestamp::from_second(time).unwrap();
         let is_ready = |started: &Timestamp| then.duration_since(*started).as_secs_f64() >= SLOW_START.as_secs_f64();
@@ -245,7 +246,7 @@ impl Alloc {
             false => ("failure", "nomad: connection refused"),
         };
         json!({ "0f": {
-            "Check": "service: \"web\" check", "Mode": "healthiness", "Status": status, "Output": output,
+            "Check": "service: \"web\" check", "Mode": mode, "Status": status, "Output": output,
             "Timestamp": time,
         }})
     }
@@ -427,6 +428,7 @@ impl Cluster {
             can_read_nodes: true,
             first_node: Some(json!({ "ID": "n1", "Name": "n1" })),
             service: if kind == "service" { Service::OfGroup } else { Service::None },
+            check_mode: "healthiness",
             shutdown_delay: Duration::ZERO,
             task_shutdown_delay: Duration::ZERO,
             calls: Vec::new(),
@@ -592,7 +594,7 @@ impl Cluster {
             ("GET", ["client", "allocation", id, "checks"]) => {
                 match state.allocs.iter().find(|alloc| alloc.id == *id)? {
                     alloc if alloc.is_unreachable => refused(404, "No path to node"),
-                    alloc => found(alloc.check()),
+                    alloc => found(alloc.check(state.check_mode)),
                 }
             }
             ("PUT", ["client", "allocation", id, "restart"]) => {
