@@ -79,6 +79,13 @@ pub struct SlotFailure {
     pub why: String,
 }
 
+/// A slot that is still owed outside the batch.
+pub struct UnsettledSlot {
+    pub text: String,
+    /// Its allocation has failed, and Nomad will not replace it.
+    is_hopeless: bool,
+}
+
 /// The record, and what one driver remembers of its earlier readings.
 pub struct Decider {
     pub record: Record,
@@ -122,20 +129,22 @@ impl Decider {
     }
 
     /// Learns from a reading, and settles slots that are owed outside the batch. Describes those that remain.
-    pub fn review(&mut self, reading: &Reading) -> Vec<String> {
+    pub fn review(&mut self, reading: &Reading) -> Vec<UnsettledSlot> {
         self.record.nodes.update(reading);
         self.record.expect_readiness(reading.observations.values());
         self.drains.remember(&reading.now);
         let mut unsettled = Vec::new();
         for slot in self.record.owed.clone() {
             let watch = self.owed.entry(slot.alloc.clone()).or_insert(Watch::without_request(reading.now.time.instant));
-            match watch.judge(&slot, reading, &self.record) {
+            let progress = watch.judge(&slot, reading, &self.record);
+            let is_hopeless = matches!(progress, Progress::Failed { .. });
+            match progress {
                 Progress::Settled(_) => {
                     self.owed.remove(&slot.alloc);
                     self.record.owed.retain(|other| other.alloc != slot.alloc);
                 }
                 Progress::Waiting(why) | Progress::Untouched(why) | Progress::Failed { why, .. } => {
-                    unsettled.push(format!("{slot} is still owed: {why}"));
+                    unsettled.push(UnsettledSlot { text: format!("{slot} is still owed: {why}"), is_hopeless });
                 }
             }
         }
@@ -191,11 +200,13 @@ impl Decider {
         self.leave_batch(&slot.alloc);
         let record = &mut self.record;
         match settlement {
-            Settlement::Proven { is_checked, .. } => record.note_restarted(slot, *is_checked, reading.now.time.wall),
-            Settlement::Finished => record.note_restarted(slot, false, reading.now.time.wall),
+            Settlement::Proven { is_checked, .. } => record.note_restarted(slot, *is_checked),
+            Settlement::Finished => record.note_restarted(slot, false),
             Settlement::Displaced if !record.settings.scope.replace => record.unconfirmed.push(slot.clone()),
-            Settlement::Displaced | Settlement::Unwanted(_) => {}
+            Settlement::Displaced => {}
+            Settlement::Unwanted(_) => return,
         }
+        record.batch_ended = Some(reading.now.time.wall);
     }
 
     fn leave_batch(&mut self, alloc: &str) {

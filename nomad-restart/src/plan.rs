@@ -93,11 +93,6 @@ impl<'a> GroupNow<'a> {
     pub fn next(&self) -> NextBatch<'a> {
         let floor = self.floor();
         let mut due = Vec::from_iter(self.allocs.iter().filter(|alloc| alloc.is_due && !alloc.is_irreplaceable));
-        if due.is_empty()
-            && let Some(why) = self.irreplaceable()
-        {
-            return NextBatch::Stop(why);
-        }
         due.retain(|alloc| self.settings.scope.can_restart(&alloc.seen.alloc));
         due.sort_by_key(|alloc| (alloc.is_up(), !matches!(alloc.health, Health::Down(_))));
         let mut up = self.up();
@@ -140,12 +135,11 @@ impl<'a> GroupNow<'a> {
         })
     }
 
-    /// Returns an error message if `--replace` has to leave out an allocation that is due.
+    /// Explains why `--replace` has to wait with an allocation that is due.
     pub fn irreplaceable(&self) -> Option<String> {
         let alloc = &self.allocs.iter().find(|alloc| alloc.is_due && alloc.is_irreplaceable)?.seen.alloc;
         Some(format!(
-            "{}: node {} is ineligible, so Nomad would not replace {}; make the node eligible, or restart in place",
-            self.name,
+            "node {} is ineligible, so Nomad would not replace {}, and only a restart in place works there",
             alloc.node_name,
             alloc.short()
         ))
@@ -176,7 +170,7 @@ impl<'a> GroupNow<'a> {
     }
 
     fn reasons(&self) -> String {
-        let mut reasons = Vec::new();
+        let mut reasons = Vec::from_iter(self.irreplaceable());
         for Candidate { seen, health, .. } in &self.allocs {
             if let Some(problem) = health.problem() {
                 reasons.push(format!("{}: {problem}", seen.alloc.short()));

@@ -169,10 +169,9 @@ impl Record {
         self.restarting.iter().chain(&self.owed)
     }
 
-    pub fn note_restarted(&mut self, slot: &Slot, is_checked: bool, time: Timestamp) {
+    pub fn note_restarted(&mut self, slot: &Slot, is_checked: bool) {
         self.restarted.push(slot.alloc.clone());
         self.checked = is_checked;
-        self.batch_ended = Some(time);
     }
 
     /// Returns true during `--batch-wait`.

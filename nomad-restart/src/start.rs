@@ -37,7 +37,8 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let reading = observer.read_all(now, &record)?;
     record.consul = observer.uses_consul();
     let mut decider = Decider::new(record, Origin::FirstDriver, api.time().instant);
-    let risks = preview::print(api, say, &mut decider, &reading)?;
+    let unsettled = decider.review(&reading);
+    let risks = preview::print(api, say, &mut decider, &reading, &unsettled)?;
     let now = &reading.now;
     let record = &decider.record;
     if let Some(why) = decider.refusal(&reading) {
@@ -90,7 +91,8 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
         preview::warn_of_consul_settings(say, &now.job);
         let reading = observer.read_all(now, record)?;
         record.consul |= observer.uses_consul();
-        risks = preview::print(api, say, &mut decider, &reading)?;
+        let unsettled = decider.review(&reading);
+        risks = preview::print(api, say, &mut decider, &reading, &unsettled)?;
         check_evaluation(api, &reading.now.job, &decider.record)?;
         decider.discount(reading.now.time.instant.elapsed());
     }

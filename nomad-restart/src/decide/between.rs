@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::stall::{Milestone, Stall};
-use super::{Decider, Step};
+use super::{Decider, Step, UnsettledSlot};
 use crate::drain::NEXT_STOP;
 use crate::health::Observation;
 use crate::model::{Group, short};
@@ -65,8 +65,7 @@ impl Decider {
         format!("no allocation is running in the groups to restart (0 of {wanted} run)")
     }
 
-    /// `unsettled` describes the slots that are still owed.
-    pub(super) fn between_batches(&mut self, reading: &Reading, unsettled: &[String]) -> Step {
+    pub(super) fn between_batches(&mut self, reading: &Reading, unsettled: &[UnsettledSlot]) -> Step {
         let now = &reading.now;
         let Some(group) = self.record.next_group(now) else { return self.conclude(reading, unsettled) };
         if self.record.is_resting(now.time) {
@@ -140,7 +139,7 @@ impl Decider {
     }
 
     /// Decides how a restart ends once no allocation is due.
-    fn conclude(&mut self, reading: &Reading, unsettled: &[String]) -> Step {
+    fn conclude(&mut self, reading: &Reading, unsettled: &[UnsettledSlot]) -> Step {
         let scope = &self.record.settings.scope;
         if !reading.unreplaced.is_empty()
             && !reading.now.allocs.iter().any(|alloc| alloc.is_live() && scope.covers(alloc))
@@ -151,9 +150,12 @@ impl Decider {
             let ids = Vec::from_iter(self.record.skipped.iter().map(|slot| short(&slot.alloc)));
             return Step::Fail(format!("{} did not come back", ids.join(", ")));
         }
+        if let Some(hopeless) = unsettled.iter().find(|slot| slot.is_hopeless) {
+            return Step::Fail(hopeless.text.clone());
+        }
         if let Some(first) = unsettled.first() {
             let obstacle = Obstacle {
-                why: format!("waiting: {first}"),
+                why: format!("waiting: {}", first.text),
                 remedy: "repair that, or give the slot up with --cancel",
                 reached: Milestone::SlotsOwed(unsettled.len()),
                 grace: Duration::ZERO,

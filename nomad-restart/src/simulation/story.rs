@@ -97,13 +97,11 @@ impl Story {
         let Some(target) = self.rng.choice(live) else { return };
         let node = target.node;
         let nodes = if self.rng.bool() { 0..self.spec.nodes } else { node..node + 1 };
-        // `--replace` gives up at once if a system job's last node is ineligible.
-        let needs_eligible = self.is_mild && self.spec.is_system && self.settings.scope.replace;
         let events = match self.rng.u8(0..9) {
             0 => vec![Event::Stop(target.id)],
             1 => vec![Event::Drain(node)],
             2 => nodes.map(Event::Preempt).collect(),
-            3 if !needs_eligible => nodes.map(Event::Ineligible).collect(),
+            3 => nodes.map(Event::Ineligible).collect(),
             4 if !self.spec.is_system => vec![Event::Scale { group: target.slot.group, count: self.draw_count() }],
             5 => vec![Event::Canary],
             6 if !self.is_mild => vec![Event::Fail(target.id)],

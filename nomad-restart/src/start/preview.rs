@@ -6,7 +6,7 @@ use raftscope_client::environment::consul_warnings;
 
 use crate::api::Api;
 use crate::consul;
-use crate::decide::{Decider, time_to_watch};
+use crate::decide::{Decider, UnsettledSlot, time_to_watch};
 use crate::drain::DrainWait;
 use crate::event::EventKind;
 use crate::expiry::{self, GroupTime};
@@ -33,12 +33,18 @@ pub fn warn_of_consul_settings(say: &Say, job: &Job) {
     }
 }
 
-/// Gives the decider its first reading, and prints the plan. Returns the risks that the last lines have to repeat.
-pub fn print(api: &Api, say: &Say, decider: &mut Decider, reading: &Reading) -> Result<Vec<Risk>, Error> {
+/// Prints the plan, and notes the token's expiry. Returns the risks that the last lines have to repeat.
+pub fn print(
+    api: &Api,
+    say: &Say,
+    decider: &mut Decider,
+    reading: &Reading,
+    unsettled: &[UnsettledSlot],
+) -> Result<Vec<Risk>, Error> {
     let job = &reading.now.job;
     let warn = |text: &str| say.fact(EventKind::Warning, &[], text);
-    for unsettled in decider.review(reading) {
-        warn(&unsettled);
+    for slot in unsettled {
+        warn(&slot.text);
     }
     for failed in &reading.unreplaced {
         failed.print(job, say);

@@ -51,7 +51,10 @@ fn only_the_state_of_its_node_settles_the_slot_of_a_system_job() {
 fn a_system_allocation_on_an_ineligible_node_is_not_stopped() {
     let cluster = Cluster::new("system", 1);
     cluster.state().first_node = Some(json!({ "ID": "n1", "SchedulingEligibility": "ineligible" }));
-    has(&start(&cluster, "-replace").exits(1), "node n1 is ineligible, so Nomad would not replace 00000000");
+    has(
+        &start(&cluster, "-replace -healthy-deadline=1s").exits(1),
+        "node n1 is ineligible, so Nomad would not replace 00000000",
+    );
     assert!(cluster.state().calls.is_empty());
 }
 
@@ -99,4 +102,14 @@ fn a_repeated_command_does_not_excuse_the_readiness_check_that_the_restart_broke
     }
     cluster.release(0);
     start(&cluster, "-batch-size=1").exits(0);
+}
+
+#[test]
+fn an_owed_slot_that_nomad_will_not_fill_is_not_waited_for() {
+    let cluster = system_job();
+    cluster.state().fails_at_restart = Some(0);
+    start(&cluster, "-batch-size=1").exits(1);
+    let text = start(&cluster, "-min-running=0").exits(1);
+    has(&text, "stopped: 1 of 1 restarted");
+    lacks(&text, "gave up");
 }
