@@ -125,7 +125,7 @@ impl DrainWatch {
     }
 }
 
-fn draining_node(reading: &Reading, group: &Group) -> Option<DrainWait> {
+pub fn draining_node(reading: &Reading, group: &Group) -> Option<DrainWait> {
     let nodes = reading.nodes.as_ref()?;
     nodes.draining.iter().filter_map(|id| nodes.get(id)).find_map(|node| {
         let allocs = reading.now.live(&group.name).filter(|alloc| alloc.node_id == node.id).count();

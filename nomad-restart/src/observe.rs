@@ -11,11 +11,18 @@ use crate::reading::{JobNow, Nodes, Reading};
 use crate::record::Record;
 use crate::slot::Slot;
 use crate::source::Source;
-use crate::{unreplaced, wanted};
+use crate::{drain, unreplaced, wanted};
 
 mod allocs;
 
 use allocs::HealthReader;
+
+#[derive(PartialEq)]
+enum Purpose {
+    Watch,
+    /// A budget also depends on the deployment and on drains.
+    Budget,
+}
 
 pub struct Observer<'a> {
     source: &'a dyn Source,
@@ -51,24 +58,47 @@ impl<'a> Observer<'a> {
     /// Completes a reading with what the next step needs.
     pub fn read(&mut self, now: JobNow, record: &Record) -> Result<Reading, Error> {
         if !record.restarting.is_empty() {
-            return self.read_groups(now, record, &[]);
+            return self.read_slots(now, record, Purpose::Watch);
         }
-        match record.next_group(&now).map(|group| group.name.clone()) {
-            Some(_) if record.is_resting(now.time) => self.read_groups(now, record, &[]),
-            Some(group) => self.read_groups(now, record, &[group]),
-            None => self.read_all(now, record),
+        let Some(group) = record.next_group(&now).cloned() else { return self.read_all(now, record) };
+        if record.is_resting(now.time) {
+            return self.read_slots(now, record, Purpose::Watch);
         }
+        let reading = self.read_slots(now, record, Purpose::Budget)?;
+        if reading.deployment.is_some() || drain::draining_node(&reading, &group).is_some() {
+            return Ok(reading);
+        }
+        self.with_health(reading, &group.name)
     }
 
-    /// Completes a reading with the health of all groups to restart.
+    /// Completes a reading with the budget of one group.
+    pub fn read_group(&mut self, now: JobNow, record: &Record, group: &str) -> Result<Reading, Error> {
+        let reading = self.read_slots(now, record, Purpose::Budget)?;
+        self.with_health(reading, group)
+    }
+
+    /// Completes a reading with the budgets of all groups to restart.
     pub fn read_all(&mut self, now: JobNow, record: &Record) -> Result<Reading, Error> {
         let groups = Vec::from_iter(record.groups(&now).map(|group| group.name.clone()));
-        self.read_groups(now, record, &groups)
+        let mut reading = self.read_slots(now, record, Purpose::Budget)?;
+        for group in groups {
+            reading = self.with_health(reading, &group)?;
+        }
+        Ok(reading)
     }
 
-    /// Reads the owed slots, and everything that the budgets of these groups depend on.
-    fn read_groups(&mut self, now: JobNow, record: &Record, groups: &[String]) -> Result<Reading, Error> {
-        let needs_budget = !groups.is_empty();
+    fn with_health(&mut self, mut reading: Reading, group: &str) -> Result<Reading, Error> {
+        for alloc in reading.now.live(group) {
+            if !reading.observations.contains_key(&alloc.id) {
+                reading.observations.insert(alloc.id.clone(), self.health.of(&reading.now.job, alloc)?);
+            }
+        }
+        Ok(reading)
+    }
+
+    /// Returns a reading that has the health of the owed slots only.
+    fn read_slots(&mut self, now: JobNow, record: &Record, purpose: Purpose) -> Result<Reading, Error> {
+        let needs_budget = purpose == Purpose::Budget;
         let has_vacancy = record.owed_slots().any(|slot| slot.is_vacant(&now));
         let deployment = if needs_budget { self.source.deployment(&record.job)? } else { None };
         let evaluations = if has_vacancy { self.source.evaluations(&record.job)? } else { Vec::new() };
@@ -86,11 +116,6 @@ impl<'a> Observer<'a> {
                 }
             }
         }
-        for alloc in groups.iter().flat_map(|group| now.live(group)) {
-            if !observations.contains_key(&alloc.id) {
-                observations.insert(alloc.id.clone(), self.health.of(&now.job, alloc)?);
-            }
-        }
         Ok(Reading {
             now,
             observations,
@@ -106,7 +131,7 @@ impl<'a> Observer<'a> {
         if self.lacks_nodes {
             return Ok(None);
         }
-        let vacant = vacant_nodes(now, record);
+        let vacant = nodes_in_question(now, record);
         if vacant.is_empty() && !needs_budget {
             return Ok(Some(Nodes::default()));
         }
@@ -133,7 +158,7 @@ impl<'a> Observer<'a> {
 }
 
 /// Returns the IDs of the nodes whose state decides whether a system job still wants them.
-fn vacant_nodes<'a>(now: &'a JobNow, record: &'a Record) -> BTreeSet<&'a str> {
+fn nodes_in_question<'a>(now: &'a JobNow, record: &'a Record) -> BTreeSet<&'a str> {
     let mut nodes = BTreeSet::from_iter(record.owed_slots().filter(|slot| slot.is_vacant(now)).filter_map(Slot::node));
     if now.job.is_system() {
         nodes.extend(now.job.task_groups.iter().flat_map(|group| wanted::vacant_nodes(&group.name, now, record)));

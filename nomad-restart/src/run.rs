@@ -189,8 +189,10 @@ impl<'a> Driver<'a> {
         let Some(now) = now else { return Err(self.end_with_purge()) };
         let disrupted = self.disrupted(&now);
         let record = &self.decider.record;
-        let reading =
-            if disrupted.is_empty() { self.observer.read(now, record) } else { self.observer.read_all(now, record) }?;
+        let reading = match &self.bystanders {
+            Some(bystanders) if !disrupted.is_empty() => self.observer.read_group(now, record, &bystanders.group)?,
+            _ => self.observer.read(now, record)?,
+        };
 
         let decision = self.decider.decide(&reading);
 
