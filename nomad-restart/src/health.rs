@@ -22,7 +22,7 @@ pub enum Health {
     /// Something is wrong with it, but it may serve.
     Degraded(String),
     /// Results are missing or out of date.
-    Unproven(String),
+    Unknown(String),
     /// Proven not to serve.
     Down(String),
 }
@@ -41,7 +41,7 @@ impl Health {
     pub fn problem(&self) -> Option<&str> {
         match self {
             Health::Up => None,
-            Health::Degraded(why) | Health::Unproven(why) | Health::Down(why) => Some(why),
+            Health::Degraded(why) | Health::Unknown(why) | Health::Down(why) => Some(why),
         }
     }
 }
@@ -85,13 +85,13 @@ impl Observation {
     pub fn health(&self, excused: &CheckKeys) -> Health {
         let Observation { alloc, group, .. } = self;
         if alloc.is_unreachable() {
-            return Health::Unproven(format!("node {} does not answer", alloc.node_name));
+            return Health::Unknown(format!("node {} does not answer", alloc.node_name));
         }
         if self.contact == Contact::JustRestored {
-            return Health::Unproven(format!("node {} has only just returned", alloc.node_name));
+            return Health::Unknown(format!("node {} has only just returned", alloc.node_name));
         }
         if alloc.is_leaving() {
-            return Health::Unproven("it is leaving its node".into());
+            return Health::Unknown("it is leaving its node".into());
         }
         // In a batch job, one task can have done its work while others go on.
         let idle = group.lasting_tasks().find_map(|name| match alloc.task(name) {
@@ -105,11 +105,11 @@ impl Observation {
             return if may_serve { Health::Degraded(why) } else { Health::Down(why) };
         }
         if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.is_running() && task.is_signalled()) {
-            return Health::Unproven(format!("task {name} is restarting"));
+            return Health::Unknown(format!("task {name} is restarting"));
         }
         let mut health = match self.registration {
             Registration::Withdrawn => {
-                return Health::Unproven("its services are deregistered, so a restart may be under way".into());
+                return Health::Unknown("its services are deregistered, so a restart may be under way".into());
             }
             Registration::Missing => Health::Degraded("its services are not registered".into()),
             Registration::InOrder | Registration::Invisible => Health::Up,
@@ -117,7 +117,7 @@ impl Observation {
         for check in self.gates(excused) {
             match &check.verdict {
                 Verdict::Passing => {}
-                Verdict::Unknown(why) => return Health::Unproven(why.clone()),
+                Verdict::Unknown(why) => return Health::Unknown(why.clone()),
                 Verdict::Failing(why) if self.fails_everywhere() => return Health::Down(why.clone()),
                 Verdict::Failing(why) | Verdict::Warning(why) => health = Health::Degraded(why.clone()),
             }
@@ -217,7 +217,7 @@ mod tests {
         assert_eq!(health("success", 1), Health::Up);
         assert_eq!(health("failure", 1), Health::Down("alive is failure".into()));
         for (status, after) in [("success", 0), ("failure", -1), ("pending", 1)] {
-            assert_eq!(health(status, after), Health::Unproven("alive has not run since the start".into()));
+            assert_eq!(health(status, after), Health::Unknown("alive has not run since the start".into()));
         }
     }
 
@@ -232,14 +232,14 @@ mod tests {
         let health = |registration| {
             Observation { registration, ..observation("healthiness", "success", 1) }.health(&CheckKeys::new())
         };
-        assert!(matches!(health(Registration::Withdrawn), Health::Unproven(_)));
+        assert!(matches!(health(Registration::Withdrawn), Health::Unknown(_)));
         assert!(matches!(health(Registration::Missing), Health::Degraded(_)));
     }
 
     #[test]
     fn the_servers_view_proves_nothing_around_a_disconnect() {
         let mut seen = Observation { contact: Contact::JustRestored, ..observation("healthiness", "success", 1) };
-        assert!(matches!(seen.health(&CheckKeys::new()), Health::Unproven(_)));
+        assert!(matches!(seen.health(&CheckKeys::new()), Health::Unknown(_)));
         seen.alloc.task_states = None;
         seen.contact = Contact::Silent;
         assert!(matches!(seen.health(&CheckKeys::new()), Health::Degraded(_)));

@@ -103,7 +103,7 @@ impl<'a> GroupNow<'a> {
                 up -= 1;
                 true
             }
-            Health::Up | Health::Unproven(_) => false,
+            Health::Up | Health::Unknown(_) => false,
         });
         if !due.is_empty() {
             return NextBatch::Restart(

@@ -37,7 +37,7 @@ pub struct Slot {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SlotNote {
-    pub place: Place,
+    pub position: SlotPosition,
     /// Only an allocation that was created after this index can be a replacement.
     pub index: u64,
     pub time: Timestamp,
@@ -48,7 +48,7 @@ pub struct SlotNote {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Place {
+pub enum SlotPosition {
     /// One of a group's count. If another allocation shared its name, the name does not identify a replacement.
     Count {
         group: String,
@@ -88,24 +88,26 @@ impl<'a> Occupancy<'a> {
     }
 }
 
-impl Place {
-    /// Returns the place that an allocation had among those that existed at `index`.
-    fn of(alloc: &Alloc, now: &JobNow, index: u64) -> Place {
+impl SlotPosition {
+    /// Returns the position that an allocation had among those that existed at `index`.
+    fn of(alloc: &Alloc, now: &JobNow, index: u64) -> SlotPosition {
         let group = alloc.task_group.clone();
         if now.job.is_per_node() {
-            return Place::Node { group, id: alloc.node_id.clone(), name: alloc.node_name.clone() };
+            return SlotPosition::Node { group, id: alloc.node_id.clone(), name: alloc.node_name.clone() };
         }
         let is_shared = now
             .live(&group)
             .any(|other| other.name == alloc.name && other.id != alloc.id && other.create_index <= index);
-        Place::Count { group, name: alloc.name.clone(), is_shared }
+        SlotPosition::Count { group, name: alloc.name.clone(), is_shared }
     }
 
     fn has(&self, alloc: &Alloc) -> bool {
         match self {
-            Place::Count { group, name, is_shared } => alloc.task_group == *group && alloc.name == *name && !is_shared,
-            Place::Node { group, id, .. } => alloc.task_group == *group && alloc.node_id == *id,
-            Place::Unknown { .. } => false,
+            SlotPosition::Count { group, name, is_shared } => {
+                alloc.task_group == *group && alloc.name == *name && !is_shared
+            }
+            SlotPosition::Node { group, id, .. } => alloc.task_group == *group && alloc.node_id == *id,
+            SlotPosition::Unknown { .. } => false,
         }
     }
 }
@@ -118,7 +120,7 @@ impl Slot {
             started: seen.alloc.started(),
             unready: seen.unready().filter(|key| !excused.contains(*key)).cloned().collect(),
             note: SlotNote {
-                place: Place::of(&seen.alloc, now, index),
+                position: SlotPosition::of(&seen.alloc, now, index),
                 index,
                 time: now.time.wall,
                 passed: seen.passed.clone(),
@@ -126,10 +128,10 @@ impl Slot {
         }
     }
 
-    /// Fills in an unknown place, if the allocation still exists.
+    /// Fills in an unknown position, if the allocation still exists.
     pub fn locate(&mut self, now: &JobNow) {
-        if let (Place::Unknown { .. }, Some(alloc)) = (&self.note.place, now.alloc(&self.alloc)) {
-            self.note.place = Place::of(alloc, now, self.note.index);
+        if let (SlotPosition::Unknown { .. }, Some(alloc)) = (&self.note.position, now.alloc(&self.alloc)) {
+            self.note.position = SlotPosition::of(alloc, now, self.note.index);
         }
     }
 
@@ -139,26 +141,27 @@ impl Slot {
     }
 
     pub fn is_same(&self, other: &Slot) -> bool {
-        let is_exact = matches!(self.note.place, Place::Node { .. } | Place::Count { is_shared: false, .. });
-        self.alloc == other.alloc || (is_exact && self.note.place == other.note.place)
+        let is_exact =
+            matches!(self.note.position, SlotPosition::Node { .. } | SlotPosition::Count { is_shared: false, .. });
+        self.alloc == other.alloc || (is_exact && self.note.position == other.note.position)
     }
 
     pub fn may_be_in(&self, name: &str) -> bool {
-        match &self.note.place {
-            Place::Count { group, .. } | Place::Node { group, .. } => group == name,
-            Place::Unknown { groups, .. } => groups.is_empty() || groups.iter().any(|group| group == name),
+        match &self.note.position {
+            SlotPosition::Count { group, .. } | SlotPosition::Node { group, .. } => group == name,
+            SlotPosition::Unknown { groups, .. } => groups.is_empty() || groups.iter().any(|group| group == name),
         }
     }
 
-    /// Returns the slot's group, or all groups in which an unknown place can be.
+    /// Returns the slot's group, or all groups in which an unknown position can be.
     pub fn groups<'a>(&self, now: &'a JobNow) -> impl Iterator<Item = &'a Group> {
         now.job.task_groups.iter().filter(|group| self.may_be_in(&group.name))
     }
 
     pub fn node(&self) -> Option<&str> {
-        match &self.note.place {
-            Place::Node { id, .. } => Some(id),
-            Place::Count { .. } | Place::Unknown { .. } => None,
+        match &self.note.position {
+            SlotPosition::Node { id, .. } => Some(id),
+            SlotPosition::Count { .. } | SlotPosition::Unknown { .. } => None,
         }
     }
 
@@ -171,7 +174,7 @@ impl Slot {
         let mut history = Vec::from_iter(now.alloc(&self.alloc));
         let linked = Vec::from_iter(history.iter().flat_map(|own| now.linked_to(own)).map(|alloc| &alloc.id));
         let later = now.allocs.iter().filter(|alloc| self.is_older_than(alloc) && !alloc.is_canary());
-        history.extend(later.filter(|alloc| linked.contains(&&alloc.id) || self.note.place.has(alloc)));
+        history.extend(later.filter(|alloc| linked.contains(&&alloc.id) || self.note.position.has(alloc)));
         history.sort_by_key(|alloc| alloc.create_index);
         history
     }
@@ -204,8 +207,10 @@ impl Slot {
         // What an earlier version of a batch job has finished does not count for the present one.
         holders.retain(|alloc| !alloc.has_finished() || alloc.job_version == now.job.version);
         let candidates = self.candidates_among(&holders, now);
-        let is_full = match self.note.place {
-            Place::Unknown { total, .. } if now.job.is_per_node() => holders.len() >= total && !candidates.is_empty(),
+        let is_full = match self.note.position {
+            SlotPosition::Unknown { total, .. } if now.job.is_per_node() => {
+                holders.len() >= total && !candidates.is_empty()
+            }
             _ => self
                 .groups(now)
                 .all(|group| holders.iter().filter(|alloc| alloc.task_group == group.name).count() >= group.count),
@@ -223,7 +228,7 @@ impl Slot {
     /// from a disconnect, or the replacement of one.
     fn candidates_among<'a>(&self, allocs: &[&'a Alloc], now: &JobNow) -> Vec<&'a Alloc> {
         let mut uses = HashMap::<&str, usize>::new();
-        if let Place::Count { name, .. } = &self.note.place {
+        if let SlotPosition::Count { name, .. } = &self.note.position {
             uses.insert(name, 1);
         }
         for alloc in allocs {
@@ -242,10 +247,10 @@ fn holds_a_slot(alloc: &Alloc, now: &JobNow) -> bool {
 
 impl fmt::Display for Slot {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        match &self.note.place {
-            Place::Count { name, .. } => f.write_str(name),
-            Place::Node { group, name, .. } => write!(f, "{group} on node {name}"),
-            Place::Unknown { .. } => write!(f, "the slot of {}", short(&self.alloc)),
+        match &self.note.position {
+            SlotPosition::Count { name, .. } => f.write_str(name),
+            SlotPosition::Node { group, name, .. } => write!(f, "{group} on node {name}"),
+            SlotPosition::Unknown { .. } => write!(f, "the slot of {}", short(&self.alloc)),
         }
     }
 }

@@ -4,7 +4,7 @@ use super::watch::{Progress, Settlement};
 use crate::model::{Alloc, short};
 use crate::reading::Reading;
 use crate::settings::Scope;
-use crate::slot::{Place, Slot};
+use crate::slot::{Slot, SlotPosition};
 
 pub fn judge(slot: &Slot, reading: &Reading, scope: &Scope) -> Progress {
     let last = slot.history(&reading.now).pop();
@@ -29,7 +29,7 @@ pub fn judge(slot: &Slot, reading: &Reading, scope: &Scope) -> Progress {
 }
 
 fn why_node_is_unwanted(slot: &Slot, last: Option<&Alloc>, reading: &Reading) -> Option<String> {
-    let Place::Node { id, name, .. } = &slot.note.place else { return None };
+    let SlotPosition::Node { id, name, .. } = &slot.note.position else { return None };
     let why = match &reading.nodes {
         Some(nodes) => nodes.why_unwanted(id, slot.note.time)?,
         None if last.is_some_and(|last| last.client_status == "lost" && last.next().is_none()) => "is down",
@@ -49,7 +49,7 @@ fn shortage(slot: &Slot, reading: &Reading) -> Option<String> {
 }
 
 fn node_obstacle(slot: &Slot, reading: &Reading) -> Option<String> {
-    let Place::Node { group, id, name } = &slot.note.place else { return None };
+    let SlotPosition::Node { group, id, name } = &slot.note.position else { return None };
     if reading.now.live(group).any(|alloc| alloc.node_id == *id && alloc.is_canary()) {
         return Some(format!("node {name} has only an unpromoted canary"));
     }

@@ -12,7 +12,7 @@ use crate::checks::CheckKeys;
 use crate::event::EventLog;
 use crate::say::excerpt;
 use crate::settings::{OnError, Scope, Settings};
-use crate::slot::{Place, Slot, SlotNote};
+use crate::slot::{Slot, SlotNote, SlotPosition};
 
 /// Nomad allows this much for the keys and values of a variable.
 const VARIABLE_BYTES: usize = 64 << 10;
@@ -143,7 +143,7 @@ fn read_slots(items: &BTreeMap<String, String>, key: &str) -> Result<Vec<Slot>, 
     let unready: BTreeMap<String, CheckKeys> = structured(items, "unready")?;
     let notes: BTreeMap<String, SlotNote> = structured(items, "slots")?;
     let unknown = SlotNote {
-        place: Place::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
+        position: SlotPosition::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
         index: required(items, "last_index")?,
         time: required(items, "started")?,
         passed: CheckKeys::new(),
@@ -197,8 +197,8 @@ mod tests {
     #[test]
     fn a_record_is_read_back() {
         let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
-        let place = Place::Count { group: "g".into(), name: "web.g[0]".into(), is_shared: false };
-        let note = SlotNote { place, index: 60, time: started, passed: ["g/warm".into()].into() };
+        let position = SlotPosition::Count { group: "g".into(), name: "web.g[0]".into(), is_shared: false };
+        let note = SlotNote { position, index: 60, time: started, passed: ["g/warm".into()].into() };
         let slot = |alloc: &str, started| Slot {
             alloc: alloc.into(),
             started,

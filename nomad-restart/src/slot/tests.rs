@@ -33,7 +33,7 @@ fn job(kind: &str, count: usize, allocs: &str) -> JobNow {
 /// Notes the slot of allocation 1 at index 9 among the allocations `before`, and says who holds it among those `after`.
 fn occupancy(kind: &str, before: &str, count: usize, after: &str) -> String {
     let note = SlotNote {
-        place: Place::Unknown { groups: Vec::new(), total: 2 },
+        position: SlotPosition::Unknown { groups: Vec::new(), total: 2 },
         index: 9,
         time: Timestamp::UNIX_EPOCH,
         passed: CheckKeys::new(),
@@ -84,7 +84,7 @@ fn a_repeated_name_proves_nothing() {
 }
 
 #[test]
-fn an_unknown_place_needs_the_whole_count() {
+fn an_unknown_position_needs_the_whole_count() {
     for kind in ["service", "system"] {
         assert_eq!(occupancy(kind, "", 2, "2/1"), "vacant");
         assert_eq!(occupancy(kind, "", 2, "2/1 10/0"), "one of 10");
