@@ -29,6 +29,9 @@ pub fn order(api: &Api, say: &Say, mut stored: StoredRecord, status: Status) -> 
             if present.status != Status::Failed {
                 say.still_restarting(&record.restarting);
             }
+            if status == Status::Cancelled {
+                say.given_up(&record);
+            }
             return Ok(());
         }
         stored = same_restart(&record, lookup::record_of(api, &record.job)?)?;

@@ -15,9 +15,10 @@ use crate::detach::Launcher;
 use crate::event::{Event, EventKind};
 use crate::http::Error;
 use crate::model::{JobName, short};
-use crate::reading::JobNow;
+use crate::reading::Reading;
 use crate::record::{Record, Status};
 use crate::slot::Slot;
+use crate::wanted;
 
 const MOST_NAMED: usize = 10;
 
@@ -159,21 +160,35 @@ impl Say {
         options
     }
 
-    /// Names the slots that a failed restart owes, and the ways to settle them.
-    pub fn how_to_settle(&self, record: &Record, now: &JobNow) {
-        let Some(names) = owed_names(record) else { return };
+    /// Names the slots and the empty nodes that the next run inherits from a failed one, and the ways to settle them.
+    pub fn how_to_settle(&self, record: &Record, reading: &Reading) {
+        let now = &reading.now;
+        let advise = |text: &str| self.fact(EventKind::Advice, &[], text);
         let job = format!("{}{}", self.location_options(), quoted(&self.job));
-        if now.job.is_system() && record.owed_slots().any(|slot| slot.is_vacant(now)) {
-            self.fact(
-                EventKind::Advice,
-                &[],
-                &format!("To place the job again after the repair: nomad job eval {job}"),
-            );
+        let mut nodes =
+            BTreeSet::from_iter(record.groups(now).flat_map(|group| wanted::vacant_nodes(&group.name, now, record)));
+        if now.job.is_system() && !nodes.is_empty() {
+            advise(&format!("To place the job again after the repair: nomad job eval {job}"));
+            if reading.nodes.is_none() {
+                advise("A token that can read nodes would show whether the job still wants its empty nodes.");
+            }
         }
-        let text = format!(
-            "This restart and the next count {names} as down until healthy again. To give that up: nomad-restart --cancel {job}"
-        );
-        self.fact(EventKind::Advice, &[], &text);
+        nodes.retain(|node| record.owed_slots().all(|slot| slot.node() != Some(node)));
+        let mut names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
+        names.extend(nodes.iter().map(|node| format!("node {}", self.id(node))));
+        if !names.is_empty() {
+            advise(&format!(
+                "Further restarts expect a healthy allocation for {}. To give that up: nomad-restart --cancel {job}",
+                list(&names)
+            ));
+        }
+    }
+
+    pub fn given_up(&self, record: &Record) {
+        let names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
+        if !names.is_empty() {
+            self.aside(EventKind::Note, &[], &format!("further restarts will not wait for {}", list(&names)));
+        }
     }
 
     pub fn how_to_go_on(&self) {
@@ -197,14 +212,12 @@ impl Say {
     }
 }
 
-/// Returns `None` if the restart owes no slot.
-fn owed_names(record: &Record) -> Option<String> {
-    let names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
+fn list(names: &BTreeSet<String>) -> String {
     let mut text = Vec::from_iter(names.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
     if names.len() > MOST_NAMED {
         text += &format!(" and {} more", names.len() - MOST_NAMED);
     }
-    (!names.is_empty()).then_some(text)
+    text
 }
 
 pub fn has_terminal() -> bool {

@@ -4,7 +4,7 @@
 //! record against a simulated `cluster`, whose `scheduler` must agree with the `recordings` of a real Nomad. The `judge`
 //! knows the true slot and process of every allocation, which the cluster's `answers` do not show.
 //!
-//! `RESTART_SEEDS=FROM..TO` chooses other seeds. A failure prints its seed and everything that happened.
+//! `RESTART_SEEDS=FROM..TO` chooses other seeds for the slow test. A failure prints its seed and everything that happened.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,14 +17,17 @@ mod recordings;
 mod scheduler;
 mod story;
 
+use operator::Exit;
+
 fn seeds(default: Range<u64>) -> Range<u64> {
     let Ok(text) = std::env::var("RESTART_SEEDS") else { return default };
     let (from, to) = text.split_once("..").expect("RESTART_SEEDS is FROM..TO");
     from.parse().unwrap()..to.parse().unwrap()
 }
 
-fn check(seeds: impl IntoIterator<Item = u64>) {
-    let mut exits = BTreeMap::<_, usize>::new();
+/// Returns how often the commands of these stories ended in each way.
+fn check(seeds: impl IntoIterator<Item = u64>) -> BTreeMap<Exit, usize> {
+    let mut exits = BTreeMap::new();
     let mut broken = Vec::new();
     for seed in seeds {
         let outcome = operator::play(story::Story::draw(seed));
@@ -40,11 +43,15 @@ fn check(seeds: impl IntoIterator<Item = u64>) {
     }
     println!("The commands ended as follows: {exits:?}");
     assert!(broken.is_empty(), "{} stories break the law:\n{}", broken.len(), broken.join("\n"));
+    exits
 }
 
 #[test]
 fn the_law_holds_in_a_sample() {
-    check(seeds(0..200));
+    let exits = check(0..200);
+    for exit in [Exit::Complete, Exit::Failed, Exit::Killed] {
+        assert!(exits[&exit] >= 50, "too few commands ended as {exit:?}");
+    }
 }
 
 /// These stories have coincidences that the sample lacks, such as a client that returns just before a batch, or an old

@@ -43,7 +43,9 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let record = &decider.record;
     if let Some(why) = decider.refusal(&reading) {
         say.fact(EventKind::Failed, &[], &format!("{why}; nothing was restarted"));
-        say.how_to_settle(record, now);
+        if earlier.is_some_and(|earlier| earlier.record.status == Status::Failed) {
+            say.how_to_settle(record, &reading);
+        }
         return Ok(End::Failed);
     }
     if record.has_no_work() {
@@ -78,6 +80,8 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     if record.consul && !consul::is_configured() {
         return Err(Error::Other("this restart waits for Consul's checks; set CONSUL_HTTP_ADDR".into()));
     }
+    // A failed restart does not block the next one, and cancelling it would give up its slots.
+    let new_run = if record.status == Status::Failed { "in a new restart" } else { "after a --cancel of this restart" };
     record.resume(Timestamp::now());
     let mut observer = Observer::new(api);
     let now = observer.job(&record.job)?.filter(|now| record.is_of(&now.job) && !now.job.stop);
@@ -87,7 +91,7 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     if let Some(now) = now {
         let record = &mut decider.record;
         record.locate_slots(&now);
-        check_delays(say, &now, record).map_err(|e| Error::Other(format!("{e}, after a --cancel of this restart")))?;
+        check_delays(say, &now, record).map_err(|e| Error::Other(format!("{e}, {new_run}")))?;
         preview::warn_of_consul_settings(say, &now.job);
         let reading = observer.read_all(now, record)?;
         record.consul |= observer.uses_consul();

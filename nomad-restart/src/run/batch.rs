@@ -96,7 +96,7 @@ impl Driver<'_> {
                 let who = match holder {
                     Some(holder) if holder == id => String::new(),
                     Some(holder) => format!("replaced by {}, ", self.say.id(&holder)),
-                    None => "has ended; every allocation that can have its slot is ".into(),
+                    None => "has ended, and all its possible replacements are ".into(),
                 };
                 let text = format!("{who}{} after {} s {count}", up_word(is_checked), took.as_secs());
                 self.say.fact(EventKind::up(is_checked), &[&id], &text);
@@ -105,7 +105,7 @@ impl Driver<'_> {
                 self.say.fact(EventKind::Running, &[&id], &format!("ran to its end {count}"));
             }
             Progress::Settled(Settlement::Displaced) => {
-                self.report_gone(&id, "its node is disconnected, and its replacement is up");
+                self.report_gone(&id, "its replacement is up, for as long as its node stays disconnected");
             }
             Progress::Settled(Settlement::Unwanted(why)) => self.report_gone(&id, &why),
         }

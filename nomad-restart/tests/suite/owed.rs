@@ -32,7 +32,7 @@ fn the_next_run_owes_a_slot_until_it_is_given_up() {
     has(&text, "cannot tell if node n1 is down, drained or removed");
     has(&text, "keeping 1 of 2");
     assert_eq!(cluster.state().calls.len(), 1);
-    lacks(&run(&cluster, "-cancel web").exits(0), "still restarting");
+    has(&run(&cluster, "-cancel web").exits(0), "will not wait for front on node n1");
     has(&start(&cluster, "-batch-size=1").exits(0), "done: 1 of 1");
 }
 
@@ -112,4 +112,14 @@ fn an_owed_slot_that_nomad_will_not_fill_is_not_waited_for() {
     let text = start(&cluster, "-min-running=0").exits(1);
     has(&text, "stopped: 1 of 1 restarted");
     lacks(&text, "gave up");
+}
+
+#[test]
+fn the_floor_of_a_system_job_outlasts_a_collected_failure_outside_the_batch() {
+    let cluster = system_job();
+    interrupt(start(&cluster, "-batch-wait=1h").until("between batches"));
+    cluster.state().allocs.remove(0);
+    let text = run(&cluster, "-resume -batch-wait=0 -healthy-deadline=1s web").exits(1);
+    has(&text, "for node n1. To give that up: nomad-restart --cancel web");
+    assert_eq!(cluster.state().calls.len(), 1);
 }
