@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::lab::{Lab, job_file, until};
 use super::probe::Probe;
 use super::{LONG_GRACE, NOMAD};
-use crate::program::Running;
+use crate::program::{Running, has};
 
 /// This is twice the life of a broken task, so even a busy client reports the failure in time.
 const MIN_HEALTHY_SECONDS: u64 = 16;
@@ -80,7 +80,7 @@ fn a_replacement_is_judged_after_its_predecessor_is_collected() {
     job.loses_only_one(|| {
         let driver = job.restart("--replace");
         job.collect_an_original();
-        driver.exits(1);
+        has(&driver.exits(1), "0 of 3 restarted, 2 untouched");
     });
 }
 
@@ -89,11 +89,11 @@ fn retry_system_job(args: &str) {
     let file = job_file("short-lived").replace("\"service\"", "\"system\"").replace("count = 3", "count = 1");
     let job = BrokenJob::deploy(&file, 2);
     job.loses_only_one(|| {
-        job.restart("").exits(1);
+        has(&job.restart("").exits(1), "0 of 2 restarted, 1 untouched");
         job.collect_an_original();
         // The second retry shows that the first one kept the empty node in the record.
-        job.restart(args).exits(1);
-        job.restart(args).exits(1);
+        has(&job.restart(args).exits(1), "no longer exists and has no replacement");
+        has(&job.restart(args).exits(1), "no longer exists and has no replacement");
     });
 }
 
