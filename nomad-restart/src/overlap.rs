@@ -20,8 +20,9 @@ pub struct Bystanders {
 impl Bystanders {
     /// Returns `None` if the job no longer has the batch's group.
     pub fn new(now: &JobNow, record: &Record) -> Option<Bystanders> {
-        let group = record.restarting.first()?.groups(now).next()?.name.clone();
-        let mut bystanders = Bystanders { group, last_index: now.last_index(), running: BTreeMap::new() };
+        let oldest = record.restarting.iter().min_by_key(|slot| slot.note.index)?;
+        let group = oldest.groups(now).next()?.name.clone();
+        let mut bystanders = Bystanders { group, last_index: oldest.note.index, running: BTreeMap::new() };
         bystanders.remember(now, record);
         Some(bystanders)
     }

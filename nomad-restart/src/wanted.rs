@@ -18,7 +18,8 @@ pub fn count(group: &Group, now: &JobNow, record: &Record) -> usize {
     }
     let vacant = record.owed_slots().filter(|slot| slot.may_be_in(&group.name) && slot.is_vacant(now));
     let without_node = vacant.filter(|slot| slot.node().is_none());
-    now.live(&group.name).count() + vacant_nodes(&group.name, now, record).len() + without_node.count()
+    // A slot from an earlier release's record names no node, and can be one of the vacant nodes.
+    now.live(&group.name).count() + vacant_nodes(&group.name, now, record).len().max(without_node.count())
 }
 
 /// Returns the IDs of the nodes on which a group should have a live allocation, and has none.

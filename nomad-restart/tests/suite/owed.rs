@@ -123,3 +123,21 @@ fn the_floor_of_a_system_job_outlasts_a_collected_failure_outside_the_batch() {
     has(&text, "for node n1. To give that up: nomad-restart --cancel web");
     assert_eq!(cluster.state().calls.len(), 1);
 }
+
+#[test]
+fn a_slot_without_a_position_is_not_counted_beside_its_node() {
+    let cluster = with_collected_failure();
+    let mut items = cluster.record();
+    items.remove("slots").unwrap();
+    cluster.state().put("nomad-restart/web", items);
+    has(&start(&cluster, "-healthy-deadline=1s").exits(1), "keeping 1 of 2");
+}
+
+#[test]
+fn the_replacement_in_a_resumed_batch_is_no_overlap() {
+    let cluster = Cluster::new("service", 1);
+    interrupt(start(&cluster, "-replace -verbose -min-healthy-time=1h").until("it has to stay up"));
+    let driver = run(&cluster, "-resume -verbose web").until("waiting: it has to stay up");
+    cluster.state().allocs[1].has_failed = true;
+    lacks(&driver.exits(1), "during a batch");
+}
