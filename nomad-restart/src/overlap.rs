@@ -1,6 +1,6 @@
 //! Notices when something else takes an allocation down during a batch. Nothing can prevent that, but it is reported.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -20,9 +20,8 @@ pub struct Bystanders {
 impl Bystanders {
     /// Returns `None` if the job no longer has the batch's group.
     pub fn new(now: &JobNow, record: &Record) -> Option<Bystanders> {
-        let oldest = record.restarting.iter().min_by_key(|slot| slot.note.index)?;
-        let group = oldest.groups(now).next()?.name.clone();
-        let mut bystanders = Bystanders { group, last_index: oldest.note.index, running: BTreeMap::new() };
+        let group = record.restarting.first()?.groups(now).next()?.name.clone();
+        let mut bystanders = Bystanders { group, last_index: now.last_index(), running: BTreeMap::new() };
         bystanders.remember(now, record);
         Some(bystanders)
     }
@@ -40,7 +39,9 @@ impl Bystanders {
     }
 
     pub fn remember(&mut self, now: &JobNow, record: &Record) {
-        let others = now.live(&self.group).filter(|alloc| !record.is_in_batch(&alloc.id));
+        let in_batch =
+            BTreeSet::from_iter(record.restarting.iter().flat_map(|slot| slot.history(now)).map(|alloc| &alloc.id));
+        let others = now.live(&self.group).filter(|alloc| !in_batch.contains(&alloc.id));
         let running = others.filter(|alloc| alloc.create_index <= self.last_index && is_steady(alloc));
         self.running = running.map(|alloc| (alloc.id.clone(), alloc.started())).collect();
     }

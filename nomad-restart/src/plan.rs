@@ -135,14 +135,18 @@ impl<'a> GroupNow<'a> {
         })
     }
 
-    /// Explains why `--replace` has to wait with an allocation that is due.
+    /// Explains why `--replace` cannot yet stop an allocation that is due.
     pub fn irreplaceable(&self) -> Option<String> {
         let alloc = &self.allocs.iter().find(|alloc| alloc.is_due && alloc.is_irreplaceable)?.seen.alloc;
-        Some(format!(
-            "node {} is ineligible, so Nomad would not replace {}, and only a restart in place works there",
-            alloc.node_name,
-            alloc.short()
-        ))
+        Some(format!("node {} is ineligible, so Nomad would not replace {}", alloc.node_name, alloc.short()))
+    }
+
+    /// Says what to do if the wait for the next batch does not end.
+    pub fn remedy(&self) -> &'static str {
+        if self.allocs.iter().all(|alloc| !alloc.is_due || alloc.is_irreplaceable) {
+            return "make the node eligible, or begin a new restart without --replace";
+        }
+        "repair that, or resume with a lower --min-running"
     }
 
     /// Says how many are up, and whether that is too few.

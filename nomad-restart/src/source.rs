@@ -35,7 +35,7 @@ pub trait Source {
     /// Returns the newest deployment of a job.
     fn deployment(&self, job: &str) -> Result<Option<Deployment>, Error>;
 
-    /// The list of a job's allocations does not say to which deployment each belongs.
+    /// Returns the allocations of a deployment, which the list of a job's allocations does not mark.
     fn deployment_allocs(&self, deployment: &str) -> Result<Vec<Alloc>, Error>;
 
     fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error>;

@@ -11,15 +11,21 @@ use serde::{Deserialize, Serialize};
 use crate::model::Group;
 use crate::reading::{JobNow, Reading};
 use crate::record::Record;
+use crate::slot::Slot;
 
 pub fn count(group: &Group, now: &JobNow, record: &Record) -> usize {
     if now.job.is_service() {
         return group.count;
     }
     let vacant = record.owed_slots().filter(|slot| slot.may_be_in(&group.name) && slot.is_vacant(now));
-    let without_node = vacant.filter(|slot| slot.node().is_none());
-    // A slot from an earlier release's record names no node, and can be one of the vacant nodes.
-    now.live(&group.name).count() + vacant_nodes(&group.name, now, record).len().max(without_node.count())
+    let mut without_node: Vec<&Slot> = Vec::new();
+    for slot in vacant.filter(|slot| slot.node().is_none()) {
+        if !without_node.iter().any(|counted| counted.is_same(slot)) {
+            without_node.push(slot);
+        }
+    }
+    // A slot from an earlier release's record may be one of the vacant nodes. Nothing shows that, so both count.
+    now.live(&group.name).count() + vacant_nodes(&group.name, now, record).len() + without_node.len()
 }
 
 /// Returns the IDs of the nodes on which a group should have a live allocation, and has none.

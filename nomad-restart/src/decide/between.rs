@@ -87,7 +87,7 @@ impl Decider {
                 }
                 let obstacle = Obstacle {
                     why: format!("waiting: {why}"),
-                    remedy: "repair that, or resume with a lower --min-running",
+                    remedy: budget.remedy(),
                     reached: Milestone::AllocationsUp(budget.up()),
                     grace: group.shutdown(),
                 };

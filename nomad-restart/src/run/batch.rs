@@ -105,7 +105,7 @@ impl Driver<'_> {
                 self.say.fact(EventKind::Running, &[&id], &format!("ran to its end {count}"));
             }
             Progress::Settled(Settlement::Displaced) => {
-                self.report_gone(&id, "its replacement is up, for as long as its node stays disconnected");
+                self.report_gone(&id, "it was replaced while its node is disconnected");
             }
             Progress::Settled(Settlement::Unwanted(why)) => self.report_gone(&id, &why),
         }

@@ -125,10 +125,11 @@ fn the_floor_of_a_system_job_outlasts_a_collected_failure_outside_the_batch() {
 }
 
 #[test]
-fn a_slot_without_a_position_is_not_counted_beside_its_node() {
+fn a_slot_without_a_position_still_counts_as_wanted() {
     let cluster = with_collected_failure();
     let mut items = cluster.record();
     items.remove("slots").unwrap();
+    items.remove("nodes").unwrap();
     cluster.state().put("nomad-restart/web", items);
     has(&start(&cluster, "-healthy-deadline=1s").exits(1), "keeping 1 of 2");
 }
@@ -140,4 +141,12 @@ fn the_replacement_in_a_resumed_batch_is_no_overlap() {
     let driver = run(&cluster, "-resume -verbose web").until("waiting: it has to stay up");
     cluster.state().allocs[1].has_failed = true;
     lacks(&driver.exits(1), "during a batch");
+}
+
+#[test]
+fn a_skipped_slot_counts_once_after_a_resume() {
+    let cluster = Cluster::new("batch", 2);
+    cluster.state().fails_at_restart = Some(0);
+    start(&cluster, "-on-error=ask -healthy-deadline=1s").exits(1);
+    has(&run(&cluster, "-resume -yes web").exits(1), "keeping 1 of 2");
 }
