@@ -17,6 +17,7 @@ use super::names::unlisted_job;
 use super::services::ReadServices;
 use super::traffic::together;
 use super::{LivePurpose, ReadPlan};
+use crate::fsm::row::is_on_every_node;
 use crate::fsm::table::TableName;
 use crate::health::thresholds::RECENT_CHANGE;
 use crate::model::outline::GroupOutline;
@@ -407,13 +408,16 @@ impl JobLists {
     pub fn show_present_failure(&self, now: Timestamp) -> bool {
         let age = |nanos| now.as_duration().saturating_sub(SignedDuration::from_nanos(nanos));
         let newest = self.deployments.iter().max_by_key(|deployment| deployment.create_index);
-        // An allocation that has outlived its replacement keeps the link to it, but no other has taken over its name.
         let is_last =
             |alloc: &ListedAlloc| alloc.desired_status == DesiredStatus::Run && alloc.next_allocation.is_empty();
         let taken: HashSet<_> =
             self.allocs.iter().filter(|alloc| is_last(alloc) || alloc.is_running()).map(|alloc| &alloc.name).collect();
         let fails = |alloc: &ListedAlloc| {
-            let is_kept = alloc.desired_status == DesiredStatus::Run && !taken.contains(&alloc.name);
+            // An allocation that has outlived its replacement keeps the link, but no other has taken over its name.
+            // Nomad never replaces a disconnected allocation of a system job.
+            let is_kept = alloc.desired_status == DesiredStatus::Run
+                && !is_on_every_node(&alloc.job_type)
+                && !taken.contains(&alloc.name);
             let is_wanted = is_last(alloc) || alloc.is_running() || is_kept;
             let is_awaited = newest.is_some_and(|last| last.is_active() && last.job_version == alloc.job_version);
             let works = alloc.has_succeeded() || (alloc.is_running() && alloc.is_healthy().unwrap_or(!is_awaited));

@@ -337,13 +337,13 @@ impl<'e> CheckedJob<'e> {
     /// Whether the job still wants an allocation in this one's place, and no replacement has begun to run.
     pub fn is_missed(&self, alloc: CheckedAlloc<'e>) -> bool {
         let Some(group) = self.group(&alloc.row.task_group).filter(|_| !self.row.stop) else { return false };
-        let may_lack_replacement = || {
-            !self.cluster.has_replacement(alloc.row)
-                || self.cluster.state.alloc(&alloc.row.next).is_some_and(|next| !is_withdrawn(next))
+        let is_replacement_gone = || {
+            self.cluster.has_replacement(alloc.row)
+                && self.cluster.state.alloc(&alloc.row.next).is_none_or(|next| is_withdrawn(next))
         };
         alloc.tracked.number().is_none_or(|number| number < group.count.max(self.is_on_every_node().into()))
             && !is_withdrawn(alloc.row)
-            && may_lack_replacement()
+            && !is_replacement_gone()
             && self.slot(alloc).is_none_or(|slot| slot.started <= alloc.row.indexes.create)
             && match self.is_on_every_node() {
                 true if self.lacks_only_nodes() && !self.cluster.health.nodes.contains_key(&alloc.row.node_id) => {
