@@ -7,7 +7,7 @@ struct NoBodies;
 
 impl Bodies for NoBodies {
     fn body(&self, _: Origin) -> Result<Body, RowError> {
-        unreachable!("these tasks have no job")
+        panic!("these tasks have no job")
     }
 }
 
