@@ -13,7 +13,7 @@ use crate::connect::{self, Tls, given, variable};
 use crate::expiry::TokenExpiry;
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
 use crate::model::{
-    Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, Node, RegisteredService, VariableName, elapsed,
+    Alloc, AllocJob, Check, Deployment, Evaluation, Job, ListedJob, Node, RegisteredService, VariableName,
 };
 use crate::record::{self, Record};
 use crate::source::{Moment, Source};
@@ -226,7 +226,7 @@ impl Api {
         let time = answer.time.unwrap_or_else(Timestamp::now);
         let answer: VariableAnswer = self.client.read(&path, &answer)?;
         let written = Timestamp::from_nanosecond(answer.modify_time.into()).unwrap_or(time);
-        let age = Duration::try_from(time.duration_since(written)).unwrap_or_default().min(elapsed(written));
+        let age = Duration::try_from(time.duration_since(written)).unwrap_or_default().min(self.time().since(written));
         Ok(Some(Variable { items: answer.items, index: answer.modify_index, age, written }))
     }
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use crate::lookup::StoredRecord;
-use crate::model::elapsed;
 use crate::record::Record;
 use crate::settings::{BatchWait, Period};
+use crate::source::Moment;
 
 pub struct TokenExpiry {
     pub time: Timestamp,
@@ -38,7 +38,7 @@ pub struct GroupTime {
 }
 
 /// Returns the least time that the batch under way and then these groups take.
-pub fn least_time(groups: &[GroupTime], record: &Record) -> Duration {
+pub fn least_time(groups: &[GroupTime], record: &Record, now: Moment) -> Duration {
     let wait = match record.settings.batch_wait {
         BatchWait::Fixed(Period(wait)) => wait,
         BatchWait::Ask => Duration::ZERO,
@@ -46,7 +46,7 @@ pub fn least_time(groups: &[GroupTime], record: &Record) -> Duration {
     let (mut time, mut next_wait) = match record.batch_ended {
         // A new driver has to see for itself that the batch under way stays up.
         _ if !record.restarting.is_empty() => (record.settings.min_healthy_time.0, wait),
-        Some(ended) => (Duration::ZERO, wait.saturating_sub(elapsed(ended))),
+        Some(ended) => (Duration::ZERO, wait.saturating_sub(now.since(ended))),
         None => (Duration::ZERO, Duration::ZERO),
     };
     for group in groups {

@@ -494,11 +494,6 @@ impl Group {
     }
 }
 
-/// By this machine's clock; zero for a time in the future.
-pub fn elapsed(since: Timestamp) -> Duration {
-    Timestamp::now().duration_since(since).try_into().unwrap_or_default()
-}
-
 pub fn short(id: &str) -> &str {
     id.get(..8).unwrap_or(id)
 }

@@ -3,9 +3,7 @@
 use crate::api::Api;
 use crate::http::Error;
 use crate::model::ListedJob;
-use crate::say::{Say, quoted};
-
-const MOST_NAMED: usize = 10;
+use crate::say::{MOST_NAMED, Say, quoted, short_list};
 
 pub fn explain(api: &Api, say: &Say) -> String {
     let job = &say.job;
@@ -15,9 +13,9 @@ pub fn explain(api: &Api, say: &Say) -> String {
         Ok([]) => "none of its runs is running".to_owned(),
         Ok([run]) => format!("restart its run with `nomad-restart {place}{}`", quoted(run)),
         Ok(runs) => {
-            let mut names = runs[..runs.len().min(MOST_NAMED)].join(", ");
+            let mut names = short_list(runs.iter().cloned());
             if runs.len() > MOST_NAMED {
-                names += &format!(" and {} more, which {status} lists", runs.len() - MOST_NAMED);
+                names += &format!(", which {status} lists");
             }
             format!("restart one of its runs with `nomad-restart {place}RUN`: {names}")
         }

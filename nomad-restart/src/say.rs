@@ -20,7 +20,8 @@ use crate::record::{Record, Status};
 use crate::slot::Slot;
 use crate::wanted;
 
-const MOST_NAMED: usize = 10;
+/// A list has at most this many names, so that the command after it fits into the note of the record.
+pub const MOST_NAMED: usize = 10;
 
 pub struct Say {
     json: bool,
@@ -179,7 +180,7 @@ impl Say {
         if !names.is_empty() {
             advise(&format!(
                 "Further restarts expect a healthy allocation for {}. To give that up: nomad-restart --cancel {job}",
-                list(&names)
+                short_list(names)
             ));
         }
     }
@@ -187,7 +188,7 @@ impl Say {
     pub fn given_up(&self, record: &Record) {
         let names = BTreeSet::from_iter(record.owed_slots().map(Slot::to_string));
         if !names.is_empty() {
-            self.aside(EventKind::Note, &[], &format!("further restarts will not wait for {}", list(&names)));
+            self.aside(EventKind::Note, &[], &format!("further restarts will not wait for {}", short_list(names)));
         }
     }
 
@@ -212,12 +213,14 @@ impl Say {
     }
 }
 
-fn list(names: &BTreeSet<String>) -> String {
-    let mut text = Vec::from_iter(names.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
-    if names.len() > MOST_NAMED {
-        text += &format!(" and {} more", names.len() - MOST_NAMED);
+/// Joins the first names with commas, and counts the rest.
+pub fn short_list(names: impl IntoIterator<Item = String>) -> String {
+    let mut names = names.into_iter();
+    let text = Vec::from_iter(names.by_ref().take(MOST_NAMED)).join(", ");
+    match names.count() {
+        0 => text,
+        rest => format!("{text} and {rest} more"),
     }
-    text
 }
 
 pub fn has_terminal() -> bool {

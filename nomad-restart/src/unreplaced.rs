@@ -9,12 +9,9 @@ use crate::event::EventKind;
 use crate::http::Error;
 use crate::model::{Alloc, Deployment, Evaluation, Group, Job};
 use crate::reading::JobNow;
-use crate::say::{Say, quoted};
+use crate::say::{Say, quoted, short_list};
 use crate::settings::Scope;
 use crate::source::Source;
-
-/// A text names at most this many allocations, so that its command fits into the note of the record.
-const MOST_NAMED: usize = 10;
 
 /// The allocations of one group that have failed for good.
 pub struct Unreplaced {
@@ -111,12 +108,7 @@ impl Unreplaced {
     }
 
     pub fn text(&self, job: &Job, say: &Say) -> String {
-        let named = self.allocs.iter().take(MOST_NAMED);
-        let mut names =
-            Vec::from_iter(named.map(|alloc| format!("{} on {}", say.id(&alloc.id), alloc.node_name))).join(", ");
-        if self.allocs.len() > MOST_NAMED {
-            names += &format!(" and {} more", self.allocs.len() - MOST_NAMED);
-        }
+        let names = short_list(self.allocs.iter().map(|alloc| format!("{} on {}", say.id(&alloc.id), alloc.node_name)));
         let (have, them) = if self.allocs.len() == 1 { ("has", "it") } else { ("have", "them") };
         let (place, job, index) = (say.location_options(), quoted(&job.id), job.job_modify_index);
         let repair = match self.repair {

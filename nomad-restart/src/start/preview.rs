@@ -18,6 +18,7 @@ use crate::risk::{Risk, RiskKind};
 use crate::run::TICK;
 use crate::say::Say;
 use crate::settings::Scope;
+use crate::source::Source;
 
 struct GroupPlan {
     time: GroupTime,
@@ -74,7 +75,7 @@ pub fn print(
     }
     if let Some(token) = api.token_expiry() {
         decider.record.token_expires = Some(token.time);
-        if let Some(warning) = token.warning(expiry::least_time(&times, &decider.record)) {
+        if let Some(warning) = token.warning(expiry::least_time(&times, &decider.record, api.time())) {
             warn(&warning);
         }
     }
