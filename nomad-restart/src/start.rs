@@ -10,8 +10,9 @@ use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
 use crate::model::Job;
 use crate::observe::Observer;
-use crate::reading::JobNow;
+use crate::reading::{JobNow, Reading};
 use crate::record::{Record, Status};
+use crate::risk::Risk;
 use crate::run::{Driver, End};
 use crate::say::{Say, has_terminal};
 use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
@@ -31,14 +32,10 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     if let Some(text) = earlier.as_ref().and_then(|earlier| obstacle(earlier, &now.job)) {
         return Err(Error::Other(text));
     }
-    let mut record = Record::begin(&now, settings, earlier.as_ref().map(|earlier| &earlier.record));
+    let record = Record::begin(&now, settings, earlier.as_ref().map(|earlier| &earlier.record));
     check_delays(say, &now, &record)?;
-    preview::warn_of_consul_settings(say, &now.job);
-    let reading = observer.read_all(now, &record)?;
-    record.consul = observer.uses_consul();
     let mut decider = Decider::new(record, Origin::FirstDriver, api.time().instant);
-    let unsettled = decider.review(&reading);
-    let risks = preview::print(api, say, &mut decider, &reading, &unsettled)?;
+    let Plan { reading, risks } = make_plan(api, say, &mut observer, &mut decider, now)?;
     let now = &reading.now;
     let record = &decider.record;
     if let Some(why) = decider.refusal(&reading) {
@@ -92,16 +89,28 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
         let record = &mut decider.record;
         record.locate_slots(&now);
         check_delays(say, &now, record).map_err(|e| Error::Other(format!("{e}, {new_run}")))?;
-        preview::warn_of_consul_settings(say, &now.job);
-        let reading = observer.read_all(now, record)?;
-        record.consul |= observer.uses_consul();
-        let unsettled = decider.review(&reading);
-        risks = preview::print(api, say, &mut decider, &reading, &unsettled)?;
-        check_evaluation(api, &reading.now.job, &decider.record)?;
-        decider.discount(reading.now.time.instant.elapsed());
+        let plan = make_plan(api, say, &mut observer, &mut decider, now)?;
+        check_evaluation(api, &plan.reading.now.job, &decider.record)?;
+        decider.discount(plan.reading.now.time.instant.elapsed());
+        risks = plan.risks;
     }
     say.fact(EventKind::Resumed, &[], &format!("going on: {}", decider.record.progress()));
     Driver::new(api, observer, say, stored.index, decider)?.drive(risks)
+}
+
+struct Plan {
+    reading: Reading,
+    risks: Vec<Risk>,
+}
+
+/// Gives the decider its first reading, and prints the plan.
+fn make_plan(api: &Api, say: &Say, observer: &mut Observer, decider: &mut Decider, now: JobNow) -> Result<Plan, Error> {
+    preview::warn_of_consul_settings(say, &now.job);
+    let reading = observer.read_all(now, &decider.record)?;
+    decider.record.consul |= observer.uses_consul();
+    let unsettled = decider.review(&reading);
+    let risks = preview::print(api, say, decider, &reading, &unsettled)?;
+    Ok(Plan { reading, risks })
 }
 
 /// Why an earlier restart has to end first.
