@@ -233,6 +233,9 @@ mod tests {
         };
         let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
         assert!(wordy.items().values().map(String::len).sum::<usize>() < 3000);
+        let mut without_slots = wordy.items();
+        without_slots.retain(|key, _| !["owed", "unconfirmed", "slots", "nodes"].contains(&key.as_str()));
+        assert!(without_slots.values().map(String::len).sum::<usize>() < 2000);
         assert_eq!(Record::read(&record.items()), Ok(record));
     }
 
