@@ -90,7 +90,7 @@ impl<'a> Observer<'a> {
     fn with_health(&mut self, mut reading: Reading, group: &str) -> Result<Reading, Error> {
         for alloc in reading.now.live(group) {
             if !reading.observations.contains_key(&alloc.id) {
-                reading.observations.insert(alloc.id.clone(), self.health.of(&reading.now.job, alloc)?);
+                reading.observations.insert(alloc.id.clone(), self.health.observe(&reading.now.job, alloc)?);
             }
         }
         Ok(reading)
@@ -111,7 +111,7 @@ impl<'a> Observer<'a> {
                 if !observations.contains_key(&alloc.id) {
                     observations.insert(
                         alloc.id.clone(),
-                        self.health.of_disturbed(&now.job, alloc, slot, &record.settings.scope)?,
+                        self.health.observe_holder(&now.job, alloc, slot, &record.settings.scope)?,
                     );
                 }
             }

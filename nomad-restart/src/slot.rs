@@ -9,7 +9,7 @@
 //! 1. the disturbed allocation, if it stays;
 //! 2. otherwise a later allocation that Nomad has linked to it, or that has its name or its node;
 //! 3. otherwise, if the group has its whole count, an allocation that is new or whose name repeats. Nothing shows which
-//!    one, so they all have to be proven. If there is none, the job no longer wants the slot.
+//!    one, so they all have to be proven. Without such an allocation, the job no longer wants the slot.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -90,7 +90,7 @@ impl<'a> Occupancy<'a> {
 
 impl SlotPosition {
     /// Returns the position that an allocation had among those that existed at `index`.
-    fn of(alloc: &Alloc, now: &JobNow, index: u64) -> SlotPosition {
+    fn of_alloc(alloc: &Alloc, now: &JobNow, index: u64) -> SlotPosition {
         let group = alloc.task_group.clone();
         if now.job.is_per_node() {
             return SlotPosition::Node { group, id: alloc.node_id.clone(), name: alloc.node_name.clone() };
@@ -120,7 +120,7 @@ impl Slot {
             started: seen.alloc.started(),
             unready: seen.unready().filter(|key| !excused.contains(*key)).cloned().collect(),
             note: SlotNote {
-                position: SlotPosition::of(&seen.alloc, now, index),
+                position: SlotPosition::of_alloc(&seen.alloc, now, index),
                 index,
                 time: now.time.wall,
                 passed: seen.passed.clone(),
@@ -131,7 +131,7 @@ impl Slot {
     /// Fills in an unknown position, if the allocation still exists.
     pub fn locate(&mut self, now: &JobNow) {
         if let (SlotPosition::Unknown { .. }, Some(alloc)) = (&self.note.position, now.alloc(&self.alloc)) {
-            self.note.position = SlotPosition::of(alloc, now, self.note.index);
+            self.note.position = SlotPosition::of_alloc(alloc, now, self.note.index);
         }
     }
 

@@ -212,7 +212,7 @@ impl Watch {
         None
     }
 
-    /// Returns the proof for a holder of the slot, or what stands in its way.
+    /// Returns the proof for a holder of the slot, or why it is not proven.
     fn prove(
         &mut self,
         slot: &Slot,
@@ -278,7 +278,7 @@ impl Watch {
 }
 
 struct Proof {
-    /// True if checks stand behind it, and not only running tasks.
+    /// True if checks have passed. Otherwise only the tasks are known to run.
     is_checked: bool,
 }
 

@@ -109,7 +109,7 @@ impl<'a> HealthReader<'a> {
         }
     }
 
-    pub fn of(&mut self, job: &Job, alloc: &Alloc) -> Result<Observation, Error> {
+    pub fn observe(&mut self, job: &Job, alloc: &Alloc) -> Result<Observation, Error> {
         let group = self.own_group(job, alloc)?;
         let mut start = self.take_start(alloc);
         let observation = self.with_checks(alloc, group, &mut start);
@@ -118,11 +118,17 @@ impl<'a> HealthReader<'a> {
     }
 
     /// Observes the holder of an owed slot. Its age is only the time that it was seen to run.
-    pub fn of_disturbed(&mut self, job: &Job, alloc: &Alloc, slot: &Slot, scope: &Scope) -> Result<Observation, Error> {
+    pub fn observe_holder(
+        &mut self,
+        job: &Job,
+        alloc: &Alloc,
+        slot: &Slot,
+        scope: &Scope,
+    ) -> Result<Observation, Error> {
         if let Some(start) = self.starts.get_mut(&alloc.id) {
             start.earlier = Duration::ZERO;
         }
-        let mut seen = self.of(job, alloc)?;
+        let mut seen = self.observe(job, alloc)?;
         // A restart that the servers do not show may have happened on a silent client, so it is asked even without checks.
         let awaits_restart =
             !scope.replace && alloc.id == slot.alloc && seen.old_tasks(scope, slot.started).next().is_some();
