@@ -87,34 +87,37 @@ impl Record {
     pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
         let text = |key: &str| items.get(key).map(String::as_str).unwrap_or_default();
         let status = STATUSES.iter().find(|(_, name)| *name == text("status"));
+        let status = status.ok_or_else(|| format!("its status is {:?}", text("status")))?.0;
         // Records of earlier versions lack the optional items.
         let lacks_batch_end = !items.contains_key("batch_ended") && !text("restarted").is_empty();
+        let settings = Settings {
+            batch_size: required(items, "batch_size")?,
+            batch_wait: required(items, "batch_wait")?,
+            min_running: optional(items, "min_running")?,
+            min_healthy_time: required(items, "min_healthy_time")?,
+            healthy_deadline: required(items, "healthy_deadline")?,
+            on_error: optional(items, "on_error")?.unwrap_or(OnError::Fail),
+            scope: Scope {
+                groups: structured(items, "groups")?,
+                tasks: structured(items, "tasks")?,
+                all_tasks: optional(items, "all_tasks")?.unwrap_or(false),
+                replace: required(items, "replace")?,
+                no_shutdown_delay: optional(items, "no_shutdown_delay")?.unwrap_or(false),
+            },
+        };
+        let slots = SlotItems::parse(items)?;
         Ok(Record {
             id: text("id").into(),
             job: text("job").into(),
-            status: status.ok_or_else(|| format!("its status is {:?}", text("status")))?.0,
+            status,
             driver: text("driver").into(),
-            settings: Settings {
-                batch_size: required(items, "batch_size")?,
-                batch_wait: required(items, "batch_wait")?,
-                min_running: optional(items, "min_running")?,
-                min_healthy_time: required(items, "min_healthy_time")?,
-                healthy_deadline: required(items, "healthy_deadline")?,
-                on_error: optional(items, "on_error")?.unwrap_or(OnError::Fail),
-                scope: Scope {
-                    groups: structured(items, "groups")?,
-                    tasks: structured(items, "tasks")?,
-                    all_tasks: optional(items, "all_tasks")?.unwrap_or(false),
-                    replace: required(items, "replace")?,
-                    no_shutdown_delay: optional(items, "no_shutdown_delay")?.unwrap_or(false),
-                },
-            },
+            settings,
             last_index: required(items, "last_index")?,
             total: required(items, "total")?,
-            restarting: read_slots(items, "restarting")?,
-            skipped: read_slots(items, "skipped")?,
-            owed: read_slots(items, if items.contains_key("owed") { "owed" } else { "skipped" })?,
-            unconfirmed: read_slots(items, "unconfirmed")?,
+            restarting: slots.list("restarting")?,
+            skipped: slots.list("skipped")?,
+            owed: slots.list(if items.contains_key("owed") { "owed" } else { "skipped" })?,
+            unconfirmed: slots.list("unconfirmed")?,
             nodes: structured(items, "nodes")?,
             checked: optional(items, "checked")?.unwrap_or(false),
             consul: optional(items, "consul")?.unwrap_or(false),
@@ -138,30 +141,43 @@ fn slots_text(slots: &[Slot]) -> String {
     Vec::from_iter(texts).join(" ")
 }
 
-/// Reads a list of allocations, and joins it with what the other items say about their slots.
-fn read_slots(items: &BTreeMap<String, String>, key: &str) -> Result<Vec<Slot>, String> {
-    let unready: BTreeMap<String, CheckKeys> = structured(items, "unready")?;
-    let notes: BTreeMap<String, SlotNote> = structured(items, "slots")?;
-    let unknown = SlotNote {
-        position: SlotPosition::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
-        index: required(items, "last_index")?,
-        time: required(items, "started")?,
-        passed: CheckKeys::new(),
-    };
-    let mut slots = Vec::new();
-    for text in items.get(key).into_iter().flat_map(|list| list.split_whitespace()) {
-        let (alloc, started) = match text.split_once('@') {
-            Some((alloc, started)) => (alloc, Some(value(key, started)?)),
-            None => (text, None),
+/// The items of a record, with what they say about each slot.
+struct SlotItems<'a> {
+    items: &'a BTreeMap<String, String>,
+    unready: BTreeMap<String, CheckKeys>,
+    notes: BTreeMap<String, SlotNote>,
+    /// The note for a slot that an earlier release has recorded.
+    unknown: SlotNote,
+}
+
+impl<'a> SlotItems<'a> {
+    fn parse(items: &'a BTreeMap<String, String>) -> Result<Self, String> {
+        let unknown = SlotNote {
+            position: SlotPosition::Unknown { groups: structured(items, "groups")?, total: required(items, "total")? },
+            index: required(items, "last_index")?,
+            time: required(items, "started")?,
+            passed: CheckKeys::new(),
         };
-        slots.push(Slot {
-            alloc: alloc.into(),
-            started,
-            unready: unready.get(alloc).cloned().unwrap_or_default(),
-            note: notes.get(alloc).unwrap_or(&unknown).clone(),
-        });
+        Ok(SlotItems { items, unready: structured(items, "unready")?, notes: structured(items, "slots")?, unknown })
     }
-    Ok(slots)
+
+    /// Returns the slots of the allocations that one item lists.
+    fn list(&self, key: &str) -> Result<Vec<Slot>, String> {
+        let mut slots = Vec::new();
+        for text in self.items.get(key).into_iter().flat_map(|list| list.split_whitespace()) {
+            let (alloc, started) = match text.split_once('@') {
+                Some((alloc, started)) => (alloc, Some(value(key, started)?)),
+                None => (text, None),
+            };
+            slots.push(Slot {
+                alloc: alloc.into(),
+                started,
+                unready: self.unready.get(alloc).cloned().unwrap_or_default(),
+                note: self.notes.get(alloc).unwrap_or(&self.unknown).clone(),
+            });
+        }
+        Ok(slots)
+    }
 }
 
 fn size(items: &[(&str, String)]) -> usize {
