@@ -100,9 +100,11 @@ impl<'a> Observer<'a> {
     fn read_slots(&mut self, now: JobNow, record: &Record, purpose: Purpose) -> Result<Reading, Error> {
         let needs_budget = purpose == Purpose::Budget;
         let has_vacancy = record.owed_slots().any(|slot| slot.is_vacant(&now));
-        let deployment = if needs_budget { self.source.deployment(&record.job)? } else { None };
-        let evaluations = if has_vacancy { self.source.evaluations(&record.job)? } else { Vec::new() };
-        let unreplaced = unreplaced::find(self.source, &now, &record.settings.scope)?;
+        let failed = unreplaced::candidates(&now, &record.settings.scope);
+        let has_failure = !failed.is_empty();
+        let deployment = if needs_budget || has_failure { self.source.deployment(&record.job)? } else { None };
+        let evaluations = if has_vacancy || has_failure { self.source.evaluations(&record.job)? } else { Vec::new() };
+        let unreplaced = unreplaced::find(self.source, &now, failed, deployment.as_ref(), &evaluations)?;
         let nodes = self.nodes(&now, record, needs_budget)?;
 
         let mut observations = BTreeMap::new();

@@ -14,9 +14,9 @@ pub struct Reading {
     pub now: JobNow,
     /// The health of the allocations that matter to the next step, by their IDs. One that is missing counts as down.
     pub observations: BTreeMap<String, Observation>,
-    /// The active deployment. It is not read while a batch is watched.
+    /// The active deployment. While a batch is watched, it is read only after a failure.
     pub deployment: Option<Deployment>,
-    /// They explain why a slot is vacant, and are read only then.
+    /// The evaluations are read only if a slot is vacant or an allocation has failed.
     pub evaluations: Vec<Evaluation>,
     /// `None` if the token cannot read nodes.
     pub nodes: Option<Nodes>,

@@ -27,31 +27,44 @@ enum Repair {
     NewVersion,
 }
 
-/// Returns one entry for each group that has such allocations. It sends no request unless an allocation has failed.
-pub fn find(source: &dyn Source, now: &JobNow, scope: &Scope) -> Result<Vec<Unreplaced>, Error> {
+/// Returns the failed allocations that the job misses, and that have no replacement yet.
+pub fn candidates<'a>(now: &'a JobNow, scope: &Scope) -> Vec<&'a Alloc> {
     let job = &now.job;
+    if job.stop || job.is_batch() {
+        return Vec::new();
+    }
     let lacks_allocs =
         |group: &&Group| group.count > 0 && (job.is_system() || now.live(&group.name).count() < group.count);
     let short_groups = Vec::from_iter(job.task_groups.iter().filter(lacks_allocs));
-    let mut failed = Vec::from_iter(now.allocs.iter().filter(|alloc| {
+    Vec::from_iter(now.allocs.iter().filter(|alloc| {
         alloc.awaits_replacement()
             && scope.covers(alloc)
             && short_groups.iter().any(|group| group.name == alloc.task_group)
             && now.successor(alloc).is_none()
-    }));
-    if failed.is_empty() || job.stop || job.is_batch() {
+    }))
+}
+
+/// Returns one entry for each group in which some of the [`candidates`] have failed for good.
+pub fn find(
+    source: &dyn Source,
+    now: &JobNow,
+    mut failed: Vec<&Alloc>,
+    deployment: Option<&Deployment>,
+    evaluations: &[Evaluation],
+) -> Result<Vec<Unreplaced>, Error> {
+    if failed.is_empty() {
         return Ok(Vec::new());
     }
-    let deployment = source.deployment(&job.id)?.filter(|deployment| deployment.is_of(job));
-    let held_back = held_back(source, job, deployment.as_ref())?;
-    let evaluations = source.evaluations(&job.id)?;
+    let job = &now.job;
+    let deployment = deployment.filter(|deployment| deployment.is_of(job));
+    let held_back = held_back(source, job, deployment)?;
     // An evaluation that has just ended may have replaced one, so the allocations are read again.
     let later = JobNow { job: job.clone(), allocs: source.allocs(&job.id)?, ..*now };
     failed.retain(|alloc| {
         let Some(alloc) = later.alloc(&alloc.id) else { return false };
         alloc.awaits_replacement()
             && later.successor(alloc).is_none()
-            && (held_back.contains(&alloc.id) || !may_be_replaced(alloc, &later, &evaluations, deployment.as_ref()))
+            && (held_back.contains(&alloc.id) || !may_be_replaced(alloc, &later, evaluations, deployment))
     });
     let groups = job.task_groups.iter().map(|group| {
         let allocs = Vec::from_iter(failed.iter().copied().filter(|alloc| alloc.task_group == group.name).cloned());
