@@ -66,6 +66,8 @@ pub enum Step {
     /// Stop the restart, or call [`Decider::skip`].
     SlotFailed(SlotFailure),
     Fail(String),
+    /// The restart has come to its end, and fails because it skipped the allocations with these IDs.
+    FailForSkipped(Vec<String>),
     /// The restart is complete, with these warnings.
     Complete(Vec<String>),
 }

@@ -215,6 +215,10 @@ impl<'a> Driver<'a> {
             Step::Disturb(batch) => self.begin_batch(&reading.now, batch)?,
             Step::SlotFailed(failure) => self.skip_or_stop(reading, &failure)?,
             Step::Fail(why) => return Err(self.fail(reading, &why)),
+            Step::FailForSkipped(allocs) => {
+                let ids = Vec::from_iter(allocs.iter().map(|alloc| self.say.id(alloc))).join(", ");
+                return Err(self.fail(reading, &format!("{ids} did not come back")));
+            }
             Step::Complete(warnings) => return Err(self.complete(reading, warnings)),
         }
         Ok(())

@@ -147,8 +147,7 @@ impl Decider {
             return Step::Fail(self.nothing_runs(reading));
         }
         if !self.record.skipped.is_empty() {
-            let ids = Vec::from_iter(self.record.skipped.iter().map(|slot| short(&slot.alloc)));
-            return Step::Fail(format!("{} did not come back", ids.join(", ")));
+            return Step::FailForSkipped(self.record.skipped.iter().map(|slot| slot.alloc.clone()).collect());
         }
         if let Some(hopeless) = unsettled.iter().find(|slot| slot.is_hopeless) {
             return Step::Fail(hopeless.text.clone());

@@ -135,7 +135,7 @@ impl Operator<'_> {
             Step::SlotFailed(failure) if self.story.settings.on_error == OnError::Ask => {
                 decider.skip(&failure.alloc, self.api.time());
             }
-            Step::SlotFailed(_) => return Ok(Some(Exit::Failed)),
+            Step::SlotFailed(_) | Step::FailForSkipped(_) => return Ok(Some(Exit::Failed)),
             Step::Fail(why) => {
                 self.note(why);
                 return Ok(Some(Exit::Failed));
