@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use foldhash::fast::RandomState;
 
-use super::cause::BaseReason;
+use super::detect::cause::BaseReason;
 use super::fault::{self, FaultEnd};
 use super::finding::{Finding, FindingKind, Until};
 use super::restore;
@@ -15,7 +15,7 @@ use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
-pub(super) struct FindingList<'b> {
+pub(crate) struct FindingList<'b> {
     /// By the revision that added each.
     pub list: BTreeMap<FindingId, Finding>,
     /// Grows whenever a finding may have changed.

@@ -11,40 +11,18 @@
 //! This module prints nothing and reads no files.
 
 #[doc(hidden)]
-pub mod broken;
+pub mod answer;
+mod detect;
 pub mod fault;
 pub mod finding;
+mod lasting;
 pub mod mechanism;
-#[doc(hidden)]
-pub mod negative;
-pub(crate) mod origin;
-pub(crate) mod prose;
 pub mod prove;
-#[doc(hidden)]
-pub mod reconstructed;
 pub mod remedy;
 pub mod report;
 pub mod restarts;
 pub mod restore;
-pub(crate) mod rewind;
-#[doc(hidden)]
-pub mod scope;
-pub(crate) mod selection;
-#[doc(hidden)]
-pub mod summary;
-#[doc(hidden)]
-pub mod verdict;
 pub mod words;
-
-mod cause;
-mod children;
-mod commitment;
-mod entries;
-mod forecast;
-mod groups;
-mod jobs;
-mod lasting;
-mod survivors;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,31 +43,13 @@ use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 use crate::words::counted;
-use children::ChildrenDetector;
-use commitment::CommitSigns;
+use detect::children::ChildrenDetector;
+use detect::commitment::CommitSigns;
+use detect::{Detector, detectors, jobs};
 use fault::{Fault, FaultEnd, FinalJobs, JobsWithoutBase, WrongCount};
 use finding::{Finding, FindingKind, Until};
-use forecast::RemedyForecast;
-use lasting::{FindingList, Lasting, close};
-
-/// Watches a replay for one kind of fault, or a few that belong together.
-trait Detector {
-    /// The state that the replay starts from.
-    fn base(&mut self, _state: &State, _at: &EntryRef, _findings: &mut FindingList) {}
-
-    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList);
-
-    fn damage(&mut self, _damage: &Damage, _findings: &mut FindingList) {}
-}
-
-/// Returns the detectors that need a whole state, in the order in which they look at an entry.
-fn detectors() -> Vec<Box<dyn Detector>> {
-    vec![
-        Box::new(groups::GroupDetector::default()),
-        Box::new(entries::EntryDetector::default()),
-        Box::new(jobs::JobDetector::default()),
-    ]
-}
+use lasting::{FindingList, close};
+use remedy::forecast::RemedyForecast;
 
 #[derive(Default)]
 pub struct Audit<'b> {

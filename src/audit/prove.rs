@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 
 use super::Audited;
-use super::cause::unexplained;
-use super::children::account::is_wrong;
+use super::detect::cause::unexplained;
+use super::detect::children::account::is_wrong;
+use super::detect::groups::GroupCounter;
 use super::fault::causes;
 use super::finding::{Cause, CauseProof, Counter, Finding, FindingKind, Rule};
-use super::groups::GroupCounter;
 use super::mechanism::Mechanism;
 use crate::error::Error;
 use crate::evidence::Log;

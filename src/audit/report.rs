@@ -6,9 +6,9 @@ use std::sync::Arc;
 use clap::ValueEnum;
 use serde::Serialize;
 
+use super::answer::selection::WholeAudit;
 use super::fault::Fault;
 use super::finding::{self, Finding, FindingKind, Severity, Until};
-use super::selection::WholeAudit;
 use super::{Audited, remedy, restore};
 use crate::coverage::CoverageLimits;
 use crate::entry::message_type::MessageTypes;

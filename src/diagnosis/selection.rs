@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::acts::ActStanding;
-use crate::audit::selection::AuditedEvidence;
+use crate::audit::answer::selection::AuditedEvidence;
 use crate::doctor::{DoctorReport, Problem};
 use crate::error::Error;
 use crate::filter::Filter;

@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::sql::{CachedQueries, int, stored};
 use crate::audit::Audited;
 use crate::audit::fault::Fault;
-use crate::audit::origin::FaultOrigin;
+use crate::audit::fault::origin::FaultOrigin;
 use crate::types::{Index, JobKey};
 
 /// A table of what lasts from `idx` to `until_idx`.

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{AuditOptions, FindingDelivery, Recorder, subscribers};
-use crate::audit::negative::NegativeTracker;
+use crate::audit::answer::scope::AuditScope;
+use crate::audit::fault::negative::NegativeTracker;
 use crate::audit::report::{AuditPlan, AuditReport, FailOn};
-use crate::audit::scope::AuditScope;
 use crate::audit::{Audit, Audited};
 use crate::doctor::IncidentWatch;
 use crate::error::Error;

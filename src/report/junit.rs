@@ -6,9 +6,9 @@ use std::io;
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
 
+use crate::audit::answer::scope::AuditScope;
 use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
-use crate::audit::scope::AuditScope;
-use crate::audit::verdict::ScopedVerdict;
+use crate::audit::words::verdict::ScopedVerdict;
 use crate::audit::words::{self, FaultWords};
 use crate::types::JobKey;
 

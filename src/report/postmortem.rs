@@ -11,7 +11,7 @@ use super::basis::{ReportBasis, checks_in_words};
 use super::review::PeriodReview;
 use crate::acts::object::ObjectKind;
 use crate::acts::{Act, Subject, Target, TargetKind};
-use crate::audit::negative::NegativeTracker;
+use crate::audit::fault::negative::NegativeTracker;
 use crate::audit::report::{AuditReport, NothingChecked};
 use crate::doctor::{DoctorReport, LiveChecks, Mark, Problem, ProblemObject};
 use crate::filter::Filter;

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use crate::audit::answer::scope::AuditScope;
 use crate::audit::fault::Fault;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::audit::report::{AuditReport, AuditVerdict, FailOn};
-use crate::audit::scope::AuditScope;
-use crate::audit::verdict::ScopedVerdict;
+use crate::audit::words::verdict::ScopedVerdict;
 use crate::audit::words::{self, FaultWords};
 use crate::types::Index;
 

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::ops::RangeInclusive;
 
 use clap::Args;
-use raftscope::audit::reconstructed::ReconstructedRanges;
+use raftscope::audit::answer::reconstructed::ReconstructedRanges;
 use raftscope::audit::words::{self, job_name};
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use raftscope::audit::broken::BrokenCount;
+use raftscope::audit::answer::broken::BrokenCount;
+use raftscope::audit::answer::scope::AuditScope;
+use raftscope::audit::answer::summary::ExplainedSummary;
+use raftscope::audit::fault::negative::{NegativeTracker, SubtractedChild};
 use raftscope::audit::finding::Finding;
-use raftscope::audit::negative::{NegativeTracker, SubtractedChild};
 use raftscope::audit::report::AuditReport;
-use raftscope::audit::scope::AuditScope;
-use raftscope::audit::summary::ExplainedSummary;
-use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::audit::words;
+use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::evidence::Log;
 use raftscope::history::why::Explanation;

@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::{HtmlOptions, ReplayDriver, ReportRequest, entries};
+use crate::audit::answer::scope::AuditScope;
 use crate::audit::report::AuditReport;
-use crate::audit::scope::AuditScope;
-use crate::audit::verdict::ScopedVerdict;
 use crate::audit::words;
+use crate::audit::words::verdict::ScopedVerdict;
 use crate::entry::redact::Redactor;
 use crate::error::Error;
 use crate::filter::{EntryType, Facts, Filter, JobFact};

@@ -17,7 +17,7 @@ use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
 use super::{LogView, ReportPage};
-use crate::audit::negative::NegativeTracker;
+use crate::audit::fault::negative::NegativeTracker;
 use crate::audit::report::{AuditPlan, AuditReport, FailOn};
 use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};

@@ -4,10 +4,10 @@ use maud::{Markup, html};
 
 use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
 use super::{chart, data};
+use crate::audit::fault::negative::NegativeTracker;
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
-use crate::audit::negative::NegativeTracker;
-use crate::audit::prose::Prose;
+use crate::audit::words::prose::Prose;
 use crate::audit::words::{self, FaultWords, job_name};
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, IndexSpan};

@@ -3,10 +3,10 @@
 use maud::{Markup, html};
 
 use super::text::{folding, visible};
+use crate::audit::answer::scope::AuditScope;
 use crate::audit::finding::Finding;
-use crate::audit::scope::AuditScope;
-use crate::audit::verdict::ScopedVerdict;
 use crate::audit::words;
+use crate::audit::words::verdict::ScopedVerdict;
 use crate::report::ReportPage;
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::{PostMortem, ReportSubject};

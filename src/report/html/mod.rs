@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
-use crate::audit::negative::NegativeTracker;
+use crate::audit::fault::negative::NegativeTracker;
 use crate::report::ReportPage;
 use crate::report::fit::{fitted, limited};
 use crate::report::outline::ReportOutline;

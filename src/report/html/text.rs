@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use jiff::Timestamp;
 use maud::{Markup, html};
 
-use crate::audit::prose::{Prose, ProsePart};
+use crate::audit::words::prose::{Prose, ProsePart};
 use crate::doctor::Mark;
 use crate::render;
 use crate::types::Index;

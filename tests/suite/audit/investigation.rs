@@ -3,7 +3,7 @@
 
 use crate::support::commands::fixture;
 use crate::support::run::{Output, raftscope};
-use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::{Audit, words};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::finding::{FindingKind, Rule};
-use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::{Audit, Audited};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;

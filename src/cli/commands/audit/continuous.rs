@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::answer::scope::AuditScope;
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::report::AuditReport;
-use raftscope::audit::scope::AuditScope;
-use raftscope::audit::verdict::ScopedVerdict;
+use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::follow::StartCause;
 use raftscope::record::continuous::{ContinuousAudit, FindingListener};

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftscope::audit::fault::Fault;
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::finding::Finding;
-use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditReport, FailOn};
-use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::audit::words;
+use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
 use raftscope::feed::{FindingFeed, HarmlessRefusals};

@@ -9,12 +9,12 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
+use raftscope::audit::answer::scope::AuditScope;
+use raftscope::audit::answer::summary::SummaryTracker;
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::finding::Finding;
-use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::audit::scope::AuditScope;
-use raftscope::audit::summary::SummaryTracker;
-use raftscope::audit::verdict::ScopedVerdict;
+use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::error::Error;
 use raftscope::history::subject::Subject;
 use raftscope::ledger::{LedgerFile, ReportedFindings, Retention, StoredAudit};

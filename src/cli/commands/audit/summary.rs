@@ -1,6 +1,6 @@
 //! The summary of one job in words, for `audit JOB`.
 
-use raftscope::audit::summary::{CountKind, ExplainedCount, ExplainedSummary};
+use raftscope::audit::answer::summary::{CountKind, ExplainedCount, ExplainedSummary};
 use raftscope::audit::words::job_name;
 use raftscope::render::Style;
 use raftscope::types::JobKey;

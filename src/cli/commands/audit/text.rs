@@ -4,11 +4,11 @@ use std::collections::HashSet;
 use std::fmt::Write;
 
 use raftscope::audit::fault::Fault;
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::finding::Finding;
-use raftscope::audit::negative::NegativeTracker;
 use raftscope::audit::report::{AuditReport, FailOn};
-use raftscope::audit::verdict::ScopedVerdict;
 use raftscope::audit::words;
+use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 

@@ -9,10 +9,10 @@ mod ledger;
 use std::path::PathBuf;
 
 use clap::Parser;
-use raftscope::audit::negative::NegativeTracker;
+use raftscope::audit::answer::scope::AuditScope;
+use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::audit::scope::AuditScope;
-use raftscope::audit::verdict::ScopedVerdict;
+use raftscope::audit::words::verdict::ScopedVerdict;
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;
 use raftscope::error::Error;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
 
-use raftscope::audit::reconstructed::ReconstructedRanges;
+use raftscope::audit::answer::reconstructed::ReconstructedRanges;
 use raftscope::audit::words::job_name;
 use raftscope::evidence::Record;
 use raftscope::filter::attribution::roster::{selected_parent, selects_parent};

@@ -9,7 +9,7 @@ mod columns;
 mod json;
 
 use clap::Args;
-use raftscope::audit::reconstructed::ReconstructedRanges;
+use raftscope::audit::answer::reconstructed::ReconstructedRanges;
 use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
 use raftscope::fsm::state::State;

@@ -1,6 +1,6 @@
 //! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
 
-use raftscope::audit::broken::BrokenCount;
+use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::audit::words::job_name;
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;

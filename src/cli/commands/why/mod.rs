@@ -9,7 +9,7 @@ mod panic;
 
 use clap::Args;
 use raftscope::audit::Audit;
-use raftscope::audit::broken::BrokenCount;
+use raftscope::audit::answer::broken::BrokenCount;
 use raftscope::entry::message::Message;
 use raftscope::error::Error;
 use raftscope::fsm::id::Id;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
 
+use crate::audit::answer::reconstructed::ReconstructedRanges;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause, WrongCount, counter_named};
-use crate::audit::reconstructed::ReconstructedRanges;
 use crate::ledger::sql::{CachedQueries, index, json_in};
 use crate::types::{Index, JobKey};
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{StoredCounts, term, term_at};
+use crate::audit::fault::negative::{NegativeTracker, SubtractedChild};
 use crate::audit::fault::{FaultEnd, counter_named};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind, Rule, Severity, Until};
 use crate::audit::mechanism::Mechanism;
-use crate::audit::negative::{NegativeTracker, SubtractedChild};
 use crate::audit::restore;
 use crate::entry::message_type::MessageTypes;
 use crate::ledger::LedgerError;

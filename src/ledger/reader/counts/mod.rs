@@ -12,7 +12,7 @@ use rusqlite::{Connection, Result as Sqlite, Transaction};
 
 use super::LedgerFile;
 use super::gaps::state_before;
-use crate::audit::reconstructed::{ReconstructedRange, ReconstructedRanges};
+use crate::audit::answer::reconstructed::{ReconstructedRange, ReconstructedRanges};
 use crate::error::Error;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;

@@ -10,11 +10,11 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::cause;
-use super::finding::Cause;
 use super::groups::GroupCounter;
-use super::mechanism::Mechanism;
 use crate::acts::senders::{Senders, TokenOwner};
 use crate::acts::short;
+use crate::audit::finding::Cause;
+use crate::audit::mechanism::Mechanism;
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;

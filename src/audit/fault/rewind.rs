@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::children::account::{ParentAccount, SentEntry};
-use super::fault::{self, Fault, FinalJobs, WrongCount};
-use super::finding::{Finding, FindingKind, Severity, Until};
-use super::jobs::PATIENCE;
-use super::reconstructed::ReconstructedRanges;
+use crate::audit::answer::reconstructed::ReconstructedRanges;
+use crate::audit::detect::children::account::{ParentAccount, SentEntry};
+use crate::audit::detect::jobs::PATIENCE;
+use crate::audit::fault::{self, Fault, FinalJobs, WrongCount};
+use crate::audit::finding::{Finding, FindingKind, Severity, Until};
 use crate::questions::timeline::{JobView, StoredJob, StoredJobChange};
 use crate::replay::counts::{ChildCounts, ChildMove, CountEvent, KnownStatus};
 use crate::types::{Index, JobKey};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::fault::Fault;
 use super::reconstructed::ReconstructedRanges;
-use super::report::AuditReport;
+use crate::audit::fault::Fault;
+use crate::audit::report::AuditReport;
 use crate::coverage::CoverageLimits;
 use crate::filter::{Filter, JobFact};
 use crate::fsm::row::{GroupSummary, Job};
@@ -133,6 +133,6 @@ impl QueuedCount {
 }
 
 /// A job from a cluster's list of jobs has no groups, and so does not show which were removed.
-pub(super) fn has_lost_group(job: &Job, name: &str) -> bool {
+pub(crate) fn has_lost_group(job: &Job, name: &str) -> bool {
     !job.groups.is_empty() && job.groups.iter().all(|group| *group.name != *name)
 }

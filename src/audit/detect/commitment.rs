@@ -11,7 +11,7 @@ use crate::replay::committed::{self, Committed};
 use crate::types::Index;
 
 #[derive(Default)]
-pub(super) struct CommitSigns {
+pub(crate) struct CommitSigns {
     /// The number of voters for the entries after each index. It is `None` if the evidence does not show it.
     voters: BTreeMap<Index, Option<usize>>,
     /// The last entry that the entries after the replay's range prove to be committed.

@@ -2,10 +2,10 @@
 
 use serde::Deserialize;
 
-use super::Audit;
-use super::fault::{DatedEntry, Fault, FaultCause};
-use super::finding::{Counter, FindingKind, Rule};
-use super::report::AuditReport;
+use super::{DatedEntry, Fault, FaultCause};
+use crate::audit::Audit;
+use crate::audit::finding::{Counter, FindingKind, Rule};
+use crate::audit::report::AuditReport;
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;

@@ -1,8 +1,8 @@
 //! States the verdict of an audit together with what it has checked. Every format takes its sentences from here.
 
-use super::report::{AuditReport, MissingEntries, NothingChecked};
-use super::scope::AuditScope;
-use super::words::{job_name, list, number, upgrade_advice};
+use super::{job_name, list, number, upgrade_advice};
+use crate::audit::answer::scope::AuditScope;
+use crate::audit::report::{AuditReport, MissingEntries, NothingChecked};
 use crate::evidence::coverage::PartialSource;
 use crate::words::{counted, first_of};
 

@@ -1,5 +1,7 @@
 //! Would `nomad system reconcile summaries` repair the counts? The entry that it writes is replayed after the last one.
 
+pub(super) mod forecast;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::finding::{Cause, Rule};
-use super::mechanism::Mechanism;
 use crate::acts::senders::TokenOwner;
+use crate::audit::finding::{Cause, Rule};
+use crate::audit::mechanism::Mechanism;
 use crate::entry::message_type::short;
 use crate::evidence::coverage::PartialSource;
 use crate::fsm::row::Alloc;
@@ -12,12 +12,12 @@ use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 /// The clause that follows the statement that an entry is older than the log.
-pub(super) const OLDER_EVIDENCE: &str =
+pub(crate) const OLDER_EVIDENCE: &str =
     "an older copy or another server's log may have it, and --backup gives such a log an earlier state to start from";
 
 /// Why the audit has not seen the entry behind a count that is wrong in a state.
 #[derive(Clone, Copy)]
-pub(super) enum BaseReason {
+pub(crate) enum BaseReason {
     Partial(PartialSource),
     Restored,
     /// The replay of the entries before the snapshot led to another state.
@@ -27,7 +27,7 @@ pub(super) enum BaseReason {
     NoEarlierEntries,
 }
 
-pub(super) fn base(at: &EntryRef, reason: BaseReason) -> Cause {
+pub(crate) fn base(at: &EntryRef, reason: BaseReason) -> Cause {
     let index = at.index;
     let detail = match reason {
         BaseReason::Partial(source) => format!(
@@ -55,7 +55,7 @@ pub(super) fn base(at: &EntryRef, reason: BaseReason) -> Cause {
     of(Rule::Base, at, None, detail)
 }
 
-pub(super) fn unexplained(at: &EntryRef) -> Cause {
+pub(crate) fn unexplained(at: &EntryRef) -> Cause {
     let detail = format!(
         "Entry {} made it wrong, and no known bug explains how. `raftscope why {}` shows what the entry changed.",
         at.index, at.index
@@ -64,7 +64,7 @@ pub(super) fn unexplained(at: &EntryRef) -> Cause {
 }
 
 /// The entry deleted these allocations, which `counter` counts. `None` if there are none.
-pub(super) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) -> Option<Cause> {
+pub(crate) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) -> Option<Cause> {
     let first = allocs.first()?;
     let stopped = if allocs.iter().all(|alloc| alloc.desired_status != "run") { "stopped " } else { "" };
     let what = match allocs.len() {
@@ -79,23 +79,23 @@ pub(super) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) ->
     Some(of(Rule::CollectedWhileCounted, at, Some(&first.job_key), detail))
 }
 
-pub(super) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&JobKey>, detail: String) -> Cause {
+pub(crate) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&JobKey>, detail: String) -> Cause {
     let (namespace, job) = (job.map(|job| job.namespace.clone()), job.map(|job| job.id.clone()));
     Cause { at: at.clone(), namespace, job, detail, ..Cause::default() }.with_mechanism(mechanism.into())
 }
 
 /// True if the entry is a garbage collection of jobs. The entry's type decides, so this also works for stored causes.
-pub(super) fn is_collection(at: &EntryRef) -> bool {
+pub(crate) fn is_collection(at: &EntryRef) -> bool {
     short(&at.entry) == "JobBatchDeregister"
 }
 
 /// Returns a phrase such as `2 too low`.
-pub(super) fn error_in_words(error: i64) -> String {
+pub(crate) fn error_in_words(error: i64) -> String {
     format!("{} too {}", error.unsigned_abs(), if error < 0 { "low" } else { "high" })
 }
 
 impl Cause {
-    pub(super) fn sent_by(&mut self, owner: &TokenOwner) {
+    pub(crate) fn sent_by(&mut self, owner: &TokenOwner) {
         self.by = Some(owner.shown().into());
         if !owner.name.is_empty() {
             self.detail += &sent_with(self.at.index, owner);
@@ -104,22 +104,22 @@ impl Cause {
 }
 
 /// Says what an entry of [`Rule::RegisterWithStatus`] did. The phrase follows the entry as its subject.
-pub(super) fn registered_with_status(child: &str, status: &str) -> String {
+pub(crate) fn registered_with_status(child: &str, status: &str) -> String {
     format!("registered the child {child} with status {status:?} already set")
 }
 
 /// Returns the sentence that says why such a registration breaks a count.
-pub(super) fn never_counted(status: &str) -> String {
+pub(crate) fn never_counted(status: &str) -> String {
     format!("Nomad then subtracted a {status} child that it had never counted.")
 }
 
 /// The sentence that names the sender of an entry, with a space before it.
-pub(super) fn sent_with(index: Index, TokenOwner { accessor, name }: &TokenOwner) -> String {
+pub(crate) fn sent_with(index: Index, TokenOwner { accessor, name }: &TokenOwner) -> String {
     format!(" Entry {index} was sent with the ACL token {name:?} (accessor {accessor}).")
 }
 
 /// Returns the subject of a clause, such as `entry 42, sent by alice,`.
-pub(super) fn entry_with_sender(index: Index, sender: Option<&str>) -> String {
+pub(crate) fn entry_with_sender(index: Index, sender: Option<&str>) -> String {
     match sender {
         Some(sender) => format!("entry {index}, sent by {sender},"),
         None => format!("entry {index}"),

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::fault::job_of;
-use super::finding::{Counter, Finding, FindingKind, Rule};
-use super::words::{first_count, job_name};
+use crate::audit::fault::job_of;
+use crate::audit::finding::{Counter, Finding, FindingKind, Rule};
+use crate::audit::words::{first_count, job_name};
 use crate::types::{Index, JobKey};
 
 /// An item of `broken_counts` in the JSON of `why`.

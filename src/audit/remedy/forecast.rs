@@ -7,15 +7,15 @@ use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::fault::Fault;
-use super::remedy::{RECONCILE, Remedy, RemedyCheck, upgrade};
+use super::{RECONCILE, Remedy, RemedyCheck, upgrade};
+use crate::audit::fault::Fault;
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::types::Version;
 
 #[derive(Default)]
-pub(super) struct RemedyForecast {
+pub(crate) struct RemedyForecast {
     /// The version of the rules. There is no forecast without it.
     version: Option<Version>,
     /// This is counted when a fault first needs it, and is then kept up to date.

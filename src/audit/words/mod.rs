@@ -1,18 +1,23 @@
 //! Faults and findings in words, for every output that people read. Names in them are as they are, not made visible.
 
+pub(crate) mod prose;
+#[doc(hidden)]
+pub mod verdict;
+
 use std::collections::HashSet;
 
-use super::cause::{entry_with_sender, error_in_words, is_collection, never_counted, registered_with_status};
+use self::prose::Prose;
+use self::verdict::ScopedVerdict;
+use super::answer::scope::AuditScope;
+use super::detect::cause::{entry_with_sender, error_in_words, is_collection, never_counted, registered_with_status};
+use super::fault::negative;
+use super::fault::negative::NegativeTracker;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
-use super::negative::NegativeTracker;
-use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::report::{AuditReport, LEDGER};
-use super::scope::AuditScope;
-use super::verdict::ScopedVerdict;
-use super::{negative, restore};
+use super::restore;
 use crate::entry::message_type::short;
 use crate::replay::clock::{EntryRef, TimeSource};
 use crate::replay::committed::Committed;

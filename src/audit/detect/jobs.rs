@@ -5,8 +5,9 @@ use std::collections::{HashMap, VecDeque};
 
 use foldhash::fast::RandomState;
 
-use super::finding::{Finding, FindingKind};
-use super::{Detector, FindingList, Lasting};
+use super::Detector;
+use crate::audit::finding::{Finding, FindingKind};
+use crate::audit::lasting::{FindingList, Lasting};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Job, Summary};
 use crate::fsm::state::State;
@@ -15,7 +16,7 @@ use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 /// In entries. Less waiting is normal.
-pub(super) const PATIENCE: u64 = 200;
+pub(crate) const PATIENCE: u64 = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Waiting {
@@ -24,7 +25,7 @@ enum Waiting {
 }
 
 #[derive(Default)]
-pub(super) struct JobDetector {
+pub(crate) struct JobDetector {
     lasting: Lasting<(JobKey, FindingKind)>,
     since: HashMap<Waiting, Index, RandomState>,
     /// In order of index. Some no longer wait.

@@ -4,7 +4,7 @@
 //! the [`account`] of each parent, which decides what is wrong. [`findings`] records its verdicts, and [`explanation`]
 //! puts their causes into words, with the [`clues`] of a snapshot where no event shows a cause.
 
-pub(super) mod account;
+pub(crate) mod account;
 mod clues;
 mod explanation;
 mod findings;
@@ -17,7 +17,7 @@ use foldhash::HashMap;
 use self::account::{ParentRemoval, SentEntry};
 use self::explanation::CountSource;
 use self::findings::{AuditedParent, ParentEvents};
-use super::FindingList;
+use crate::audit::lasting::FindingList;
 use crate::fsm::id::Word;
 use crate::fsm::row::Children;
 use crate::fsm::state::State;
@@ -28,7 +28,7 @@ use crate::replay::reconstruct::{CountedStretch, ParentStep};
 use crate::types::{Index, JobKey};
 
 #[derive(Default)]
-pub(super) struct ChildrenDetector {
+pub(crate) struct ChildrenDetector {
     parents: HashMap<JobKey, AuditedParent>,
 }
 

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::Audited;
-use super::fault::Fault;
-use super::finding::{Finding, FindingKind};
-use super::report::{AuditPlan, AuditReport, EvidenceSummary, NothingChecked};
+use crate::audit::Audited;
+use crate::audit::fault::Fault;
+use crate::audit::finding::{Finding, FindingKind};
+use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, NothingChecked};
 use crate::error::Error;
 use crate::evidence::Scanned;
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
@@ -50,7 +50,7 @@ impl AuditPlan<'_> {
         Ok(report)
     }
 
-    pub(super) fn report_on_range(&self, whole: WholeAudit, mut notes: impl Notes) -> AuditReport {
+    pub(crate) fn report_on_range(&self, whole: WholeAudit, mut notes: impl Notes) -> AuditReport {
         let WholeAudit { mut audited, summary, from, mut is_answered } = whole;
         let Audited { faults, findings, .. } = &mut audited;
         // Damage before the range is not listed, but a fault in the range could hide behind it.
@@ -66,7 +66,7 @@ impl AuditPlan<'_> {
     }
 
     /// Applies the filter to the report on a range that begins at `from`.
-    pub(super) fn narrow(
+    pub(crate) fn narrow(
         &self,
         mut report: AuditReport,
         from: Index,
@@ -95,7 +95,7 @@ impl AuditPlan<'_> {
         Ok(report)
     }
 
-    pub(super) fn warn_of_filter(&self, report: &AuditReport, last: Index, mut notes: impl Notes) {
+    pub(crate) fn warn_of_filter(&self, report: &AuditReport, last: Index, mut notes: impl Notes) {
         if report.nothing_checked == Some(NothingChecked::NoMatch) {
             notes.warn("the filter matches nothing that the audit checks");
         }

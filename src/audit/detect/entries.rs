@@ -1,8 +1,9 @@
 //! What is wrong with single entries: those that Nomad refuses, those that are lost, unknown or cannot be decoded, and terms
 //! that go down.
 
-use super::finding::{Finding, FindingKind, Severity};
-use super::{Detector, FindingList};
+use super::Detector;
+use crate::audit::finding::{Finding, FindingKind, Severity};
+use crate::audit::lasting::FindingList;
 use crate::entry::message::Message;
 use crate::evidence::{Damage, DamageKind};
 use crate::fsm::outcome::Outcome;

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::cause::BaseReason;
-use super::finding::{Cause, Finding, FindingKind};
 use super::survivors::{self, Survivors};
-use super::{Detector, FindingList, Lasting, cause};
+use super::{Detector, cause};
+use crate::audit::finding::{Cause, Finding, FindingKind};
+use crate::audit::lasting::{FindingList, Lasting};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, GroupSummary};
 use crate::fsm::state::State;
@@ -21,7 +22,7 @@ use crate::types::{Index, JobKey};
 const COUNTERS: [&str; 3] = ["Running", "Starting", "Unknown"];
 
 #[derive(Default)]
-pub(super) struct GroupDetector {
+pub(crate) struct GroupDetector {
     /// The counted allocations by job, task group and CreateIndex of the job, without those that are all zero. The summary
     /// with the same CreateIndex counts them.
     recounts: HashMap<(JobKey, Arc<str>, Index), [i64; 3], RandomState>,
@@ -40,7 +41,7 @@ fn stored(group: &GroupSummary) -> [i64; 3] {
 }
 
 /// Returns every counter of a group with its name. An unknown Queued counts as zero.
-pub(super) fn named_counts(group: &GroupSummary) -> [(&'static str, i64); 7] {
+pub(crate) fn named_counts(group: &GroupSummary) -> [(&'static str, i64); 7] {
     [
         ("Queued", group.queued.unwrap_or_default()),
         ("Starting", group.starting),
@@ -53,21 +54,21 @@ pub(super) fn named_counts(group: &GroupSummary) -> [(&'static str, i64); 7] {
 }
 
 /// One counter of a task group.
-pub(super) struct GroupCounter<'c> {
-    pub(super) job: &'c JobKey,
-    pub(super) group: &'c str,
-    pub(super) name: &'static str,
+pub(crate) struct GroupCounter<'c> {
+    pub(crate) job: &'c JobKey,
+    pub(crate) group: &'c str,
+    pub(crate) name: &'static str,
 }
 
 impl GroupCounter<'_> {
-    pub(super) fn is_right(&self, state: &State) -> bool {
+    pub(crate) fn is_right(&self, state: &State) -> bool {
         let Some(group) = state.summary(self.job).and_then(|summary| summary.group(self.group)) else { return true };
         let recount = state.allocs_of(self.job).filter(|alloc| self.counts(alloc, state)).count() as i64;
         COUNTERS.into_iter().zip(stored(group)).any(|counter| counter == (self.name, recount))
     }
 
     /// True if the allocation has this counter's job ID, task group and client status. It can belong to a purged job.
-    pub(super) fn fits(&self, alloc: &Alloc) -> bool {
+    pub(crate) fn fits(&self, alloc: &Alloc) -> bool {
         alloc.job_key == *self.job
             && *alloc.task_group == *self.group
             && slot(alloc).is_some_and(|slot| COUNTERS[slot] == self.name)

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::finding::{Counter, Finding, FindingKind};
+use crate::audit::finding::{Counter, Finding, FindingKind};
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Summary;
@@ -79,7 +79,7 @@ fn subtracted_children(counter: Counter, events: &[CountEvent]) -> Option<Vec<Su
 }
 
 /// Says which children took a counter below zero. Returns `None` unless the events show that they did.
-pub(super) fn clause(finding: &Finding, counter: Counter, events: &[CountEvent]) -> Option<String> {
+pub(crate) fn clause(finding: &Finding, counter: Counter, events: &[CountEvent]) -> Option<String> {
     let children = subtracted_children(counter, events)?;
     clause_of(&finding.parent_key()?, counter.name(), finding.value?, (finding.at.index, finding.at.term), &children)
 }
@@ -103,7 +103,7 @@ fn clause_of(parent: &JobKey, counter: &str, value: i64, at: Position, children:
 }
 
 /// Returns the ID of a child without that of its parent in front.
-pub(super) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
+pub(crate) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
     child.strip_prefix(&*parent.id).and_then(|rest| rest.strip_prefix('/')).unwrap_or(child)
 }
 
@@ -160,7 +160,7 @@ impl NegativeTracker {
 
     /// Words a negative count for a text that has just named its entry and the child `named`. Returns `None` unless the
     /// entry subtracted only that child.
-    pub(super) fn sequel(&self, finding: &Finding, named: &str) -> Option<String> {
+    pub(crate) fn sequel(&self, finding: &Finding, named: &str) -> Option<String> {
         let [child] = self.children_of(finding)? else { return None };
         if *child.job != *named {
             return None;

@@ -1,12 +1,17 @@
 //! Faults: what people see of the findings about counts.
 
+#[doc(hidden)]
+pub mod negative;
+pub(crate) mod origin;
+pub(crate) mod rewind;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::detect::groups::named_counts;
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule, Until};
-use super::groups::named_counts;
 use super::mechanism::Mechanism;
 use super::remedy::Remedy;
 use super::restore;

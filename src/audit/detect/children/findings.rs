@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use super::account::{CounterVerdict, ParentAccount, SentEntry, SymptomChange};
 use super::explanation::{CauseContext, CountSource, registration_clause};
+use crate::audit::fault::negative;
 use crate::audit::fault::{FaultEnd, WrongCount};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
 use crate::audit::lasting::{FindingId, FindingList, close};
-use crate::audit::negative;
 use crate::replay::counts::{Balance, CountEvent};
 use crate::types::JobKey;
 

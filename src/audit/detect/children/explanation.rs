@@ -3,9 +3,11 @@
 use super::account::{CountCause, ParentRemoval, SentEntry};
 use super::clues::{self, CountClue};
 use crate::acts::senders::{Senders, TokenOwner};
-use crate::audit::cause::{self, BaseReason, OLDER_EVIDENCE, is_collection, never_counted, registered_with_status};
+use crate::audit::detect::cause::{
+    self, BaseReason, OLDER_EVIDENCE, is_collection, never_counted, registered_with_status,
+};
+use crate::audit::fault::negative::child_name;
 use crate::audit::finding::{Cause, Counter, Rule};
-use crate::audit::negative::child_name;
 use crate::audit::remedy::REPAIRED;
 use crate::fsm::id::Word;
 use crate::fsm::state::State;
