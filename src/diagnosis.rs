@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use crate::acts::Subject;
 use crate::acts::revealed_values::SecretValues;
-use crate::audit::Audit;
-use crate::audit::report::{AuditPlan, AuditReport};
+use crate::auditor::{self, AuditAnswer, AuditRequest, ReplayDriver};
 use crate::doctor::{
     Doctor, DoctorQuestion, DoctorReport, IdPrefix, LiveChecks, ProblemObject, StopLog, Verdict, page_id,
 };
@@ -20,7 +19,6 @@ use crate::fsm::table::TableName;
 use crate::history::subject::{self, Haystack};
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::metrics::Observation;
-use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::rows::{self, LogBodies};
 use crate::types::{Index, JobKey};
@@ -28,12 +26,10 @@ use crate::words::counted;
 #[doc(hidden)]
 pub use selection::ProblemSource;
 
-/// Runs a replay with the given subscribers, and with any of the caller's own.
-pub type ReplayRunner<'r> = dyn FnMut(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error> + 'r;
-
 pub enum DiagnosisSource<'s> {
-    /// A replay that has not run yet. It is audited too, since wrong counts are problems.
-    Log { replay: &'s mut Replay, plan: &'s AuditPlan<'s>, prove: bool, run: &'s mut ReplayRunner<'s> },
+    /// A replay that has not run yet. It is audited too, since wrong counts are problems. `companion` sees the same
+    /// entries.
+    Log { replay: &'s mut Replay, request: AuditRequest<'s>, companion: Option<&'s mut dyn Subscriber> },
     /// A range of a ledger. If `has_ended_too` is false, only the open problems need to be complete.
     Ledger { ledger: &'s LedgerFile, span: &'s LedgerSpan, has_ended_too: bool },
 }
@@ -66,7 +62,7 @@ pub struct ClusterDiagnosis {
     /// What a ledger lacks apart from its gaps, a sentence each.
     pub doubts: Vec<String>,
     /// Only a log has an audit.
-    pub audit: Option<AuditReport>,
+    pub audit: Option<AuditAnswer>,
     pub metrics: Option<Observation>,
     /// Set if no problem in the evidence has the ID that was asked for.
     pub unmatched_id: Option<UnmatchedId>,
@@ -82,10 +78,10 @@ pub enum UnmatchedId {
 pub fn diagnose(
     source: DiagnosisSource<'_>,
     question: &DiagnosisQuestion<'_>,
-    mut notes: impl Notes,
+    mut driver: impl ReplayDriver,
 ) -> Result<ClusterDiagnosis, Error> {
     match source {
-        DiagnosisSource::Log { replay, plan, prove, run } => {
+        DiagnosisSource::Log { replay, request, companion } => {
             let evidence = replay.evidence.clone();
             let bodies = LogBodies::of(&evidence);
             let mut doctor = Doctor::new(replay, &bodies);
@@ -100,21 +96,21 @@ pub fn diagnose(
             if let Some(subject) = &subject {
                 doctor.watch(subject);
             }
-            let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), None);
-            run(replay, &mut [&mut audit, &mut doctor])?;
-            let mut audited = audit.finish(replay.state());
-            if prove {
-                audited.prove(replay)?;
+            let mut companions: Vec<&mut dyn Subscriber> = vec![&mut doctor];
+            if let Some(companion) = companion {
+                companions.push(companion);
             }
             // The doctor gets the whole audit, because a filter that matches no count leaves the evidence complete.
-            let whole_audit = plan.unfiltered_report(audited, replay, notes);
+            let whole_audit = auditor::audit_all_jobs(replay, &request, &mut companions, driver)?;
             let asked = DoctorQuestion { scope: question.filter.scope(), subject: subject.as_ref() };
-            let mut report = doctor.report(replay, &whole_audit, asked, question.path);
-            let audit = plan.filtered_report(whole_audit, replay)?;
+            let mut report = doctor.report(replay, &whole_audit.report, asked, question.path);
+            let mut audit = auditor::select(whole_audit, &request, replay)?;
             doctor.forget_resolved();
             report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
             let answer = question.answer(report, verdict, paged, ProblemSource::Log(replay))?;
+            // The diagnosis needs more tables than the audit.
+            audit.scope.coverage.clone_from(&answer.report.coverage);
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
             let metrics = question.wants_metrics.then(observe);
             Ok(ClusterDiagnosis { since: replay.since(), audit: Some(audit), metrics, ..answer })
@@ -125,7 +121,7 @@ pub fn diagnose(
             let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
             let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
             let mut doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
-            doubts.iter().for_each(|doubt| notes.warn(doubt.clone()));
+            doubts.iter().for_each(|doubt| driver.warn(doubt.clone()));
             // The caller warns of these entries, as it does of the gaps.
             doubts.extend(span.unreplayed.reasons());
             let mut report =

@@ -87,6 +87,8 @@ pub mod render;
 #[cfg(unix)]
 pub mod api;
 #[doc(hidden)]
+pub mod auditor;
+#[doc(hidden)]
 pub mod diagnosis;
 pub mod record;
 pub mod report;

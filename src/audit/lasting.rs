@@ -6,6 +6,7 @@ use std::hash::Hash;
 use foldhash::fast::RandomState;
 
 use super::detect::cause::BaseReason;
+use super::fault::negative::{NegativeChildren, SubtractedChild};
 use super::fault::{self, FaultEnd};
 use super::finding::{Finding, FindingKind, Until};
 use super::restore;
@@ -18,6 +19,7 @@ use crate::types::{Index, JobKey};
 pub(crate) struct FindingList<'b> {
     /// By the revision that added each.
     pub list: BTreeMap<FindingId, Finding>,
+    pub children: NegativeChildren,
     /// Grows whenever a finding may have changed.
     pub revision: u64,
     /// The first entry of the present leader, without its type.
@@ -61,6 +63,11 @@ impl FindingList<'_> {
         let id = self.revision;
         self.add(Finding { until: Some(Until::Never), ..finding });
         id
+    }
+
+    pub fn open_with_children(&mut self, finding: Finding, children: Vec<SubtractedChild>) -> FindingId {
+        self.children.insert(&finding, children);
+        self.open(finding)
     }
 
     pub fn change(&mut self, id: FindingId) -> Option<&mut Finding> {

@@ -46,6 +46,7 @@ use crate::words::counted;
 use detect::children::ChildrenDetector;
 use detect::commitment::CommitSigns;
 use detect::{Detector, detectors, jobs};
+use fault::negative::NegativeChildren;
 use fault::{Fault, FaultEnd, FinalJobs, JobsWithoutBase, WrongCount};
 use finding::{Finding, FindingKind, Until};
 use lasting::{FindingList, close};
@@ -191,14 +192,23 @@ impl<'b> Audit<'b> {
         observer(self.last, &faults);
     }
 
-    pub fn finish(mut self, state: &State) -> Audited {
+    pub fn finish(self, state: &State) -> Audited {
+        self.into_results(state).audited
+    }
+
+    #[doc(hidden)]
+    pub fn into_results(mut self, state: &State) -> AuditResults {
         let findings = std::mem::take(&mut self.findings.list);
-        self.sum_up(findings.into_values().collect(), state)
+        AuditResults { audited: self.sum_up(findings.into_values().collect(), state), children: self.findings.children }
     }
 
     /// What [`Audit::finish`] would return now.
     pub fn so_far(&self, state: &State) -> Audited {
         self.sum_up(self.findings.list.values().cloned().collect(), state)
+    }
+
+    pub(crate) fn results_so_far(&self, state: &State) -> AuditResults {
+        AuditResults { audited: self.so_far(state), children: self.findings.children.clone() }
     }
 
     /// Stays the same as long as the findings do.
@@ -270,6 +280,14 @@ impl Audited {
     pub fn all_findings(&self) -> Vec<&Finding> {
         finding::all(&self.faults, &self.findings)
     }
+}
+
+/// All that an audit has found, including what the released [`Audited`] has no field for.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct AuditResults {
+    pub audited: Audited,
+    pub children: NegativeChildren,
 }
 
 impl Subscriber for Audit<'_> {

@@ -156,38 +156,31 @@ pub enum NothingChecked {
     NoMatch,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub struct AuditReport {
     pub schema_version: u32,
     pub evidence: EvidenceSummary,
     /// The releases of Nomad that fit each part of the log.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub versions: Vec<VersionStretch>,
     /// `versions` as a phrase that follows the word "Nomad".
-    #[serde(skip)]
     pub version_words: String,
     pub verdict: AuditVerdict,
     /// Nothing could hide behind a hole or an unreadable entry, or in a missing table.
     pub complete: bool,
     pub wrong_now: usize,
     pub healed: usize,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub nothing_checked: Option<NothingChecked>,
     /// Jobs that are counted wrong now, but do not match the filter.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub wrong_outside_filter: Vec<JobKey>,
     /// The indexes in the range at which a backup was restored.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub restores: Vec<Index>,
     /// First those that last to the end, with the harmless ones after the others. Each part is in order of index.
     pub faults: Vec<Fault>,
     /// Those about anything else, in order of index.
     pub findings: Vec<Finding>,
     /// Every parent, for the formats that list what is right too.
-    #[serde(skip)]
     pub parents: Vec<JobKey>,
     /// A baseline decided what is known.
-    #[serde(skip)]
     pub has_baseline: bool,
 }
 
@@ -346,8 +339,7 @@ impl AuditReport {
     }
 
     /// Returns the report on a log, or a range of it, without entries.
-    #[doc(hidden)]
-    pub fn of_nothing(path: &Path) -> Result<Self, Error> {
+    pub(crate) fn of_nothing(path: &Path) -> Result<Self, Error> {
         let summary = EvidenceSummary::of_nothing(&replay::open(path)?.window);
         Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
     }
@@ -393,8 +385,7 @@ impl AuditReport {
 
     /// Keeps at most `limit` faults and as many other findings, and prefers those that fail the audit. The verdict and
     /// the totals stay as they are.
-    #[doc(hidden)]
-    pub fn shorten(&mut self, limit: usize, fail_on: FailOn) {
+    pub(super) fn shorten(&mut self, limit: usize, fail_on: FailOn) {
         if self.faults.len() > limit {
             self.faults.sort_by_key(|fault| !fail_on.fails_by(fault));
             self.faults.truncate(limit);

@@ -56,7 +56,7 @@ pub use output::OutputFile;
 #[doc(hidden)]
 pub use reader::StoredEntry;
 #[doc(hidden)]
-pub use reader::counts::{StoredAudit, StoredCounts};
+pub use reader::counts::StoredCounts;
 pub(crate) use reader::course::{CourseStep, JobPhase};
 pub(crate) use reader::period::{RecordedPeriod, RecordedStretch};
 pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};

@@ -6,6 +6,7 @@
 
 mod body_writer;
 pub mod engine;
+pub mod record;
 pub mod root;
 
 pub mod restarts {

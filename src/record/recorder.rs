@@ -130,12 +130,12 @@ impl<'b> Recorder<'b> {
         })
     }
 
-    pub(super) fn with_delivery(self, delivery: FindingDelivery) -> Self {
+    pub(crate) fn with_delivery(self, delivery: FindingDelivery) -> Self {
         Recorder { delivery, ..self }
     }
 
     /// The replay must not be ahead of the last commit.
-    pub(super) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), Error> {
+    pub(crate) fn mark_reported(&mut self, reported: &ReportedFindings<'_>) -> Result<(), Error> {
         Ok(self.writer.mark_reported(reported)?)
     }
 

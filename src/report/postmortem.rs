@@ -11,7 +11,7 @@ use super::basis::{ReportBasis, checks_in_words};
 use super::review::PeriodReview;
 use crate::acts::object::ObjectKind;
 use crate::acts::{Act, Subject, Target, TargetKind};
-use crate::audit::fault::negative::NegativeTracker;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::report::{AuditReport, NothingChecked};
 use crate::doctor::{DoctorReport, LiveChecks, Mark, Problem, ProblemObject};
 use crate::filter::Filter;
@@ -30,7 +30,7 @@ pub struct PostMortem {
     /// False if the report is about a node or the like, which has no counts.
     expects_counts: bool,
     /// The children behind the negative counts, with which a page words a fault as `audit` does.
-    pub(super) negatives: NegativeTracker,
+    pub(super) negatives: NegativeChildren,
     /// In order of index.
     pub(super) acts: Vec<PersonAct>,
     /// The first entry of the operation of each cause that is part of one.
@@ -180,7 +180,7 @@ impl PostMortem {
             limit: usize::MAX,
             subject: ReportSubject::Cluster,
             expects_counts: true,
-            negatives: NegativeTracker::default(),
+            negatives: NegativeChildren::default(),
             acts,
             operations_of_causes,
             start,

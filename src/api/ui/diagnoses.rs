@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use super::incidents::PageDiagnosis;
 use crate::acts::Subject;
 use crate::api::reply::{ApiError, ApiResult};
-use crate::audit::report::{AuditPlan, FailOn};
+use crate::auditor::AuditRequest;
 use crate::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -95,9 +95,8 @@ impl DiagnosisWorker {
             filter.require_subject(subject.clone())?;
         }
         let mut replay = self.replay_until(question.index)?;
-        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &everything, types: &self.types };
-        let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| Ok(replay.run(subscribers)?);
-        let source = DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run };
+        let request = AuditRequest::new(&everything, &self.types);
+        let source = DiagnosisSource::Log { replay: &mut replay, request, companion: None };
         let asked = DiagnosisQuestion { wants_verdict: true, ..DiagnosisQuestion::about_problems(&filter, &self.path) };
         let diagnosis = diagnose(source, &asked, ())?;
         Ok(PageDiagnosis::new(&diagnosis, &replay))

@@ -13,14 +13,13 @@ use super::moments::MomentRange;
 use super::writers::VariableWriters;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding};
-use crate::audit::report::{AuditPlan, FailOn};
+use crate::auditor::{AuditRequest, audit_all_jobs};
 use crate::doctor::{Doctor, DoctorQuestion, DoctorReport, Incident, Mark, ProblemSeverity, ViewClock};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::history::{ActHistory, Wanted};
-use crate::record::{self, AuditOptions};
-use crate::replay::{Replay, Subscriber};
+use crate::replay::Replay;
 use crate::rows::LogBodies;
 use crate::types::Index;
 use crate::types::text::cut;
@@ -116,13 +115,9 @@ impl TimeMarks {
         let bodies = LogBodies::of(&evidence);
         let mut doctor = Doctor::new(&replay, &bodies);
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
-        let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
-            let mut all: Vec<&mut dyn Subscriber> = vec![&mut doctor, &mut history];
-            all.extend(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-            Ok(replay.run(&mut all)?)
-        };
-        let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types };
-        let audit = record::audit(&plan, &mut replay, AuditOptions::default(), run, ())?;
+        let everything = Filter::default();
+        let request = AuditRequest::new(&everything, types);
+        let audit = audit_all_jobs(&mut replay, &request, &mut [&mut doctor, &mut history], ())?.report;
         let report = doctor.report(&replay, &audit, DoctorQuestion::CLUSTER, Path::new(&evidence.window.path));
         // `finish` folds the variables that `nomad-restart` wrote into its restarts.
         let writers = VariableWriters::among(&history.acts, history.namesakes());

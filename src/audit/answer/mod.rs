@@ -1,7 +1,110 @@
-//! The parts of an answer that a report lacks.
+//! The one answer of an audit, from which every format is printed. A log, a state and a ledger all give this type.
+//!
+//! `selection` narrows it to a range and a filter, and `scope` records what was checked. `json` has its form in JSON.
 
 pub mod broken;
+pub mod json;
 pub mod reconstructed;
 pub mod scope;
 pub(crate) mod selection;
 pub mod summary;
+
+use std::path::Path;
+
+use self::scope::AuditScope;
+use self::summary::ExplainedSummary;
+use super::fault::negative::NegativeChildren;
+use super::finding::Finding;
+use super::report::{AuditPlan, AuditReport, FailOn};
+use super::words::verdict::ScopedVerdict;
+use crate::error::Error;
+use crate::types::Index;
+
+/// What an audit has found, and what it could check.
+#[derive(Debug)]
+pub struct AuditAnswer {
+    pub(crate) report: AuditReport,
+    pub(crate) children: NegativeChildren,
+    pub(crate) scope: AuditScope,
+    /// This is set if the request names a job, and the evidence has that job's summary.
+    pub(crate) job_summary: Option<ExplainedSummary>,
+    /// The last entry that was audited.
+    pub(crate) reached: Index,
+    /// The end of the evidence, from which `--filter index=~N` counts.
+    pub(crate) last: Index,
+    /// A copy of the report whose lists a limit has shortened.
+    pub(crate) shortened: Option<AuditReport>,
+}
+
+impl AuditAnswer {
+    /// Returns an answer that knows no more than its report.
+    pub(crate) fn new(report: AuditReport) -> Self {
+        AuditAnswer {
+            report,
+            children: NegativeChildren::default(),
+            scope: AuditScope::default(),
+            job_summary: None,
+            reached: Index(0),
+            last: Index(0),
+            shortened: None,
+        }
+    }
+
+    /// Returns the answer for a log, or a range of it, without entries.
+    #[doc(hidden)]
+    pub fn of_nothing(path: &Path) -> Result<Self, Error> {
+        AuditReport::of_nothing(path).map(AuditAnswer::new)
+    }
+
+    /// Returns the report with all its faults and findings. Every total and every verdict comes from this one.
+    #[doc(hidden)]
+    pub fn report(&self) -> &AuditReport {
+        &self.report
+    }
+
+    /// Returns the report with only the faults and findings that [`AuditAnswer::shorten`] has left.
+    #[doc(hidden)]
+    pub fn listed(&self) -> &AuditReport {
+        self.shortened.as_ref().unwrap_or(&self.report)
+    }
+
+    /// Returns the findings that match the filter as rows of their own, as NDJSON and CSV list them.
+    #[doc(hidden)]
+    pub fn rows(&self, plan: &AuditPlan<'_>) -> Vec<&Finding> {
+        let mut rows = self.report.all_findings();
+        rows.retain(|finding| plan.selects_row(finding, self.last));
+        rows
+    }
+
+    #[doc(hidden)]
+    pub fn verdict(&self) -> ScopedVerdict<'_> {
+        ScopedVerdict { report: &self.report, scope: &self.scope }
+    }
+
+    #[doc(hidden)]
+    pub fn children(&self) -> &NegativeChildren {
+        &self.children
+    }
+
+    #[doc(hidden)]
+    pub fn job_summary(&self) -> Option<&ExplainedSummary> {
+        self.job_summary.as_ref()
+    }
+
+    #[doc(hidden)]
+    pub fn reached(&self) -> Index {
+        self.reached
+    }
+
+    /// Marks the findings that a baseline lists. This must come before [`AuditAnswer::shorten`].
+    #[doc(hidden)]
+    pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
+        self.report.apply_baseline(fail_on, lists);
+    }
+
+    /// Lists at most `limit` faults, and as many other findings.
+    #[doc(hidden)]
+    pub fn shorten(&mut self, limit: usize, fail_on: FailOn) {
+        self.shortened.insert(self.report.clone()).shorten(limit, fail_on);
+    }
+}

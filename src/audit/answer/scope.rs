@@ -30,7 +30,7 @@ pub struct AuditScope {
 
 impl AuditScope {
     /// The replay must have reached the end of its range.
-    pub fn after_replay(replay: &Replay, report: &AuditReport, filter: &Filter) -> Self {
+    pub(crate) fn after_replay(replay: &Replay, report: &AuditReport, filter: &Filter) -> Self {
         let state = replay.state();
         let jobs = state.summaries().map(|(key, summary)| {
             let job = state.job(key).map(|job| &**job);

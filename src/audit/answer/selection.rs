@@ -42,12 +42,10 @@ impl AuditPlan<'_> {
         &self,
         whole: WholeAudit,
         evidence: &dyn AuditedEvidence,
-        mut notes: impl Notes,
+        notes: impl Notes,
     ) -> Result<AuditReport, Error> {
         let from = whole.from;
-        let report = self.narrow(self.report_on_range(whole, &mut notes), from, evidence)?;
-        self.warn_of_filter(&report, evidence.last_index(), notes);
-        Ok(report)
+        self.narrow(self.report_on_range(whole, notes), from, evidence)
     }
 
     pub(crate) fn report_on_range(&self, whole: WholeAudit, mut notes: impl Notes) -> AuditReport {
@@ -110,8 +108,7 @@ impl AuditPlan<'_> {
 
     /// A report keeps a fault whole if one of its findings matches. This says whether a finding also matches as a row of
     /// its own. `by` and `status` describe the cause, so they select all its findings. `last` is the end of the evidence.
-    #[doc(hidden)]
-    pub fn selects_row(&self, finding: &Finding, last: Index) -> bool {
+    pub(super) fn selects_row(&self, finding: &Finding, last: Index) -> bool {
         if finding.is_about_evidence() {
             // An unreadable entry can belong to any job or sender, and a gap can hide any entry.
             let Facts { index, term, kind, .. } = self.facts(finding);

@@ -95,7 +95,7 @@ struct CountKey {
 }
 
 /// Follows what a replay deletes from the totals of one job.
-pub struct SummaryTracker {
+pub(crate) struct SummaryTracker {
     job: JobKey,
     gone: HashMap<CountKey, GoneCounts>,
     reconciled_at: Option<Index>,

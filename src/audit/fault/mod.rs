@@ -22,7 +22,7 @@ use crate::replay::counts::ChildCounts;
 use crate::types::{Index, JobKey};
 
 /// One job and one unbroken stretch of entries in which its counts were wrong.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub struct Fault {
     pub namespace: Arc<str>,
     /// Any other job, if only its task groups were counted wrong.
@@ -41,7 +41,6 @@ pub struct Fault {
     /// Only for what is wrong now.
     pub remedy: Option<Remedy>,
     /// A baseline lists it or, with `--fail-on new`, the ledger knew it before.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
     pub findings: Vec<Finding>,
 }

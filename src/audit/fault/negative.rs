@@ -1,7 +1,7 @@
 //! Names the children that took a parent's counter below zero, with their statuses before and after the entry.
 //!
-//! [`Finding`] was released as an exhaustive type, so it has these facts only in words, in `detail`. A caller that
-//! wants them as data subscribes a [`NegativeTracker`] to the same replay.
+//! [`Finding`] was released as an exhaustive type, so it has these facts only in words, in `detail`. An answer has them
+//! as data, in [`NegativeChildren`].
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -10,12 +10,9 @@ use serde::Serialize;
 
 use crate::audit::finding::{Counter, Finding, FindingKind};
 use crate::fsm::id::Word;
-use crate::fsm::outcome::CountMove;
-use crate::fsm::row::Summary;
-use crate::replay::counts::{ChildCounts, CountEvent, KnownStatus, count_events};
-use crate::replay::reconstruct::Reconstruction;
-use crate::replay::{Replayed, Subscriber};
-use crate::types::{Index, JobKey, Position};
+use crate::replay::clock::EntryRef;
+use crate::replay::counts::{CountEvent, KnownStatus};
+use crate::types::{Index, JobKey};
 use crate::words::{counted, joined};
 
 /// A sentence names at most this many children.
@@ -59,7 +56,7 @@ impl SubtractedChild {
 
 /// Returns the children that an entry subtracted from a counter, in order of their IDs. Returns `None` unless all of
 /// them are known, with their statuses. A child that the entry both added and subtracted is left out.
-fn subtracted_children(counter: Counter, events: &[CountEvent]) -> Option<Vec<SubtractedChild>> {
+pub(crate) fn subtracted_children(counter: Counter, events: &[CountEvent]) -> Option<Vec<SubtractedChild>> {
     if events.contains(&CountEvent::UnknownMoves) {
         return None;
     }
@@ -78,16 +75,12 @@ fn subtracted_children(counter: Counter, events: &[CountEvent]) -> Option<Vec<Su
     Some(children)
 }
 
-/// Says which children took a counter below zero. Returns `None` unless the events show that they did.
-pub(crate) fn clause(finding: &Finding, counter: Counter, events: &[CountEvent]) -> Option<String> {
-    let children = subtracted_children(counter, events)?;
-    clause_of(&finding.parent_key()?, counter.name(), finding.value?, (finding.at.index, finding.at.term), &children)
-}
-
-fn clause_of(parent: &JobKey, counter: &str, value: i64, at: Position, children: &[SubtractedChild]) -> Option<String> {
+/// Says that these children took the counter of a finding below zero. Returns `None` if there are none.
+pub(crate) fn clause(finding: &Finding, children: &[SubtractedChild]) -> Option<String> {
     if children.is_empty() {
         return None;
     }
+    let parent = &finding.parent_key()?;
     let mut by_change: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for child in children.iter().take(NAMED_CHILDREN) {
         by_change.entry(child.change()).or_default().push(child_name(parent, &child.job));
@@ -98,8 +91,8 @@ fn clause_of(parent: &JobKey, counter: &str, value: i64, at: Position, children:
     if let more @ 1.. = children.len().saturating_sub(NAMED_CHILDREN) {
         parts.push(format!("it also subtracted {}", counted(more, "other")));
     }
-    let (index, term) = at;
-    Some(format!("entry {index} (term {term}) took {counter} to {value}: {}", parts.join("; ")))
+    let EntryRef { index, term, .. } = finding.at;
+    Some(format!("entry {index} (term {term}) took {} to {}: {}", finding.counter?, finding.value?, parts.join("; ")))
 }
 
 /// Returns the ID of a child without that of its parent in front.
@@ -107,43 +100,41 @@ pub(crate) fn child_name<'c>(parent: &JobKey, child: &'c str) -> &'c str {
     child.strip_prefix(&*parent.id).and_then(|rest| rest.strip_prefix('/')).unwrap_or(child)
 }
 
-/// The entry at which a counter went below zero.
-#[derive(Debug, PartialEq, Eq, Hash)]
+/// Words a negative count for a text that has just named its entry and the child `named`. Returns `None` unless the
+/// entry subtracted only that child.
+pub(crate) fn sequel(finding: &Finding, children: &[SubtractedChild], named: &str) -> Option<String> {
+    let [child] = children else { return None };
+    if *child.job != *named {
+        return None;
+    }
+    Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
+}
+
+/// The entry at which a counter of a parent went below zero.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct NegativeStart {
     parent: JobKey,
     counter: &'static str,
     index: Index,
 }
 
-/// Collects the children behind each negative count of a replay.
-#[derive(Debug, Default)]
-pub struct NegativeTracker(HashMap<NegativeStart, Vec<SubtractedChild>>);
-
-impl NegativeTracker {
-    /// Adds the negative counts of the entries that a replay cannot apply.
-    pub fn add_reconstructed(&mut self, reconstruction: &Reconstruction) {
-        for entry in reconstruction.entries() {
-            for (parent, step) in &entry.parents {
-                self.add_entry(parent, entry.at.index, step.before.stored, step.after.stored, &step.events);
-            }
+impl NegativeStart {
+    fn of(finding: &Finding) -> Option<Self> {
+        if finding.kind != FindingKind::Negative {
+            return None;
         }
+        Some(NegativeStart { parent: finding.parent_key()?, counter: finding.counter?, index: finding.at.index })
     }
+}
 
-    fn add_entry(
-        &mut self,
-        parent: &JobKey,
-        index: Index,
-        before: ChildCounts,
-        after: ChildCounts,
-        events: &[CountEvent],
-    ) {
-        for &counter in Counter::ALL {
-            if before[counter].min >= 0
-                && after[counter].exact().is_some_and(i64::is_negative)
-                && let Some(children) = subtracted_children(counter, events)
-            {
-                self.0.insert(NegativeStart { parent: parent.clone(), counter: counter.name(), index }, children);
-            }
+/// The children behind each negative count of an answer.
+#[derive(Clone, Debug, Default)]
+pub struct NegativeChildren(HashMap<NegativeStart, Vec<SubtractedChild>>);
+
+impl NegativeChildren {
+    pub(crate) fn insert(&mut self, finding: &Finding, children: Vec<SubtractedChild>) {
+        if let Some(start) = NegativeStart::of(finding) {
+            self.0.insert(start, children);
         }
     }
 
@@ -152,43 +143,8 @@ impl NegativeTracker {
         self.0.entry(NegativeStart { parent, counter: counter.name(), index }).or_default().push(child);
     }
 
-    /// Returns the `detail` of a negative count, which older ledgers did not store.
-    pub(crate) fn detail_of(&self, finding: &Finding) -> Option<String> {
-        let at = (finding.at.index, finding.at.term);
-        clause_of(&finding.parent_key()?, finding.counter?, finding.value?, at, self.children_of(finding)?)
-    }
-
-    /// Words a negative count for a text that has just named its entry and the child `named`. Returns `None` unless the
-    /// entry subtracted only that child.
-    pub(crate) fn sequel(&self, finding: &Finding, named: &str) -> Option<String> {
-        let [child] = self.children_of(finding)? else { return None };
-        if *child.job != *named {
-            return None;
-        }
-        Some(format!("That took {} to {}: the child {}.", finding.counter?, finding.value?, child.change()))
-    }
-
-    /// Returns `None` unless the finding is a negative count of children whose first entry is known.
-    pub fn children_of(&self, finding: &Finding) -> Option<&[SubtractedChild]> {
-        if finding.kind != FindingKind::Negative {
-            return None;
-        }
-        let start = NegativeStart { parent: finding.parent_key()?, counter: finding.counter?, index: finding.at.index };
-        self.0.get(&start).map(Vec::as_slice)
-    }
-}
-
-impl Subscriber for NegativeTracker {
-    fn entry(&mut self, entry: Replayed<'_>) {
-        if !entry.step.moves.iter().any(CountMove::is_below_zero) {
-            return;
-        }
-        let counts = |row: Option<&Arc<Summary>>| row.and_then(|row| row.children).unwrap_or_default().into();
-        let parents = count_events(&entry);
-        for row in &entry.net.summaries {
-            if let Some(events) = parents.get(row.key) {
-                self.add_entry(row.key, entry.record.index, counts(row.before), counts(row.after), events);
-            }
-        }
+    /// The list is empty unless the finding is a negative count of children whose entry is known.
+    pub fn of(&self, finding: &Finding) -> &[SubtractedChild] {
+        NegativeStart::of(finding).and_then(|start| self.0.get(&start)).map_or(&[], Vec::as_slice)
     }
 }

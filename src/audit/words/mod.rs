@@ -11,7 +11,7 @@ use self::verdict::ScopedVerdict;
 use super::answer::scope::AuditScope;
 use super::detect::cause::{entry_with_sender, error_in_words, is_collection, never_counted, registered_with_status};
 use super::fault::negative;
-use super::fault::negative::NegativeTracker;
+use super::fault::negative::NegativeChildren;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
@@ -44,10 +44,10 @@ pub struct FaultWords {
 impl FaultWords {
     /// `like` is a job whose fault has the same cause and was explained already.
     pub fn of(fault: &Fault, like: Option<&str>) -> Self {
-        FaultWords::with_negatives(fault, like, &NegativeTracker::default())
+        FaultWords::with_negatives(fault, like, &NegativeChildren::default())
     }
 
-    fn with_negatives(fault: &Fault, like: Option<&str>, negatives: &NegativeTracker) -> Self {
+    fn with_negatives(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) -> Self {
         let (headline, since) = (headline(fault), since(fault).to_string());
         let mut explanation = explanation(fault, like, negatives);
         if like.is_some() {
@@ -91,14 +91,14 @@ impl FaultWords {
 
 /// The words for several faults. Those with one cause share its explanation.
 pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault, FaultWords)> {
-    of_all_with(faults, &NegativeTracker::default())
+    of_all_with(faults, &NegativeChildren::default())
 }
 
 /// Does what [`of_all`] does. With the children behind the negative counts, an explanation can name its entry just once.
 #[doc(hidden)]
 pub fn of_all_with<'f>(
     faults: impl IntoIterator<Item = &'f Fault>,
-    negatives: &NegativeTracker,
+    negatives: &NegativeChildren,
 ) -> Vec<(&'f Fault, FaultWords)> {
     let mut explained: Vec<&Fault> = Vec::new();
     let mut said = HashSet::new();
@@ -286,7 +286,7 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
 }
 
 /// Returns the paragraphs about the causes of a fault and about its first negative counts.
-fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeTracker) -> Vec<String> {
+fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) -> Vec<String> {
     let merged = cause_with_negative(fault, like.is_some(), negatives);
     let mut paragraphs = Vec::new();
     match (like, fault.causes.as_slice()) {
@@ -315,7 +315,7 @@ fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeTracker) -
 
 /// One registration can begin a fault, cause it and take its count below zero. The line before the explanation has then
 /// named that entry, so these sentences repeat neither the entry nor its child. Returns `None` for any other fault.
-fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeTracker) -> Option<String> {
+fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeChildren) -> Option<String> {
     let cause = &fault.causes.first()?.first;
     // Only the stored explanation has the accessor of a sender's token.
     if cause.rule != Rule::RegisterWithStatus || cause.by.is_some() {
@@ -333,7 +333,7 @@ fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeTracke
     if !is_brief {
         sentences.push(never_counted(status));
     }
-    sentences.push(negatives.sequel(finding, child)?);
+    sentences.push(negative::sequel(finding, negatives.of(finding), child)?);
     Some(sentences.join(" "))
 }
 

@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftscope::audit::Audit;
+use raftscope::auditor::{AuditRequest, Auditor};
 use raftscope::error::Error;
+use raftscope::filter::Filter;
 use raftscope::ledger::owner::{self, LogOwner, OwnerName};
 use raftscope::ledger::{Ledger, LedgerError, parquet};
-use raftscope::record::{self, LedgerOptions, Recorder};
+use raftscope::record::{self, FindingDelivery};
 use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
@@ -102,11 +103,12 @@ impl ExportCommand {
             record::check_recordable(&evidence)?;
         }
         let bodies = LogBodies::of(&evidence);
-        let mut audit = Audit::of_log(&replay, &bodies, self.types.0.clone(), None);
-        let mut recorder =
-            Recorder::new(Ledger::temporary()?, &replay, &bodies, &self.types.0, LedgerOptions::default())?;
-        reporter.run(&mut replay, &mut record::subscribers(&mut audit, Some(&mut recorder)))?;
-        let ledger = recorder.finish(replay.state(), &mut audit.finish(replay.state()), ())?;
+        let everything = Filter::default();
+        let request =
+            AuditRequest { delivery: FindingDelivery::Returned, ..AuditRequest::new(&everything, &self.types.0) };
+        let mut auditor = Auditor::start(request, &replay, &bodies, Some(Ledger::temporary()?))?;
+        reporter.run(&mut replay, &mut auditor.subscribers(&mut []))?;
+        let ledger = auditor.into_ledger(replay.state())?;
         self.write(&ledger, format, owner(owner::cluster_id(replay.state())), replay.reached.index, reporter)?;
         Ok(self.replay.judge(replay, reporter))
     }

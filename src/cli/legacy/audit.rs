@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use raftscope::audit::report::FailOn;
+use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 
 use super::baseline::{self, Baseline};
@@ -32,6 +34,32 @@ pub struct OldAuditFlags {
     /// Set by `watch`.
     #[arg(skip)]
     pub interval: Option<Duration>,
+}
+
+impl OldAuditFlags {
+    /// Carries out `--baseline` and `--write-baseline` for an audit that runs once.
+    pub fn use_baselines(
+        &self,
+        answer: &mut AuditAnswer,
+        selection: &Selection,
+        fail_on: FailOn,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        if let Some(baseline) = &self.baseline {
+            baseline.note_stale_lines(answer.report(), selection, fail_on, reporter);
+        }
+        self.apply_baseline(answer, fail_on);
+        if let Some(path) = &self.write_baseline {
+            baseline::write(answer.report(), path, reporter)?;
+        }
+        Ok(())
+    }
+
+    pub fn apply_baseline(&self, answer: &mut AuditAnswer, fail_on: FailOn) {
+        if let Some(baseline) = &self.baseline {
+            answer.apply_baseline(fail_on, |finding| baseline.knows(finding));
+        }
+    }
 }
 
 /// The same as `audit --follow`, with an interval.

@@ -3,11 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftscope::audit::report::{AuditPlan, FailOn};
+use raftscope::auditor::{AuditRequest, AuditSource, audit};
 use raftscope::error::Error;
-use raftscope::record::{AuditOptions, AuditRun, FindingDelivery};
 use raftscope::replay::{Purpose, Replay};
-use raftscope::rows::LogBodies;
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::EvidenceSource;
@@ -39,13 +37,9 @@ impl LedgerFlag {
         if !replay.altered.is_empty() {
             return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
         }
-        let plan = AuditPlan { fail_on: FailOn::default(), filter: &selection.filter, types: &selection.types };
-        let options = AuditOptions { db: Some(db), ..Default::default() };
-        let evidence = replay.evidence.clone();
-        let bodies = LogBodies::of(&evidence);
-        let mut audit = AuditRun::new(&plan, &replay, &bodies, options, FindingDelivery::Confirmed)?;
-        reporter.run(&mut replay, &mut audit.subscribers())?;
-        audit.finish(&plan, &mut replay, reporter)?;
+        let mut request = AuditRequest::new(&selection.filter, &selection.types);
+        request.options.db = Some(db);
+        audit(AuditSource::Replay(&mut replay), &request, reporter)?;
         replay.rewind()?;
         Ok(Some(replay))
     }

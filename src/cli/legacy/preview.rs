@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use raftscope::audit::remedy;
 use raftscope::audit::words::job_name;
+use raftscope::auditor::AuditAnswer;
+use raftscope::error::Error;
 use raftscope::fsm::row::{GroupSummary, Summary};
 use raftscope::questions::timeline::JobView;
 use raftscope::replay::{Replay, Replayed, Subscriber};
@@ -26,11 +28,16 @@ struct RecountedJob {
 
 impl ReconcilePreview {
     /// Applies a reconcile after the last entry of a finished replay.
-    pub fn of(replay: &mut Replay) -> Self {
+    pub fn of(replay: &mut Replay, answer: &AuditAnswer) -> Result<Self, Error> {
+        if let Some(limits) = &answer.verdict().scope.coverage
+            && !answer.report().complete
+        {
+            return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));
+        }
         let (mut preview, end) = (Self::default(), (replay.reached.index, replay.reached.term));
         remedy::reconcile(replay.fsm(), end, &mut preview);
         preview.0.sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
-        preview
+        Ok(preview)
     }
 
     pub fn text(&self) -> String {

@@ -5,6 +5,7 @@ use std::env;
 use std::io::{self, IsTerminal};
 use std::rc::Rc;
 
+use raftscope::auditor::ReplayDriver;
 use raftscope::error::Error;
 use raftscope::render::text::{hanging, visible};
 use raftscope::replay::notes::{Level, Notes};
@@ -194,18 +195,6 @@ impl Reporter {
         Ok(())
     }
 
-    /// Runs the replay with one more subscriber than the library has asked for.
-    pub fn run_with(
-        &self,
-        replay: &mut Replay,
-        own: &mut [&mut dyn Subscriber],
-        more: &mut dyn Subscriber,
-    ) -> Result<(), Error> {
-        let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-        all.push(more);
-        self.run(replay, &mut all)
-    }
-
     /// Replays up to and with `to`, with the progress shown; a further run goes on from there.
     pub fn run_to(&self, replay: &mut Replay, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), to);
@@ -279,6 +268,20 @@ impl Reporter {
         let text = hanging(&format!("{word}: {}", visible(text)), width.filter(|width| *width > 0)).join("\n");
         let painted = || text.replacen(word, &format!("\x1b[{color}m{word}\x1b[0m"), 1);
         say(&if self.color { painted() } else { text });
+    }
+}
+
+impl ReplayDriver for &Reporter {
+    fn infer_rules(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<TrialOutcome, Error> {
+        self.try_rules(replay, subscribers)
+    }
+
+    fn replay_range(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
+        self.run(replay, subscribers)
+    }
+
+    fn replay_to(self, replay: &mut Replay, last: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
+        self.run_to(replay, last, subscribers)
     }
 }
 

@@ -17,8 +17,8 @@ use super::markdown::{self, ReportSource};
 use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
 use super::{LogView, ReportPage};
-use crate::audit::fault::negative::NegativeTracker;
-use crate::audit::report::{AuditPlan, AuditReport, FailOn};
+use crate::audit::report::AuditReport;
+use crate::auditor::{AuditRequest, ReplayDriver};
 use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
 use crate::entry::message_type::MessageTypes;
@@ -26,24 +26,14 @@ use crate::error::Error;
 use crate::filter::Filter;
 use crate::history::Wanted;
 use crate::ledger::{LedgerFile, LedgerSpan};
+use crate::replay::Replay;
 use crate::replay::clock::EntryTime;
 use crate::replay::notes::Notes;
-use crate::replay::{Replay, Subscriber};
 use crate::rows::LogBodies;
-use crate::types::Index;
 pub use charts::ChartChoice;
 
 /// A page stays below this size, so that it can be sent around.
 const MAX_PAGE_BYTES: usize = 2_000_000;
-
-/// Runs the replays of a report, so that the caller can show their progress.
-pub trait ReplayDriver: Notes + Copy {
-    /// Replays to the end of the range.
-    fn replay_range(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error>;
-
-    /// Replays up to and including the entry `last`.
-    fn replay_to(self, replay: &mut Replay, last: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error>;
-}
 
 pub enum ReportEvidence<'e> {
     /// The log or its range has no entries.
@@ -130,17 +120,10 @@ impl ReportRequest<'_> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = PersonActReader::new(replay, &bodies, self.filter);
-        let plan = &AuditPlan { fail_on: FailOn::default(), filter: self.filter, types: self.types };
-        let prove = self.html.is_some_and(|options| options.prove);
-        let mut negatives = NegativeTracker::default();
-        negatives.add_reconstructed(&replay.reconstruction());
-        let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
-            let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-            all.push(&mut history);
-            all.push(&mut negatives);
-            driver.replay_range(replay, &mut all)
-        };
-        let mut diagnosis = diagnose(DiagnosisSource::Log { replay, plan, prove, run }, &self.question(), driver)?;
+        let mut request = AuditRequest::new(self.filter, self.types);
+        request.options.prove = self.html.is_some_and(|options| options.prove);
+        let source = DiagnosisSource::Log { replay, request, companion: Some(&mut history) };
+        let mut diagnosis = diagnose(source, &self.question(), driver)?;
         let audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
         let start = match evidence.log.bounds() {
             Some((first, _)) => {
@@ -150,19 +133,19 @@ impl ReportRequest<'_> {
             None => None,
         };
         let mut mortem = self.post_mortem(diagnosis, history.finish(), start);
-        mortem.negatives = negatives;
-        Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
+        mortem.negatives = audit.children;
+        Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit.report) }))
     }
 
     fn examine_ledger<'e>(
         &self,
         ledger: &'e LedgerFile,
         span: &'e LedgerSpan,
-        notes: impl Notes,
+        driver: impl ReplayDriver,
     ) -> Result<(PostMortem, EvidenceDetails<'e>), Error> {
         let review = PeriodReview::of_ledger(ledger, span, self.filter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: true };
-        let mut diagnosis = diagnose(source, &self.question(), notes)?;
+        let mut diagnosis = diagnose(source, &self.question(), driver)?;
         let doubts = std::mem::take(&mut diagnosis.doubts);
         let wanted = Wanted::default();
         let mut acts = PersonActs::new(self.filter, diagnosis.report.at.index);

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
 use super::{chart, data};
-use crate::audit::fault::negative::NegativeTracker;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
 use crate::audit::words::prose::Prose;
@@ -18,7 +18,7 @@ type WordedFault<'f> = (&'f Fault, FaultWords);
 /// In the table below a chart.
 const ROWS: usize = 60;
 
-pub fn faults(page: &ReportPage, negatives: &NegativeTracker, explained: &EntrySet) -> Markup {
+pub fn faults(page: &ReportPage, negatives: &NegativeChildren, explained: &EntrySet) -> Markup {
     let (report, log) = (&page.report, &page.log);
     let faults = words::of_all_with(&report.faults, negatives);
     let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();

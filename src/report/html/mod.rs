@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
-use crate::audit::fault::negative::NegativeTracker;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::report::ReportPage;
 use crate::report::fit::{fitted, limited};
 use crate::report::outline::ReportOutline;
@@ -49,7 +49,7 @@ pub fn page(page: &ReportPage) -> String {
         page,
         TITLE,
         header::of_audit(page),
-        html! { (counts::faults(page, &NegativeTracker::default(), &explained)) (cluster::section(&page.log)) },
+        html! { (counts::faults(page, &NegativeChildren::default(), &explained)) (cluster::section(&page.log)) },
         &explained,
     )
 }

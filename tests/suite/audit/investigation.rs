@@ -3,7 +3,6 @@
 
 use crate::support::commands::fixture;
 use crate::support::run::{Output, raftscope};
-use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::{Audit, words};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;
@@ -170,12 +169,11 @@ fn the_words_for_one_guilty_entry_do_not_depend_on_stored_sentences() {
     let evidence = replay::open(std::path::Path::new(&fixture("oracles/dispatch_running"))).unwrap();
     let mut fsm = Fsm::new(Rules::for_version(Version::new(1, 0, 4)));
     let mut audit = Audit::new(MessageTypes::new());
-    let mut negatives = NegativeTracker::default();
-    replay(&*evidence.log, &mut fsm, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut [&mut audit, &mut negatives])
-        .unwrap();
-    let mut fault = audit.finish(fsm.state()).faults.remove(0);
+    replay(&*evidence.log, &mut fsm, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut [&mut audit]).unwrap();
+    let mut results = audit.into_results(fsm.state());
+    let mut fault = results.audited.faults.remove(0);
     fault.causes[0].explanation.clear();
-    let paragraph = words::of_all_with([&fault], &negatives).remove(0).1.explanation.remove(0);
+    let paragraph = words::of_all_with([&fault], &results.children).remove(0).1.explanation.remove(0);
     assert!(paragraph.starts_with("This entry registered the child dispatch-"), "{paragraph}");
     assert!(paragraph.contains("counted. That took Running to -1: the child arrived as running and became pending."));
 }

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::finding::{FindingKind, Rule};
-use raftscope::audit::{Audit, Audited};
+use raftscope::audit::{Audit, AuditResults};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::Fsm;
 use raftscope::fsm::state::State;
@@ -46,7 +45,7 @@ struct WholeLog {
     truth: BTreeSet<Statement>,
 }
 
-fn statements(audited: &Audited, negatives: &NegativeTracker) -> BTreeSet<Statement> {
+fn statements(AuditResults { audited, children }: &AuditResults) -> BTreeSet<Statement> {
     let mut said = BTreeSet::new();
     for finding in audited.all_findings().into_iter().filter(|finding| finding.counter.is_some()) {
         let Some(parent) = finding.parent_key() else { continue };
@@ -59,7 +58,7 @@ fn statements(audited: &Audited, negatives: &NegativeTracker) -> BTreeSet<Statem
         if finding.kind == FindingKind::Negative && !finding.at.is_state() {
             said.insert(Statement::Negative(index, parent.clone(), finding.counter.unwrap()));
         }
-        if let Some(children) = negatives.children_of(finding) {
+        if let children @ [_, ..] = children.of(finding) {
             said.insert(Statement::Subtracted(index, parent, format!("{:?} {children:?}", finding.value)));
         }
     }
@@ -73,16 +72,16 @@ impl WholeLog {
         let mut replay = ReplaySource::open(path, ()).ok()?.replay(&plan, ()).ok()??;
         let mut states = States(vec![replay.state().clone()]);
         let mut audit = Audit::new(MessageTypes::new());
-        let mut negatives = NegativeTracker::default();
         let last = replay.last().0.min(LAST_ENTRY);
-        replay.run_to(Index(last), &mut [&mut states, &mut audit, &mut negatives]).ok()?;
-        let audited = audit.finish(replay.state());
+        replay.run_to(Index(last), &mut [&mut states, &mut audit]).ok()?;
+        let results = audit.into_results(replay.state());
+        let audited = &results.audited;
         let States(states) = states;
         let is_one_history = audited.rebased.is_empty() && replay.chosen.stretches.len() < 2;
         if states.len() as u64 != last + 1 || !is_one_history || audited.parents.is_empty() {
             return None;
         }
-        let mut truth = statements(&audited, &negatives);
+        let mut truth = statements(&results);
         for finding in audited.all_findings().into_iter().filter(|finding| finding.kind == FindingKind::Drift) {
             let wrong = finding.at.index.0..finding.end().map_or(last + 1, |end| end.0);
             truth.extend(wrong.map(|index| Statement::Wrong(Index(index), finding.parent_key().unwrap())));
@@ -117,9 +116,7 @@ impl WholeLog {
         let reconstruction = Arc::new(Reconstruction { stretches });
         let mut audit = Audit::new(MessageTypes::new()).with_reconstruction(reconstruction.clone());
         audit.base(state, Index(snapshot as u64), Term(1));
-        let mut negatives = NegativeTracker::default();
-        negatives.add_reconstructed(&reconstruction);
-        let mut said = statements(&audit.finish(state), &negatives);
+        let mut said = statements(&audit.into_results(state));
         for entry in reconstruction.entries() {
             for (parent, step) in entry.parents.iter().filter(|(_, step)| step.changes_counts()) {
                 if let Some(counts) = step.after.known_counts() {

@@ -42,6 +42,7 @@ const MODULES: &[&str] = &[
     "render",
     "metrics",
     "record",
+    "auditor",
     "diagnosis",
     "api",
     "report",

@@ -43,10 +43,12 @@ impl AuditedParent {
             }
             if let Some(mut negative) = self.begin(FindingKind::Negative, counter, verdict.negative, happened) {
                 negative.cause = self.too_low_by.get(&counter).cloned();
-                if before.stored[counter].min >= 0 {
-                    negative.detail = negative::clause(&negative, counter, happened.events);
+                let mut children = Vec::new();
+                if before.stored[counter].min >= 0 && negative.value.is_some() {
+                    children = negative::subtracted_children(counter, happened.events).unwrap_or_default();
                 }
-                self.open.insert((counter, FindingKind::Negative), findings.open(negative));
+                negative.detail = negative::clause(&negative, &children);
+                self.open.insert((counter, FindingKind::Negative), findings.open_with_children(negative, children));
             }
             if verdict.drift == SymptomChange::Continues && verdict.is_worse {
                 let cause = self.explain(&verdict, happened, findings);

@@ -29,7 +29,7 @@ use raftscope::error::Error;
 use raftscope::evidence::salvage::Carver;
 use raftscope::evidence::{self, Evidence};
 use raftscope::ledger::LedgerFile;
-use raftscope::replay::{self, Purpose, Replay, ReplayExtent, ReplaySource, StartOptions};
+use raftscope::replay::{self, Purpose, Replay, ReplayPlan, ReplaySource, StartOptions};
 use raftscope::types::Index;
 
 use super::mistake::{OperandFlaw, OperandMistake};
@@ -263,11 +263,15 @@ impl EvidenceSource {
         self.prepare(selection, reporter, |opened| opened.replay_counts(&plan, reporter))
     }
 
-    /// Does what [`EvidenceSource::replay_counts`] does, but leaves the inference to [`Reporter::try_rules`].
-    pub fn replay_counts_lazily(&self, selection: &Selection, reporter: &Reporter) -> Result<Option<Replay>, Error> {
-        let plan = self.flags.plan(selection, Purpose::History)?;
-        let options = StartOptions { extent: ReplayExtent::Counts, infers_lazily: true, preview: None };
-        self.prepare(selection, reporter, |opened| opened.start(&plan, options, reporter))
+    /// Does what [`EvidenceSource::replay`] does, with a plan and options of the caller's.
+    pub fn start_replay(
+        &self,
+        selection: &Selection,
+        plan: &ReplayPlan,
+        options: StartOptions<'_>,
+        reporter: &Reporter,
+    ) -> Result<Option<Replay>, Error> {
+        self.prepare(selection, reporter, |opened| opened.start(plan, options, reporter))
     }
 
     /// Replays to the end of the range, for an answer that shows only the rows of that state and not the version.

@@ -2,13 +2,10 @@
 
 use std::path::Path;
 
-use raftscope::audit::answer::scope::AuditScope;
-use raftscope::audit::fault::negative::NegativeTracker;
-use raftscope::audit::report::AuditReport;
-use raftscope::audit::words::verdict::ScopedVerdict;
+use raftscope::auditor::AuditAnswer;
+use raftscope::auditor::continuous::{ContinuousAudit, FindingListener};
 use raftscope::error::Error;
 use raftscope::follow::StartCause;
-use raftscope::record::continuous::{ContinuousAudit, FindingListener};
 
 use super::AuditCommand;
 use super::follow::{FindingLines, INTERVAL};
@@ -24,13 +21,13 @@ impl AuditCommand {
         let mut following = self.replay.follow(path, plan, reporter)?;
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let server = self.metrics.serve(reporter)?;
-        let audit = ContinuousAudit { path, plan: self.plan(), options: self.options(), metrics: server.as_ref() };
+        let audit = ContinuousAudit { path, request: self.request(), metrics: server.as_ref() };
         let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output, self.fail_on) };
-        let (scope, report) = match audit.run(&mut following, &mut printer, reporter)? {
+        let answer = match audit.run(&mut following, &mut printer, reporter)? {
             Some(last) => last,
-            None => (AuditScope::default(), AuditReport::of_nothing(path)?),
+            None => AuditAnswer::of_nothing(path)?,
         };
-        printer.lines.summary(ScopedVerdict { report: &report, scope: &scope }, reporter)?;
+        printer.lines.summary(answer.verdict(), reporter)?;
         Ok(following.exit())
     }
 }
@@ -45,11 +42,11 @@ impl FindingListener for FindingPrinter<'_> {
         self.lines.feed.start_over(cause);
     }
 
-    fn mark_known(&self, report: &mut AuditReport) {
-        self.command.apply_baseline(report);
+    fn mark_known(&self, answer: &mut AuditAnswer) {
+        self.command.old.apply_baseline(answer, self.command.fail_on);
     }
 
-    fn found(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error> {
-        self.lines.print_new(report, negatives)
+    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
+        self.lines.print_new(answer)
     }
 }

@@ -1,27 +1,29 @@
 //! `audit --follow` prints each finding once, and the summary at the end.
 //!
-//! A replay cannot continue over several logs or an altered one. [`run`] audits those again whenever they change.
+//! A replay cannot continue over several logs or an altered one. Those are audited again whenever they change.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use raftscope::audit::answer::json::FindingJson;
 use raftscope::audit::fault::Fault;
-use raftscope::audit::fault::negative::NegativeTracker;
 use raftscope::audit::finding::Finding;
-use raftscope::audit::report::{AuditReport, FailOn};
+use raftscope::audit::report::FailOn;
 use raftscope::audit::words;
 use raftscope::audit::words::verdict::ScopedVerdict;
+use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
 use raftscope::feed::{FindingFeed, HarmlessRefusals};
 use raftscope::follow::StartCause;
 use raftscope::render::Format;
 
-use super::{COLUMNS, text};
+use super::print::COLUMNS;
+use super::{AuditCommand, text};
+use crate::cli::args::source::EvidenceSource;
 use crate::cli::commands::follow::{self, StopSignal};
 use crate::cli::legacy::baseline;
-use crate::cli::legacy::keys::{AuditDocument, FindingRow};
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::pager;
@@ -70,35 +72,50 @@ pub fn on_each_change(
     Ok(done.unwrap_or(Exit::Success))
 }
 
-/// Calls `audit` until Ctrl-C.
-pub(super) fn run(
-    interval: Duration,
-    paths: &[PathBuf],
-    output: &Output,
-    fail_on: FailOn,
-    reporter: &Reporter,
-    audit: &dyn Fn(&Reporter) -> Result<AuditDocument, Error>,
-) -> Result<Exit, Error> {
-    follow::check_format(output, "findings")?;
-    let (mut last, mut findings) = (None::<AuditDocument>, FindingLines::new(output, fail_on));
-    // The notes about the evidence are the same each time.
-    let quiet = reporter.quieter();
-    let exit = on_each_change(interval, paths, reporter, |ends| {
-        let document = audit(if last.is_some() { &quiet } else { reporter })?;
-        let report = &document.report;
-        let before = last.as_ref().map(|last| last.report.evidence.cluster.clone());
-        if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
-            reporter.warn(format!("{}: {why}", report.evidence.path));
-            findings.feed.start_over(StartCause::Replaced);
+impl AuditCommand {
+    pub(super) fn follow(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+        if let [path] = source.paths()
+            && self.replay.can_continue(self.selection.range)
+        {
+            source.look_up_name(&self.selection, reporter)?;
+            return self.follow_log(path, reporter);
         }
-        findings.print_new(report, &document.negatives)?;
-        if last.replace(document).is_none() {
-            reporter.note("waiting for new entries; Ctrl-C ends with the summary");
+        if self.db.is_some() {
+            return Err(Error::Usage("--follow --db records one server's log; give one PATH and no --until".into()));
         }
-        Ok(None)
-    })?;
-    last.map_or(Ok(()), |document| findings.summary(document.verdict(), reporter))?;
-    Ok(exit)
+        if source.paths().iter().any(|path| path.as_os_str() == "-") {
+            return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
+        }
+        self.audit_each_change(source, &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() })
+    }
+
+    fn audit_each_change(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Exit, Error> {
+        follow::check_format(&self.output, "findings")?;
+        let mut last: Option<AuditAnswer> = None;
+        let mut findings = FindingLines::new(&self.output, self.fail_on);
+        // The notes about the evidence are the same each time.
+        let quiet = reporter.quieter();
+        let exit = on_each_change(self.old.interval.unwrap_or(INTERVAL), source.paths(), reporter, |ends| {
+            let mut answer = self.ask(source, if last.is_some() { &quiet } else { reporter })?.answer;
+            self.old.apply_baseline(&mut answer, self.fail_on);
+            let evidence = &answer.report().evidence;
+            if let Some(last) = &last
+                && let Some(why) = exchanged(ends, [last.report().evidence.cluster.clone(), evidence.cluster.clone()])
+            {
+                reporter.warn(format!("{}: {why}", evidence.path));
+                findings.feed.start_over(StartCause::Replaced);
+            }
+            findings.print_new(&answer)?;
+            if last.replace(answer).is_none() {
+                reporter.note("waiting for new entries; Ctrl-C ends with the summary");
+            }
+            Ok(None)
+        })?;
+        if let Some(answer) = last {
+            findings.summary(answer.verdict(), reporter)?;
+        }
+        Ok(exit)
+    }
 }
 
 /// Why the log is another one than before. `ids` are those of the cluster.
@@ -141,13 +158,14 @@ impl<'o> FindingLines<'o> {
     }
 
     /// Prints the findings that are new. People see faults.
-    pub fn print_new(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error> {
+    pub fn print_new(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
+        let report = answer.report();
         let FindingLines { output, fail_on, feed, refusals } = self;
         feed.forget_dropped(report);
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
             let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
-            let new = Vec::from_iter(new.map(|finding| FindingRow::new(finding, negatives)));
+            let new = Vec::from_iter(new.map(|finding| FindingJson::new(finding, answer.children())));
             return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, &new) };
         }
         let mut new: Vec<&Fault> = Vec::new();
@@ -166,7 +184,12 @@ impl<'o> FindingLines<'o> {
             updates += &baseline::comparison(&new, *fail_on);
         }
         let mut text = updates
-            + &text::faults(new, |fault| *fail_on == FailOn::New && fail_on.fails_by(fault), negatives, &output.style);
+            + &text::faults(
+                new,
+                |fault| *fail_on == FailOn::New && fail_on.fails_by(fault),
+                answer.children(),
+                &output.style,
+            );
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
         let folded = refusals.fold(&mut others, Instant::now());
         text::others(&mut text, others, true, &output.style);

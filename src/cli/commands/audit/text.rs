@@ -4,15 +4,15 @@ use std::collections::HashSet;
 use std::fmt::Write;
 
 use raftscope::audit::fault::Fault;
-use raftscope::audit::fault::negative::NegativeTracker;
+use raftscope::audit::fault::negative::NegativeChildren;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::audit::words::verdict::ScopedVerdict;
+use raftscope::auditor::AuditAnswer;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 
-use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::terminal;
 
 /// Longer lines are hard to read.
@@ -22,13 +22,13 @@ const LONGEST: usize = 100;
 const SHOWN: usize = 5;
 
 /// The report in words. The totals stand at the end, and also at the top if that has scrolled away by then.
-pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Style) -> String {
-    let report = &document.report;
+pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -> String {
+    let report = answer.listed();
     let has_known_faults = fail_on == FailOn::New || report.has_baseline;
     let is_new = |fault: &Fault| has_known_faults && fail_on.fails_by(fault);
     let mut explained = Vec::from_iter(report.faults.iter().filter(|fault| fault.wrong_now || all));
     explained.sort_by_key(|fault| !is_new(fault));
-    let mut text = faults(explained, is_new, &document.negatives, style);
+    let mut text = faults(explained, is_new, answer.children(), style);
     text += &hint(report, style);
     if all {
         text += &repeated_negatives(report, style);
@@ -43,11 +43,11 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
     }
     let listed = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
     // With --limit, a note says how many findings are left out, and this list would count too few.
-    others(&mut text, listed, all || document.whole().findings.len() > report.findings.len(), style);
-    if let Some(job) = &document.job_summary {
+    others(&mut text, listed, all || answer.report().findings.len() > report.findings.len(), style);
+    if let Some(job) = answer.job_summary() {
         text += &super::summary::text(job, style);
     }
-    let totals = summary(document.verdict(), style);
+    let totals = summary(answer.verdict(), style);
     match terminal::height().filter(|_| style.width.is_some()) {
         Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
         _ => text + &totals,
@@ -56,14 +56,10 @@ pub fn report(document: &AuditDocument, fail_on: FailOn, all: bool, style: &Styl
 
 /// The audit's report as text, without the healed faults, which appear only in the totals. If `open_problems` is given,
 /// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
-pub fn overview(
-    verdict: ScopedVerdict<'_>,
-    negatives: &NegativeTracker,
-    open_problems: Option<&str>,
-    style: &Style,
-) -> String {
-    let report = verdict.report;
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, negatives, style);
+pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style) -> String {
+    let verdict = answer.verdict();
+    let report = answer.report();
+    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer.children(), style);
     text += &hint(report, style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
     let lines = match open_problems {
@@ -104,7 +100,7 @@ fn hint(report: &AuditReport, style: &Style) -> String {
 pub fn faults<'f>(
     faults: impl IntoIterator<Item = &'f Fault>,
     is_new: impl Fn(&Fault) -> bool,
-    negatives: &NegativeTracker,
+    negatives: &NegativeChildren,
     style: &Style,
 ) -> String {
     let mut text = String::new();

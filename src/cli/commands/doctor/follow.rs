@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use raftscope::audit::Audit;
+use raftscope::auditor::continuous::{GrowingLog, Turn};
 use raftscope::diagnosis::ProblemSource;
 use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
 use raftscope::error::Error;
 use raftscope::feed::ProblemFeed;
 use raftscope::metrics::Observation;
-use raftscope::record::continuous::{GrowingLog, Turn};
 use raftscope::render::Format;
 use raftscope::types::Index;
 

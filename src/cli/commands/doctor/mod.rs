@@ -13,14 +13,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use raftscope::audit::report::{AuditPlan, AuditVerdict, FailOn};
+use raftscope::audit::report::AuditVerdict;
+use raftscope::auditor::AuditRequest;
 use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::doctor::{DoctorReport, GateOutcome, GateVerdict, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::metrics::{self, Observation};
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Replay, Subscriber};
+use raftscope::replay::{Purpose, Subscriber};
 use raftscope::types::Index;
 use raftscope::words::counted;
 use serde::Serialize;
@@ -139,10 +140,10 @@ impl DoctorCommand {
         let Some(mut replay) = replay.inspect_err(|_| live.note_origin(reporter))? else {
             return self.print(self.without_evidence(path), live, reporter);
         };
-        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.selection.types };
-        let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
+        let everything = Filter::default();
+        let request = AuditRequest::new(&everything, &self.selection.types);
         let mut diagnosis = diagnose(
-            DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run },
+            DiagnosisSource::Log { replay: &mut replay, request, companion: None },
             &self.question(&source),
             reporter,
         )?;

@@ -13,10 +13,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use raftscope::auditor::continuous::{GrowingLog, Turn};
 use raftscope::error::Error;
 use raftscope::feed::overwritten;
 use raftscope::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
-use raftscope::record::continuous::{GrowingLog, Turn};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Reached, Replay, Subscriber};

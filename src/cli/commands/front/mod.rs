@@ -9,17 +9,17 @@ mod ledger;
 use std::path::PathBuf;
 
 use clap::Parser;
+use raftscope::audit::answer::json::AnswerJson;
 use raftscope::audit::answer::scope::AuditScope;
-use raftscope::audit::fault::negative::NegativeTracker;
-use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::audit::words::verdict::ScopedVerdict;
+use raftscope::audit::report::{AuditReport, AuditVerdict, FailOn};
+use raftscope::auditor::{AuditAnswer, AuditRequest};
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;
 use raftscope::error::Error;
 use raftscope::history::{ActHistory, Wanted};
 use raftscope::render::Format;
+use raftscope::replay::Purpose;
 use raftscope::replay::clock::EntryTime;
-use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
 use raftscope::words::{counted, times};
@@ -34,7 +34,6 @@ use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{SourceRequest, pipe};
-use crate::cli::legacy::keys::AuditDocument;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -84,41 +83,32 @@ impl FrontPage {
         line.warn_of_unused(&["unsafe-show-secrets"], "without a command; `raftscope history` takes it", reporter);
         let shown = pipe::heading(&path);
         let Some(mut replay) = source.replay(&self.selection, Purpose::History, &reporter.quieter())? else {
-            let document = AuditDocument::from(AuditReport::of_nothing(&path)?);
+            let answer = AuditAnswer::of_nothing(&path)?;
             match self.output.style.format {
                 Format::Table => {
-                    self.output.ready_text(&text::report(&document, FailOn::default(), false, &self.output.style))?;
+                    self.output.ready_text(&text::report(&answer, FailOn::default(), false, &self.output.style))?;
                 }
-                _ => self.output.document(&document)?,
+                _ => self.output.document(&AnswerJson::new(&answer))?,
             }
-            return Ok(self.replay.exit(document.report.verdict));
+            return Ok(self.replay.exit(answer.report().verdict));
         };
-        let (fail_on, rows) = (FailOn::default(), &self.selection);
-        let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
+        let rows = &self.selection;
+        let request = AuditRequest::new(&rows.filter, &rows.types);
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
         let quieter = &reporter.quieter();
-        let mut negatives = NegativeTracker::default();
-        negatives.add_reconstructed(&replay.reconstruction());
-        let run = &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
-            let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
-            all.push(&mut negatives);
-            quieter.run_with(replay, &mut all, &mut history)
-        };
-        let log = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
+        let log = DiagnosisSource::Log { replay: &mut replay, request, companion: Some(&mut history) };
         let diagnosis = diagnose(log, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
         reporter.describe_end(&replay);
-        let (mut found, report) =
-            (diagnosis.report, diagnosis.audit.map_or_else(|| AuditReport::of_nothing(&path), Ok)?);
-        let mut scope = AuditScope::after_replay(&replay, &report, &rows.filter);
-        // The diagnosis needs more tables than the audit.
-        scope.coverage.clone_from(&found.coverage);
+        let mut found = diagnosis.report;
+        let answer = diagnosis.audit.map_or_else(|| AuditAnswer::of_nothing(&path), Ok)?;
+        let report = answer.report();
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
-                report: &report,
-                scope: &scope,
+                report,
+                scope: answer.verdict().scope,
                 problems: &found.problems,
                 incidents: found.listed_incidents(),
             })?;
@@ -138,12 +128,8 @@ impl FrontPage {
             found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
             let mut words = ProblemText::new(&found, &self.output.style);
             words.headlines(&found.incidents(true), "`raftscope doctor`");
-            let overview = text::overview(
-                ScopedVerdict { report: &report, scope: &scope },
-                &negatives,
-                found.totals().open_words_with_incidents().as_deref(),
-                &self.output.style,
-            );
+            let overview =
+                text::overview(&answer, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
             self.output.ready_text(&(words.text + &overview))?;
             // The overview has counted the wrong counts outside the filter.
             let unlisted = diagnosis.unlisted.saturating_sub(report.wrong_outside_filter.len());

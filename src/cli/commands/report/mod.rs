@@ -9,12 +9,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use raftscope::error::Error;
 use raftscope::ledger::OutputFile;
-use raftscope::replay::{Purpose, Replay, Subscriber};
-use raftscope::report::assembly::{
-    AssembledReport, HtmlOptions, ReplayDriver, ReportEvidence, ReportReach, ReportRequest,
-};
+use raftscope::replay::Purpose;
+use raftscope::report::assembly::{AssembledReport, HtmlOptions, ReportEvidence, ReportReach, ReportRequest};
 use raftscope::report::{html, markdown};
-use raftscope::types::Index;
 
 use super::export::cannot_write;
 use crate::cli::args::ask::AskFlags;
@@ -166,14 +163,4 @@ fn is_report(file: File) -> bool {
     let mut first = Vec::new();
     let is_read = file.take(marks.concat().len() as u64).read_to_end(&mut first).is_ok();
     is_read && marks.iter().any(|mark| first.starts_with(mark.as_bytes()))
-}
-
-impl ReplayDriver for &Reporter {
-    fn replay_range(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
-        self.run(replay, subscribers)
-    }
-
-    fn replay_to(self, replay: &mut Replay, last: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
-        self.run_to(replay, last, subscribers)
-    }
 }

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use raftscope::audit::report::{AuditPlan, FailOn};
+use raftscope::auditor::AuditRequest;
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::doctor::IdPrefix;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::ledger::{LedgerFile, LedgerSpan};
+use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
-use raftscope::replay::{Replay, Subscriber};
 
 use super::{SHORT_ID, WhyCommand};
 use crate::cli::commands::doctor::ProblemListing;
@@ -30,9 +30,9 @@ impl WhyCommand {
         reporter: &Reporter,
     ) -> Result<bool, Error> {
         let Some(id) = as_id(what) else { return Ok(false) };
-        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.types.0 };
-        let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
-        let is_known = self.incident(&id, DiagnosisSource::Log { replay, plan, prove: false, run }, path, reporter)?;
+        let everything = Filter::default();
+        let request = AuditRequest::new(&everything, &self.types.0);
+        let is_known = self.incident(&id, DiagnosisSource::Log { replay, request, companion: None }, path, reporter)?;
         if !is_known {
             replay.rewind()?;
         }

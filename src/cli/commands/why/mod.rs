@@ -8,10 +8,10 @@ mod ledger;
 mod panic;
 
 use clap::Args;
-use raftscope::audit::Audit;
-use raftscope::audit::answer::broken::BrokenCount;
+use raftscope::auditor::{AuditRequest, Auditor};
 use raftscope::entry::message::Message;
 use raftscope::error::Error;
+use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
 use raftscope::history::chain::ChainTracer;
 use raftscope::history::focus::JobFocus;
@@ -272,14 +272,15 @@ impl WhyCommand {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut probe = EntryProbe::in_log(at, replay, &bodies);
-        let mut audit = Audit::of_log(replay, &bodies, self.types.0.clone(), None);
+        let everything = Filter::default();
+        let mut auditor = Auditor::start(AuditRequest::new(&everything, &self.types.0), replay, &bodies, None)?;
         if shows_effect_later(at, replay) {
-            reporter.muted().run_to(&mut replay.fork(), replay.range.1, &mut [&mut audit])?;
+            reporter.muted().run_to(&mut replay.fork(), replay.range.1, &mut auditor.subscribers(&mut []))?;
             reporter.run_to(replay, at, &mut [&mut probe])?;
         } else {
-            reporter.run_to(replay, at, &mut [&mut probe, &mut audit])?;
+            reporter.run_to(replay, at, &mut auditor.subscribers(&mut [&mut probe]))?;
         }
-        let broken = BrokenCount::by_entry(at, audit.finish(replay.state()).all_findings());
+        let broken = auditor.counts_broken_by(at, replay.state());
         reporter.describe_end(replay);
         let Some(entry) = &probe.entry else {
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();

@@ -1,4 +1,4 @@
-//! Makes the report of `audit` from the findings in a ledger.
+//! Makes the answer of `audit` from the findings in a ledger.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
@@ -10,13 +10,12 @@ use super::faults::{EarlyEnd, FaultRows};
 use super::jobs::{entry_at, entry_of};
 use super::{StoredCounts, findings, last_state, term_at};
 use crate::audit::Audited;
+use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::scope::{AuditScope, CheckedJobs, FinalSummary};
 use crate::audit::answer::selection::{AuditedEvidence, WholeAudit};
-use crate::audit::fault::Fault;
-use crate::audit::fault::job_of;
-use crate::audit::fault::negative::NegativeTracker;
 use crate::audit::fault::rewind::CountHistory;
+use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
 use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDGER, MissingEntries, ReplayBase};
 use crate::error::Error;
@@ -30,19 +29,12 @@ use crate::replay::notes::Notes;
 use crate::types::{Index, JobKey};
 use crate::words::counted;
 
-/// The audit of a ledger.
-pub struct StoredAudit {
-    pub report: AuditReport,
-    pub negatives: NegativeTracker,
-    pub scope: AuditScope,
-}
-
 impl LedgerFile {
-    /// Returns the report on a range without entries.
+    /// Returns the answer for a range without entries.
     #[doc(hidden)]
-    pub fn audit_of_nothing(&self) -> Result<AuditReport, LedgerError> {
+    pub fn audit_of_nothing(&self) -> Result<AuditAnswer, LedgerError> {
         let summary = self.query(|conn| self.evidence_summary(conn))?;
-        Ok(AuditReport::new(summary, Audited::default(), FailOn::default(), true))
+        Ok(AuditAnswer::new(AuditReport::new(summary, Audited::default(), FailOn::default(), true)))
     }
 
     /// A ledger does not have the counters that an entry only made worse.
@@ -68,7 +60,12 @@ impl LedgerFile {
 }
 
 impl StoredCounts<'_> {
-    pub fn audit(&self, plan: &AuditPlan<'_>, notes: impl Notes) -> Result<StoredAudit, Error> {
+    pub(crate) fn audit(
+        &self,
+        plan: &AuditPlan<'_>,
+        wants_summary: bool,
+        notes: impl Notes,
+    ) -> Result<AuditAnswer, Error> {
         let ledger = self.ledger;
         let mut omissions = self.omissions()?;
         let mut found = ledger.query(findings::read)?;
@@ -80,9 +77,10 @@ impl StoredCounts<'_> {
                 counted(restarts, "restart")
             ));
         }
-        let negatives = ledger.query(|conn| findings::negatives(conn, self.to))?;
+        let children = ledger.query(|conn| findings::negatives(conn, self.to))?;
+        // Older ledgers did not store the detail of a negative count.
         for finding in found.iter_mut().filter(|finding| finding.detail.is_none()) {
-            finding.detail = negatives.detail_of(finding);
+            finding.detail = negative::clause(finding, children.of(finding));
         }
         let end = ledger.query(|conn| self.early_end(conn, &found))?;
         let audited = ledger.query(|conn| self.audited(conn, found, end.as_ref()))?;
@@ -102,9 +100,13 @@ impl StoredCounts<'_> {
                     .into(),
             );
         }
+        if wants_summary {
+            omissions
+                .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
+        }
         let checked = Some(ledger.query(|_| self.checked_jobs(&report, plan.filter))?);
         let scope = AuditScope { checked, coverage: None, reconstructed: self.reconstructed.clone(), omissions };
-        Ok(StoredAudit { report, negatives, scope })
+        Ok(AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..AuditAnswer::new(report) })
     }
 
     fn checked_jobs(&self, report: &AuditReport, filter: &Filter) -> Sqlite<CheckedJobs> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{StoredCounts, term, term_at};
-use crate::audit::fault::negative::{NegativeTracker, SubtractedChild};
+use crate::audit::fault::negative::{NegativeChildren, SubtractedChild};
 use crate::audit::fault::{FaultEnd, counter_named};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind, Rule, Severity, Until};
 use crate::audit::mechanism::Mechanism;
@@ -157,10 +157,10 @@ pub(super) fn time_in(row: &Row<'_>) -> Sqlite<Option<EntryTime>> {
 }
 
 /// Reads the children behind the negative counts up to the entry `last`.
-pub(super) fn negatives(conn: &Connection, last: Index) -> Sqlite<NegativeTracker> {
+pub(super) fn negatives(conn: &Connection, last: Index) -> Sqlite<NegativeChildren> {
     let sql = "SELECT *, json_quote(counter) AS counter_json FROM v_negative
                 WHERE child NOT NULL AND idx <= ? ORDER BY child";
-    let mut negatives = NegativeTracker::default();
+    let mut negatives = NegativeChildren::default();
     conn.rows(sql, [int(last.0)], |row| {
         let parent = JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("parent")?.as_str()?);
         let counter: Counter = json_in(row, "counter_json")?;

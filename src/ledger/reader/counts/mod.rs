@@ -20,7 +20,6 @@ use crate::ledger::{CountGap, LedgerError, LedgerGap};
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, Position, Term};
-pub use audit::StoredAudit;
 
 /// The counts in a range of a ledger. It holds one read transaction, so a recorder cannot change what it reads.
 pub struct StoredCounts<'l> {

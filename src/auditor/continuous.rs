@@ -8,17 +8,17 @@ use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
 
-use super::{AuditOptions, FindingDelivery, Recorder, subscribers};
-use crate::audit::answer::scope::AuditScope;
-use crate::audit::fault::negative::NegativeTracker;
-use crate::audit::report::{AuditPlan, AuditReport, FailOn};
-use crate::audit::{Audit, Audited};
+use super::running::answer;
+use super::{AuditAnswer, AuditRequest, Auditor, select};
+use crate::audit::AuditResults;
+use crate::audit::report::FailOn;
 use crate::doctor::IncidentWatch;
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::follow::{FollowedBodies, StartCause};
 use crate::ledger::{self, Ledger, LedgerError, LedgerProblem, ReportedFindings};
 use crate::metrics::{MetricsServer, Observation};
+use crate::record::Recorder;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 
@@ -63,73 +63,62 @@ pub trait FindingListener {
     fn start_over(&mut self, cause: StartCause);
 
     /// Marks the findings that the reader already knows, such as those of a baseline.
-    fn mark_known(&self, report: &mut AuditReport);
+    fn mark_known(&self, answer: &mut AuditAnswer);
 
     /// Receives a report that has a new finding among the earlier ones.
-    fn found(&mut self, report: &AuditReport, negatives: &NegativeTracker) -> Result<(), Error>;
+    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error>;
 }
 
 pub struct ContinuousAudit<'a> {
     /// The path of the log, for the commands that the metrics suggest.
     pub path: &'a Path,
-    pub plan: AuditPlan<'a>,
-    pub options: AuditOptions<'a>,
+    pub request: AuditRequest<'a>,
     /// The server gets metrics only if the options name a ledger.
     pub metrics: Option<&'a MetricsServer>,
 }
 
 impl ContinuousAudit<'_> {
-    /// Runs until the log says to stop. Returns the last report with its scope, or `None` if no replay ever began.
+    /// Runs until the log says to stop. Returns the last answer, or `None` if no replay ever began.
     pub fn run(
         &self,
         log: &mut impl GrowingLog,
         listener: &mut impl FindingListener,
         mut notes: impl Notes,
-    ) -> Result<Option<(AuditScope, AuditReport)>, Error> {
+    ) -> Result<Option<AuditAnswer>, Error> {
         let bodies = log.bodies();
         let mut watch = IncidentWatch::new(self.path.to_owned());
         let mut ledger = None;
         let mut summary = None;
         'replays: while let Some(mut replay) = log.start()? {
-            if let (Some(path), None) = (self.options.db, &ledger) {
+            if let (Some(path), None) = (self.request.options.db, &ledger) {
                 if !wait_for_readers(path, log, &mut notes) {
                     break;
                 }
                 ledger = Some(Ledger::open_to_record(path)?);
             }
             if summary.is_none() {
-                self.plan.filter.check(&replay.evidence)?;
+                self.request.plan.filter.check(&replay.evidence)?;
             }
             listener.start_over(log.cause());
             watch.start_over(log.cause(), &replay);
-            let mut recorder = None;
-            if let Some(ledger) = ledger.take() {
-                let new = Recorder::new(ledger, &replay, &bodies, self.plan.types, self.options.ledger)?;
-                recorder = Some(new.with_delivery(FindingDelivery::Confirmed).deferring_flushes(log.longest_turn()));
-            }
-            let mut audit = Audit::of_log(&replay, &bodies, self.plan.types.clone(), self.options.min_running);
+            let mut auditor = Auditor::start(self.request, &replay, &bodies, ledger.take())?;
+            auditor.recorder = auditor.recorder.map(|recorder| recorder.deferring_flushes(log.longest_turn()));
             let mut revision = None;
             let mut reported = HashSet::new();
-            loop {
-                // A finding is reported in the turn that replays its entry.
-                let mut negatives = NegativeTracker::default();
-                if revision.is_none() {
-                    negatives.add_reconstructed(&replay.reconstruction());
-                }
-                let mut subscribers = subscribers(&mut audit, recorder.as_mut());
-                subscribers.push(&mut negatives);
-                let Some(turn) = log.advance_or_wait(&mut replay, &mut subscribers)? else { break };
+            while let Some(turn) = log.advance_or_wait(&mut replay, &mut auditor.subscribers(&mut []))? {
+                let audit = &mut auditor.audit;
                 audit.proven = audit.proven.max(replay.proven);
                 let has_changed = turn == Turn::Grew && revision.replace(audit.revision()) != Some(audit.revision());
-                let mut audited = has_changed.then(|| audit.so_far(replay.state()));
-                if let Some(recorder) = &mut recorder {
+                let mut results = has_changed.then(|| audit.results_so_far(replay.state()));
+                let mut audited = results.as_mut().map(|results| &mut results.audited);
+                if let Some(recorder) = &mut auditor.recorder {
                     if turn == Turn::Grew {
-                        if self.plan.fail_on == FailOn::New
+                        if self.request.plan.fail_on == FailOn::New
                             && let Some(audited) = &mut audited
                         {
                             recorder.mark_known(audited);
                         }
-                        match recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, &mut notes) {
+                        match recorder.commit(replay.state(), audited, audit.forgotten().before, &mut notes) {
                             // A reader has begun a transaction during the first replay.
                             Err(error) if is_busy(&error) => continue 'replays,
                             committed => committed?,
@@ -142,47 +131,47 @@ impl ContinuousAudit<'_> {
                     }
                     recorder.flush_if_due(&replay)?;
                 }
-                let Some(audited) = audited else { continue };
+                let Some(results) = results else { continue };
                 // A report tries the remedy on a copy of the state, so only a new finding is worth one.
-                let found: HashSet<_> = audited.all_findings().iter().map(|f| (f.kind, f.at.index)).collect();
+                let found: HashSet<_> = results.audited.all_findings().iter().map(|f| (f.kind, f.at.index)).collect();
                 if !found.is_subset(&reported) {
-                    let report = self.report_so_far(&audit, audited, &mut replay, listener)?;
-                    listener.found(&report, &negatives)?;
-                    if let Some(recorder) = &mut recorder {
+                    let answer = answer_so_far(&auditor, results, &mut replay, listener)?;
+                    listener.found(&answer)?;
+                    if let Some(recorder) = &mut auditor.recorder {
                         recorder.mark_reported(&ReportedFindings {
-                            findings: report.all_findings(),
+                            findings: answer.report.all_findings(),
                             last: replay.reached.index,
                         })?;
                     }
                 }
                 reported = found;
-                audit.forget_settled(replay.state());
+                auditor.audit.forget_settled(replay.state());
             }
-            ledger = recorder.map(|recorder| recorder.stop(replay.state())).transpose()?;
+            ledger = auditor.recorder.take().map(|recorder| recorder.stop(replay.state())).transpose()?;
             // The files can be gone if the replay starts over; the next one then brings the summary.
-            let report = self.report_so_far(&audit, audit.so_far(replay.state()), &mut replay, listener);
-            summary = Some(report.map(|report| (AuditScope::after_replay(&replay, &report, self.plan.filter), report)));
+            let results = auditor.audit.results_so_far(replay.state());
+            summary = Some(answer_so_far(&auditor, results, &mut replay, listener));
         }
         summary.transpose()
     }
+}
 
-    fn report_so_far(
-        &self,
-        audit: &Audit<'_>,
-        audited: Audited,
-        replay: &mut Replay,
-        listener: &impl FindingListener,
-    ) -> Result<AuditReport, Error> {
-        // The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
-        let _ = self.plan.filter.check(&replay.evidence);
-        let mut report = self.plan.report(audited, replay, ())?;
-        listener.mark_known(&mut report);
-        report.complete &= !audit.forgotten().has_damage;
-        if self.plan.filter.is_empty() && replay.since().is_none() {
-            report.healed += audit.forgotten().healed;
-        }
-        Ok(report)
+fn answer_so_far(
+    auditor: &Auditor<'_>,
+    results: AuditResults,
+    replay: &mut Replay,
+    listener: &impl FindingListener,
+) -> Result<AuditAnswer, Error> {
+    let Auditor { request, audit, .. } = auditor;
+    // The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
+    let _ = request.plan.filter.check(&replay.evidence);
+    let mut answer = select(answer(results, request, replay, ()), request, replay)?;
+    listener.mark_known(&mut answer);
+    answer.report.complete &= !audit.forgotten().has_damage;
+    if request.plan.filter.is_empty() && replay.since().is_none() {
+        answer.report.healed += audit.forgotten().healed;
     }
+    Ok(answer)
 }
 
 /// A recorder needs the file to itself once, to give it a write-ahead log. Returns false if it is time to stop.

@@ -1,0 +1,91 @@
+//! Audits a log, a state or a ledger in one call, and returns one answer.
+//!
+//! ```text
+//! start → replay → prove the causes → save to the ledger → try the remedy → filter → answer
+//! ```
+//!
+//! [`crate::audit`] finds the faults, and [`crate::record`] saves them. This module puts those steps in order. `running.rs`
+//! has an audit in progress, which the commands that drive their own replay use too. `continuous.rs` follows a running
+//! server with it.
+
+#[doc(hidden)]
+pub mod continuous;
+mod driver;
+mod older;
+mod request;
+mod running;
+
+#[doc(hidden)]
+pub use self::{
+    driver::ReplayDriver,
+    request::{AuditRequest, OtherCopies},
+    running::Auditor,
+};
+pub use crate::audit::answer::AuditAnswer;
+use crate::audit::answer::scope::AuditScope;
+use crate::error::Error;
+use crate::ledger::StoredCounts;
+use crate::replay::{Replay, Subscriber, TrialOutcome};
+use crate::rows::LogBodies;
+
+#[doc(hidden)]
+pub enum AuditSource<'s> {
+    /// The replay of a log or a state must be at its base. The audit leaves it at the end of its range.
+    Replay(&'s mut Replay),
+    Ledger(&'s StoredCounts<'s>),
+}
+
+#[doc(hidden)]
+pub fn audit(
+    source: AuditSource<'_>,
+    request: &AuditRequest<'_>,
+    driver: impl ReplayDriver,
+) -> Result<AuditAnswer, Error> {
+    let answer = match source {
+        AuditSource::Ledger(counts) => counts.audit(&request.plan, request.explains_summary, driver)?,
+        AuditSource::Replay(replay) => {
+            replay.check_last_state()?;
+            let whole = audit_all_jobs(replay, request, &mut [], driver)?;
+            let mut answer = select(whole, request, replay)?;
+            if let Some(copies) = request.copies {
+                answer.scope.omissions.extend(older::take_origins(&mut answer.report, replay, copies)?);
+            }
+            answer
+        }
+    };
+    request.plan.warn_of_filter(&answer.report, answer.last, driver);
+    Ok(answer)
+}
+
+/// Runs the replay, and returns its answer before the filter. `companions` see the same entries. If there are any, the
+/// replay's version must have been inferred already.
+pub(crate) fn audit_all_jobs(
+    replay: &mut Replay,
+    request: &AuditRequest<'_>,
+    companions: &mut [&mut dyn Subscriber],
+    driver: impl ReplayDriver,
+) -> Result<AuditAnswer, Error> {
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let start = |replay: &Replay| Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?);
+
+    let mut auditor = start(replay)?;
+    if driver.infer_rules(replay, &mut auditor.subscribers(&mut []))? == TrialOutcome::Refuted {
+        // The auditor has seen entries under the wrong rules, and the replay is back at its base.
+        auditor = start(replay)?;
+    }
+    driver.replay_range(replay, &mut auditor.subscribers(companions))?;
+    auditor.finish(replay, driver)
+}
+
+/// Applies the filter to the answer about all jobs, and records what was checked.
+pub(crate) fn select(whole: AuditAnswer, request: &AuditRequest<'_>, replay: &Replay) -> Result<AuditAnswer, Error> {
+    let report = request.plan.filtered_report(whole.report, replay)?;
+    let mut scope = AuditScope::after_replay(replay, &report, request.plan.filter);
+    let mut causes = report.faults.iter().flat_map(|fault| &fault.causes);
+    if request.options.prove && causes.any(|cause| scope.reconstructed.contains(cause.first.at.index)) {
+        let omission = "--prove can test a cause among those entries only with an older backup in --backup";
+        scope.omissions.push(omission.to_owned());
+    }
+    Ok(AuditAnswer { report, scope, ..whole })
+}

@@ -1,0 +1,102 @@
+//! An audit in progress, with the recorder that saves it.
+
+use super::request::AuditRequest;
+use crate::acts::Subject;
+use crate::audit::answer::AuditAnswer;
+use crate::audit::answer::broken::BrokenCount;
+use crate::audit::answer::summary::SummaryTracker;
+use crate::audit::report::FailOn;
+use crate::audit::{Audit, AuditResults};
+use crate::error::Error;
+use crate::fsm::state::State;
+use crate::ledger::Ledger;
+use crate::record::{self, Recorder};
+use crate::replay::notes::Notes;
+use crate::replay::{Replay, Subscriber};
+use crate::rows::Bodies;
+use crate::types::Index;
+
+pub struct Auditor<'a> {
+    pub(super) request: AuditRequest<'a>,
+    pub(super) audit: Audit<'a>,
+    pub(super) recorder: Option<Recorder<'a>>,
+    summary: Option<SummaryTracker>,
+}
+
+impl<'a> Auditor<'a> {
+    /// The replay must be at its base. If there is a `ledger`, it records the replay.
+    pub fn start(
+        request: AuditRequest<'a>,
+        replay: &Replay,
+        bodies: &'a dyn Bodies,
+        ledger: Option<Ledger>,
+    ) -> Result<Self, Error> {
+        let AuditRequest { plan, options, delivery, .. } = request;
+        // The recorder comes first, because it anchors the reconstructed counts in the ledger's.
+        let recorder = match ledger {
+            Some(ledger) => {
+                Some(Recorder::new(ledger, replay, bodies, plan.types, options.ledger)?.with_delivery(delivery))
+            }
+            None => None,
+        };
+        let audit = Audit::of_log(replay, bodies, plan.types.clone(), options.min_running);
+        let summary = match plan.filter.subject() {
+            Some(Subject::Job(job)) if request.explains_summary => Some(SummaryTracker::new(job.clone())),
+            _ => None,
+        };
+        Ok(Auditor { request, audit, recorder, summary })
+    }
+
+    /// Returns what the replay has to call: the auditor's own subscribers, and then the caller's `companions`.
+    pub fn subscribers<'s>(&'s mut self, companions: &'s mut [&mut dyn Subscriber]) -> Vec<&'s mut dyn Subscriber> {
+        let mut all = record::subscribers(&mut self.audit, self.recorder.as_mut());
+        if let Some(summary) = &mut self.summary {
+            all.push(summary);
+        }
+        for companion in companions {
+            all.push(&mut **companion);
+        }
+        all
+    }
+
+    /// Completes the ledger after the replay has run, and returns the answer about all jobs.
+    pub(crate) fn finish(self, replay: &mut Replay, mut notes: impl Notes) -> Result<AuditAnswer, Error> {
+        let Auditor { request, audit, recorder, summary } = self;
+        let mut results = audit.into_results(replay.state());
+        if request.options.prove {
+            results.audited.prove(replay)?;
+        }
+        if let Some(mut recorder) = recorder {
+            if request.plan.fail_on == FailOn::New {
+                recorder.mark_known(&mut results.audited);
+            }
+            recorder.finish(replay.state(), &mut results.audited, &mut notes)?;
+        }
+        let mut answer = answer(results, &request, replay, notes);
+        answer.job_summary = summary.and_then(|summary| summary.finish(replay));
+        Ok(answer)
+    }
+
+    /// Ends an audit whose caller wants only the ledger.
+    pub fn into_ledger(self, state: &State) -> Result<Ledger, Error> {
+        let recorder = self.recorder.ok_or_else(|| Error::Internal("the audit has no ledger".into()))?;
+        recorder.finish(state, &mut self.audit.finish(state), ())
+    }
+
+    /// Ends an audit whose caller asks about one entry.
+    pub fn counts_broken_by(self, entry: Index, state: &State) -> Vec<BrokenCount> {
+        BrokenCount::by_entry(entry, self.audit.finish(state).all_findings())
+    }
+}
+
+/// Makes the answer about all jobs.
+pub(super) fn answer(
+    results: AuditResults,
+    request: &AuditRequest<'_>,
+    replay: &mut Replay,
+    notes: impl Notes,
+) -> AuditAnswer {
+    let AuditResults { audited, children } = results;
+    let report = request.plan.unfiltered_report(audited, replay, notes);
+    AuditAnswer { children, reached: replay.reached.index, last: replay.last(), ..AuditAnswer::new(report) }
+}

@@ -1,0 +1,145 @@
+//! Prints the answer of `audit` in the chosen format, and within the limit. `text.rs` lays out the text.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::io::Write;
+
+use raftscope::audit::answer::json::AnswerJson;
+use raftscope::audit::finding::Finding;
+use raftscope::audit::report::AuditVerdict;
+use raftscope::audit::words::verdict::ScopedVerdict;
+use raftscope::auditor::AuditAnswer;
+use raftscope::error::Error;
+use raftscope::ledger::ReportedFindings;
+use raftscope::render::Format;
+use raftscope::report::{junit, sarif};
+use raftscope::words::counted;
+
+use super::{AuditCommand, text};
+use crate::cli::legacy::baseline::{self, Fingerprint};
+use crate::cli::legacy::keys::{self, AuditDocument};
+use crate::cli::legacy::preview::ReconcilePreview;
+use crate::cli::output::terminal::Reporter;
+use crate::cli::output::{pager, streams};
+
+/// The columns of a finding in CSV. The table is in words.
+pub(super) const COLUMNS: &str = "kind severity namespace parent job group counter value min_value stored recount final_value index \
+                       term entry until until_entry type ignore_flag partial last_index detail committed leader_change \
+                       cause known";
+
+impl AuditCommand {
+    pub(super) fn print(
+        &self,
+        answer: &AuditAnswer,
+        preview: Option<&ReconcilePreview>,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        let report = answer.listed();
+        let output = &self.output;
+        let fail_on = self.fail_on;
+        match output.style.format {
+            Format::Table => {
+                if let Some(preview) = preview {
+                    output.exact_text(&preview.text())?;
+                }
+                if report.has_baseline {
+                    output.exact_text(&baseline::comparison(&Vec::from_iter(&answer.report().faults), fail_on))?;
+                }
+                output.ready_text(&text::report(answer, fail_on, self.all, &output.style))
+            }
+            Format::Json => output.document(&AuditDocument { answer: AnswerJson::new(answer), preview }),
+            Format::Ndjson => {
+                output.records(COLUMNS, &keys::finding_rows(answer, self.rows(answer, reporter), !self.all))
+            }
+            Format::Csv => output.records(COLUMNS, self.rows(answer, reporter)),
+            Format::Sarif => output.document(&sarif::log_with_verdict(report, answer.verdict(), fail_on, self.all)),
+            Format::Junit => {
+                let mut out = output.stdout();
+                let written = junit::write_with_verdict(report, answer.verdict(), fail_on, &mut out);
+                written.and_then(|()| out.flush()).map_err(Error::Output)
+            }
+        }
+    }
+
+    /// Says on stderr what the audit has left out, as far as the format has no place for that.
+    pub(super) fn state_limits(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
+        let format = self.output.style.format;
+        if !matches!(format, Format::Table | Format::Json) {
+            for caveat in verdict.caveats() {
+                reporter.warn(caveat);
+            }
+        } else if self.replay.allow_incomplete
+            && verdict.scope.coverage.is_none()
+            && verdict.missing_evidence().is_some()
+        {
+            reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
+        }
+        if format != Format::Table {
+            for omission in verdict.omissions() {
+                reporter.note(omission);
+            }
+        }
+    }
+
+    /// Tells the ledger which faults are no longer new. Those that the filter or the limit left out stay new.
+    pub(super) fn mark_reported(&self, answer: &AuditAnswer, reporter: &Reporter) -> Result<(), Error> {
+        let Some(db) = &self.db else { return Ok(()) };
+        pager::finish().map_err(Error::Output)?;
+        let findings = match self.output.style.format {
+            // With this limit, the user has asked only for the verdict.
+            _ if self.selection.limit == Some(0) => answer.report().all_findings(),
+            Format::Ndjson | Format::Csv => self.rows(answer, &reporter.muted()),
+            _ => answer.listed().all_findings(),
+        };
+        if !findings.is_empty()
+            && !streams::has_lost_output()
+            && let Err(error) = (ReportedFindings { findings, last: answer.reached() }).save(db)
+        {
+            reporter.warn(format!("the next run will report the same faults as new: {error}"));
+        }
+        Ok(())
+    }
+
+    /// Shortens the lists of an answer whose verdict is known.
+    pub(super) fn apply_limit(&self, answer: &mut AuditAnswer, reporter: &Reporter) {
+        let Some(mut limit) = self.selection.limit else { return };
+        let format = self.output.style.format;
+        if matches!(format, Format::Ndjson | Format::Csv) {
+            return;
+        }
+        let whole = answer.report();
+        if limit == 0 && matches!(format, Format::Junit | Format::Sarif) && whole.verdict != AuditVerdict::Clean {
+            reporter.note("--limit 0 counts as 1 here, because an empty report would look like a success");
+            limit = 1;
+        }
+        let lists_all = self.all || !matches!(format, Format::Table | Format::Sarif);
+        let findings = whole.findings.iter().filter(|finding| lists_all || self.fail_on.lists(finding)).count();
+        for (all, noun) in [(whole.faults.len(), "fault"), (findings, "other finding")] {
+            if let left_out @ 1.. = all.saturating_sub(limit) {
+                let verb = if left_out == 1 { "is" } else { "are" };
+                reporter.note(format!("{} {verb} not listed because of --limit", counted(left_out, noun)));
+            }
+        }
+        answer.shorten(limit, self.fail_on);
+    }
+
+    /// In NDJSON and CSV, each finding is a row. A limit keeps those that fail the audit before the others.
+    fn rows<'a>(&self, answer: &'a AuditAnswer, reporter: &Reporter) -> Vec<&'a Finding> {
+        let mut rows = answer.rows(&self.request().plan);
+        let limit = self.selection.max_rows();
+        if rows.len() > limit {
+            reporter.note(format!("--limit leaves out {}", counted(rows.len() - limit, "finding")));
+            let faults = answer.listed().faults.iter().filter(|fault| self.fail_on.fails_by(fault));
+            let new = faults.flat_map(|fault| &fault.findings).filter(|finding| !finding.known);
+            let failing = BTreeSet::from_iter(new.map(|finding| (finding.at.index, Fingerprint::of(finding))));
+            rows.sort_by_cached_key(|finding| {
+                let fails =
+                    self.fail_on.fails(finding) || failing.contains(&(finding.at.index, Fingerprint::of(finding)));
+                (!fails, Reverse(finding.severity))
+            });
+            rows.truncate(limit);
+            rows.sort_by_key(|finding| finding.at.index);
+        }
+        rows
+    }
+}
