@@ -1,10 +1,12 @@
 //! What an audit finds, and why.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::fault::{Fault, FaultEnd, WrongCount};
+use super::mechanism::Mechanism;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::replay::counts::{Bounds, ChildCounts};
@@ -311,13 +313,57 @@ impl Finding {
 
     /// The entries that play a part in it: its symptom, its causes, and the election before it.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Index> {
-        let causes = self.cause.iter().chain(self.worsened.iter().map(|(cause, _)| cause));
-        causes.map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
+        self.causes().map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
+    }
+
+    fn causes(&self) -> impl Iterator<Item = &Cause> {
+        self.cause.iter().chain(self.worsened.iter().map(|(cause, _)| cause))
+    }
+
+    pub(super) fn mechanisms(&self) -> BTreeSet<Mechanism> {
+        self.causes().map(Cause::mechanism).collect()
+    }
+
+    /// Takes over the guilty entries of a later finding.
+    pub(super) fn add_causes_of(&mut self, later: &Finding) {
+        if let Some(cause) = &later.cause {
+            self.worsen(cause, cause.at.index);
+        }
+        for (cause, indexes) in &later.worsened {
+            for index in indexes {
+                self.worsen(cause, *index);
+            }
+        }
+    }
+
+    /// Returns a copy with only the first entry of each later cause, because those lists can grow with every launch.
+    pub(super) fn brief_copy(&self) -> Self {
+        Finding {
+            worsened: self.worsened.iter().map(|(cause, _)| (cause.clone(), vec![cause.at.index])).collect(),
+            namespace: self.namespace.clone(),
+            parent: self.parent.clone(),
+            job: self.job.clone(),
+            group: self.group.clone(),
+            at: self.at.clone(),
+            until_entry: self.until_entry.clone(),
+            detail: self.detail.clone(),
+            leader_change: self.leader_change.clone(),
+            cause: self.cause.clone(),
+            ended: self.ended.clone(),
+            ..*self
+        }
+    }
+
+    pub(super) fn close(&mut self, at: &EntryRef) {
+        self.until = Some(Until::Index(at.index));
+        self.until_entry = Some(at.entry.clone());
+        self.ended = Some(FaultEnd::Entry(at.into()));
     }
 
     /// Notes a later entry that moved the count further away.
     pub(super) fn worsen(&mut self, cause: &Cause, index: Index) {
         match self.worsened.iter_mut().find(|(known, _)| known.mechanism() == cause.mechanism()) {
+            Some((_, indexes)) if indexes.last() == Some(&index) => {}
             Some((_, indexes)) => indexes.push(index),
             None => self.worsened.push((cause.clone(), vec![index])),
         }

@@ -266,7 +266,13 @@ pub struct AuditPlan<'p> {
 
 impl AuditPlan<'_> {
     /// The report on a replay that has reached the end of its range.
-    pub fn report(&self, audited: Audited, replay: &mut Replay, mut notes: impl Notes) -> Result<AuditReport, Error> {
+    pub fn report(
+        &self,
+        mut audited: Audited,
+        replay: &mut Replay,
+        mut notes: impl Notes,
+    ) -> Result<AuditReport, Error> {
+        remedy::find(&mut audited.faults, replay);
         let whole = self.unfiltered_report(audited, replay, &mut notes);
         let report = self.filtered_report(whole, replay)?;
         self.warn_of_filter(&report, replay.last(), notes);
@@ -283,21 +289,13 @@ impl AuditPlan<'_> {
     }
 
     /// Returns a report with every fault and finding of the range.
-    pub(crate) fn unfiltered_report(
-        &self,
-        mut audited: Audited,
-        replay: &mut Replay,
-        notes: impl Notes,
-    ) -> AuditReport {
+    pub(crate) fn unfiltered_report(&self, audited: Audited, replay: &Replay, notes: impl Notes) -> AuditReport {
         let from = replay.since().unwrap_or_default();
         let limits = CoverageLimits::of_audit(replay.state(), self.filter.scope());
         let is_answered = replay.reached.is_sure()
             && !matches!(replay.base, Base::Nothing(_))
             && !replay.begins_before_base()
             && limits.as_ref().is_none_or(|limits| limits.answered);
-        // Before the filter: the repair is judged by its effect on all jobs.
-        let at = (replay.reached.index, replay.reached.term);
-        remedy::find(&mut audited.faults, replay.fsm(), at);
         let whole = WholeAudit { summary: EvidenceSummary::of(replay, &audited), audited, from, is_answered };
         let report = self.report_on_range(whole, notes);
         let restores = restore::indexes(replay).filter(|index| (from..=replay.range.1).contains(index)).collect();

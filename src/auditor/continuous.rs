@@ -158,13 +158,14 @@ impl ContinuousAudit<'_> {
 
 fn answer_so_far(
     auditor: &Auditor<'_>,
-    results: AuditResults,
+    mut results: AuditResults,
     replay: &mut Replay,
     listener: &impl FindingListener,
 ) -> Result<AuditAnswer, Error> {
     let Auditor { request, audit, .. } = auditor;
     // The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
     let _ = request.plan.filter.check(&replay.evidence);
+    crate::audit::remedy::find(&mut results.audited.faults, replay);
     let mut answer = select(answer(results, request, replay, ()), request, replay)?;
     listener.mark_known(&mut answer);
     answer.report.complete &= !audit.forgotten().has_damage;

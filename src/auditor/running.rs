@@ -6,7 +6,7 @@ use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::summary::SummaryTracker;
 use crate::audit::report::FailOn;
-use crate::audit::{Audit, AuditResults};
+use crate::audit::{Audit, AuditResults, remedy};
 use crate::error::Error;
 use crate::fsm::state::State;
 use crate::ledger::Ledger;
@@ -72,6 +72,7 @@ impl<'a> Auditor<'a> {
             }
             recorder.finish(replay.state(), &mut results.audited, &mut notes)?;
         }
+        remedy::find(&mut results.audited.faults, replay);
         let mut answer = answer(results, &request, replay, notes);
         answer.job_summary = summary.and_then(|summary| summary.finish(replay));
         Ok(answer)
@@ -93,7 +94,7 @@ impl<'a> Auditor<'a> {
 pub(super) fn answer(
     results: AuditResults,
     request: &AuditRequest<'_>,
-    replay: &mut Replay,
+    replay: &Replay,
     notes: impl Notes,
 ) -> AuditAnswer {
     let AuditResults { audited, children } = results;

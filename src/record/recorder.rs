@@ -7,12 +7,12 @@
 //! ledger's checkpoint, and then adopts any open problem that it still does not know.
 
 use std::cell::RefCell;
+use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::pacing::{CheckpointPacing, FlushPacing};
-use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{
     CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count,
@@ -27,7 +27,7 @@ use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
-use crate::types::{Index, Term, Version};
+use crate::types::{Index, JobKey, Term, Version};
 
 const ENTRIES_PER_HANDOVER: usize = 2048;
 
@@ -164,13 +164,18 @@ impl<'b> Recorder<'b> {
 
     /// Notes each change in the description of a wrong count.
     pub(super) fn fault_observer(&self) -> FaultObserver {
-        let (revisions, mut latest) = (self.count_revisions.clone(), Vec::new());
-        Box::new(move |at, faults| {
-            let is_news = |fault: &&Fault| fault.until.as_ref().is_none_or(|until| until.index() >= at);
-            let now: Vec<Problem> = faults.iter().filter(is_news).map(wrong_count::problem).collect();
-            let changed = now.iter().filter(|problem| !latest.contains(*problem));
-            revisions.borrow_mut().extend(changed.map(|problem| ProblemRevision::new(at, problem.clone())));
-            latest = now;
+        let revisions = self.count_revisions.clone();
+        let mut open: HashMap<JobKey, Arc<Problem>> = HashMap::new();
+        Box::new(move |at, job, fault| {
+            let earlier = open.remove(job);
+            let Some(fault) = fault else { return };
+            let revision = ProblemRevision::new(at, wrong_count::problem(fault));
+            if fault.wrong_now {
+                open.insert(job.clone(), revision.description.clone());
+            }
+            if earlier.as_ref() != Some(&revision.description) {
+                revisions.borrow_mut().push(revision);
+            }
         })
     }
 

@@ -3,7 +3,7 @@
 
 use super::Detector;
 use crate::audit::finding::{Finding, FindingKind, Severity};
-use crate::audit::lasting::FindingList;
+use crate::audit::list::FindingList;
 use crate::entry::message::Message;
 use crate::evidence::{Damage, DamageKind};
 use crate::fsm::outcome::Outcome;

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::cause::BaseReason;
+use super::lasting::Lasting;
 use super::survivors::{self, Survivors};
 use super::{Detector, cause};
+use crate::audit::finding::FindingKind::{GroupDrift, Negative};
 use crate::audit::finding::{Cause, Finding, FindingKind};
-use crate::audit::lasting::{FindingList, Lasting};
+use crate::audit::list::FindingList;
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, GroupSummary};
 use crate::fsm::state::State;
@@ -18,26 +20,51 @@ use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
-/// The counters that follow allocations both up and down; the others only grow.
-const COUNTERS: [&str; 3] = ["Running", "Starting", "Unknown"];
+/// The counters that follow allocations both up and down. The others only grow.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct LiveCounts {
+    running: i64,
+    starting: i64,
+    unknown: i64,
+}
+
+impl LiveCounts {
+    /// Adds `step` to the counter that counts this allocation, if there is one.
+    fn plus(mut self, alloc: &Alloc, step: i64) -> Self {
+        match alloc.client_status.as_str() {
+            "running" => self.running += step,
+            "pending" => self.starting += step,
+            "unknown" => self.unknown += step,
+            _ => {}
+        }
+        self
+    }
+
+    fn named(self, counter: &str) -> Option<i64> {
+        match counter {
+            "Running" => Some(self.running),
+            "Starting" => Some(self.starting),
+            "Unknown" => Some(self.unknown),
+            _ => None,
+        }
+    }
+}
+
+/// One way in which a counter of a job can be wrong.
+#[derive(PartialEq, Eq, Hash)]
+struct GroupSymptom {
+    kind: FindingKind,
+    group: Arc<str>,
+    counter: &'static str,
+}
 
 #[derive(Default)]
 pub(crate) struct GroupDetector {
     /// The counted allocations by job, task group and CreateIndex of the job, without those that are all zero. The summary
     /// with the same CreateIndex counts them.
-    recounts: HashMap<(JobKey, Arc<str>, Index), [i64; 3], RandomState>,
-    lasting: Lasting<(JobKey, Arc<str>, &'static str)>,
-    negatives: Lasting<(JobKey, Arc<str>, &'static str)>,
+    recounts: HashMap<(JobKey, Arc<str>, Index), LiveCounts, RandomState>,
+    open: HashMap<JobKey, Lasting<GroupSymptom>, RandomState>,
     survivors: Survivors,
-}
-
-/// The position in [`COUNTERS`] of the one that counts this allocation.
-fn slot(alloc: &Alloc) -> Option<usize> {
-    ["running", "pending", "unknown"].iter().position(|status| alloc.client_status == *status)
-}
-
-fn stored(group: &GroupSummary) -> [i64; 3] {
-    [group.running, group.starting, group.unknown]
 }
 
 /// Returns every counter of a group with its name. An unknown Queued counts as zero.
@@ -64,14 +91,14 @@ impl GroupCounter<'_> {
     pub(crate) fn is_right(&self, state: &State) -> bool {
         let Some(group) = state.summary(self.job).and_then(|summary| summary.group(self.group)) else { return true };
         let recount = state.allocs_of(self.job).filter(|alloc| self.counts(alloc, state)).count() as i64;
-        COUNTERS.into_iter().zip(stored(group)).any(|counter| counter == (self.name, recount))
+        named_counts(group).contains(&(self.name, recount))
     }
 
     /// True if the allocation has this counter's job ID, task group and client status. It can belong to a purged job.
     pub(crate) fn fits(&self, alloc: &Alloc) -> bool {
         alloc.job_key == *self.job
             && *alloc.task_group == *self.group
-            && slot(alloc).is_some_and(|slot| COUNTERS[slot] == self.name)
+            && LiveCounts::default().plus(alloc, 1).named(self.name) == Some(1)
     }
 
     fn counts(&self, alloc: &Alloc, state: &State) -> bool {
@@ -89,23 +116,21 @@ impl GroupCounter<'_> {
 
 impl GroupDetector {
     fn count(&mut self, alloc: &Alloc, step: i64) {
-        let Some(slot) = slot(alloc) else { return };
         let Some(job) = &alloc.job else { return };
         let key = (alloc.job_key.clone(), alloc.task_group.clone(), job.create_index);
-        let mut counts = self.recounts.remove(&key).unwrap_or_default();
-        counts[slot] += step;
-        if counts != [0; 3] {
+        let counts = self.recounts.remove(&key).unwrap_or_default().plus(alloc, step);
+        if counts != LiveCounts::default() {
             self.recounts.insert(key, counts);
         }
     }
 
-    /// `unknown` is false for Nomad versions without this status. `explain` is asked why a counter's error, which is
+    /// `has_unknown` is false for Nomad versions without this status. `explain` is asked why a counter's error, which is
     /// the stored minus the true count, changed by some amount.
     fn judge(
         &mut self,
         key: &JobKey,
         state: &State,
-        unknown: bool,
+        has_unknown: bool,
         at: &EntryRef,
         findings: &mut FindingList,
         explain: impl Fn(&GroupCounter<'_>, i64) -> Option<Cause>,
@@ -113,31 +138,31 @@ impl GroupDetector {
         let summary = state.summary(key);
         let groups = summary.map(|s| s.groups.as_slice()).unwrap_or_default();
         let create = summary.map_or(Index(0), |s| s.indexes.create);
+        let mut open = self.open.remove(key).unwrap_or_default();
         for (name, group) in groups {
             let recounts = self.recounts.get(&(key.clone(), name.clone(), create)).copied().unwrap_or_default();
             for (counter, stored) in named_counts(group) {
-                let least = COUNTERS.iter().position(|known| *known == counter).map_or(0, |slot| recounts[slot]);
-                let finding = || Finding {
-                    cause: explain(&GroupCounter { job: key, group: name, name: counter }, 0),
-                    group: Some(name.clone()),
-                    ..Finding::of_count(FindingKind::Negative, at, counter, stored, least).about_job(key)
-                };
-                let lasting = || (key.clone(), name.clone(), counter);
-                if let Some(finding) = self.negatives.update(lasting, stored < 0, at, findings, finding) {
-                    finding.recounted(stored, least, stored < 0);
-                }
-            }
-            let counters = COUNTERS.into_iter().zip(stored(group).into_iter().zip(recounts));
-            for (counter, (stored, recount)) in counters.take(if unknown { 3 } else { 2 }) {
-                let error = stored.saturating_sub(recount);
+                let recount = recounts.named(counter).unwrap_or_default();
                 let cause = |change| explain(&GroupCounter { job: key, group: name, name: counter }, change);
-                let finding = || Finding {
-                    cause: cause(error),
+                let symptom = |kind| GroupSymptom { kind, group: name.clone(), counter };
+                let begin = |kind, change| Finding {
+                    cause: cause(change),
                     group: Some(name.clone()),
-                    ..Finding::of_count(FindingKind::GroupDrift, at, counter, stored, recount).about_job(key)
+                    ..Finding::of_count(kind, at, counter, stored, recount).about_job(key)
                 };
-                let (lasting, drifts) = (|| (key.clone(), name.clone(), counter), error != 0);
-                if let Some(finding) = self.lasting.update(lasting, drifts, at, findings, finding) {
+                if let Some(finding) =
+                    open.update(|| symptom(Negative), stored < 0, at, findings, || begin(Negative, 0))
+                {
+                    finding.recounted(stored, recount, stored < 0);
+                }
+                if recounts.named(counter).is_none() || (counter == "Unknown" && !has_unknown) {
+                    continue;
+                }
+                let error = stored.saturating_sub(recount);
+                let drifts = error != 0;
+                if let Some(finding) =
+                    open.update(|| symptom(GroupDrift), drifts, at, findings, || begin(GroupDrift, error))
+                {
                     let change = error.saturating_sub(finding.final_value.unwrap_or_default());
                     finding.recounted(stored, recount, drifts);
                     if drifts
@@ -150,8 +175,9 @@ impl GroupDetector {
             }
         }
         // A group that left the summary cannot be wrong any more.
-        for lasting in [&mut self.lasting, &mut self.negatives] {
-            lasting.close(at, findings, |(job, group, _)| job == key && groups.iter().all(|(name, _)| name != group));
+        open.close(at, findings, |symptom| groups.iter().all(|(name, _)| *name != symptom.group));
+        if !open.is_empty() {
+            self.open.insert(key.clone(), open);
         }
     }
 }

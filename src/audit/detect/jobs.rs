@@ -6,8 +6,9 @@ use std::collections::{HashMap, VecDeque};
 use foldhash::fast::RandomState;
 
 use super::Detector;
+use super::lasting::Lasting;
 use crate::audit::finding::{Finding, FindingKind};
-use crate::audit::lasting::{FindingList, Lasting};
+use crate::audit::list::FindingList;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Job, Summary};
 use crate::fsm::state::State;

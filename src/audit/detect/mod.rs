@@ -9,9 +9,10 @@ pub(super) mod commitment;
 mod entries;
 pub(super) mod groups;
 pub(super) mod jobs;
+mod lasting;
 mod survivors;
 
-use super::lasting::FindingList;
+use super::list::FindingList;
 use crate::evidence::Damage;
 use crate::fsm::state::State;
 use crate::replay::Replayed;

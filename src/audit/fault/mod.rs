@@ -1,5 +1,6 @@
 //! Faults: what people see of the findings about counts.
 
+pub(super) mod kept;
 #[doc(hidden)]
 pub mod negative;
 pub(crate) mod origin;

@@ -4,7 +4,7 @@
 //! pending or running child has a parent whose ID is also that of a parent in another namespace.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::{RECONCILE, Remedy, RemedyCheck, upgrade};
@@ -19,29 +19,56 @@ pub(crate) struct RemedyForecast {
     /// The version of the rules. There is no forecast without it.
     version: Option<Version>,
     /// This is counted when a fault first needs it, and is then kept up to date.
-    miscounted: OnceCell<MiscountedChildren>,
+    parents: OnceCell<ParentIds>,
 }
 
-/// The live children that a reconcile would add to a parent in another namespace.
-struct MiscountedChildren {
-    /// The namespaces that have a parent with each ID.
-    namespaces: HashMap<Arc<str>, Vec<Arc<str>>>,
-    count: usize,
+/// The IDs that parents and their live children use.
+#[derive(Default)]
+struct ParentIds {
+    /// The use of each ID, by namespace.
+    uses: HashMap<Arc<str>, HashMap<Arc<str>, IdUse>>,
+    /// The IDs with a live child that a reconcile would add to a parent in another namespace.
+    miscounted: HashSet<Arc<str>>,
 }
 
-impl MiscountedChildren {
+#[derive(Default, PartialEq)]
+struct IdUse {
+    parents: i64,
+    live_children: i64,
+}
+
+impl ParentIds {
     fn of(state: &State) -> Self {
-        let mut children = MiscountedChildren { namespaces: HashMap::new(), count: 0 };
-        for parent in state.jobs().filter(|job| job.is_parent()) {
-            children.namespaces.entry(parent.key.id.clone()).or_default().push(parent.key.namespace.clone());
+        let mut ids = ParentIds::default();
+        for job in state.jobs() {
+            ids.count(job, 1);
         }
-        children.count = state.jobs().filter(|job| children.includes(job)).count();
-        children
+        ids
     }
 
-    fn includes(&self, job: &Job) -> bool {
-        let mut namespaces = self.namespaces.get(&job.parent_id).into_iter().flatten();
-        job.status != "dead" && namespaces.any(|namespace| *namespace != job.key.namespace)
+    fn count(&mut self, job: &Job, step: i64) {
+        if job.is_parent() {
+            self.change(&job.key.id, &job.key.namespace, |used| used.parents += step);
+        }
+        if !job.parent_id.is_empty() && job.status != "dead" {
+            self.change(&job.parent_id, &job.key.namespace, |used| used.live_children += step);
+        }
+    }
+
+    fn change(&mut self, id: &Arc<str>, namespace: &Arc<str>, change: impl FnOnce(&mut IdUse)) {
+        let uses = self.uses.entry(id.clone()).or_default();
+        change(uses.entry(namespace.clone()).or_default());
+        uses.retain(|_, used| *used != IdUse::default());
+        // Each of these namespaces has a parent or a child, so two namespaces are enough to keep some pair apart.
+        let has_pair = uses.values().any(|used| used.parents > 0) && uses.values().any(|used| used.live_children > 0);
+        if has_pair && uses.len() > 1 {
+            self.miscounted.insert(id.clone());
+        } else {
+            self.miscounted.remove(id);
+        }
+        if uses.is_empty() {
+            self.uses.remove(id);
+        }
     }
 }
 
@@ -51,30 +78,29 @@ impl RemedyForecast {
     }
 
     pub fn forget_jobs(&mut self) {
-        self.miscounted.take();
+        self.parents.take();
     }
 
     /// Follows the jobs that an entry changed. Returns true if an earlier forecast may no longer hold.
     pub fn update(&mut self, entry: &Replayed<'_>) -> bool {
-        let Some(children) = self.miscounted.get_mut() else { return false };
-        let is_parent = |job: Option<&Arc<Job>>| job.is_some_and(|job| job.is_parent());
-        if entry.net.jobs.iter().any(|row| is_parent(row.before) != is_parent(row.after)) {
-            self.forget_jobs();
-            return true;
-        }
-        let was_safe = children.count == 0;
+        let Some(parents) = self.parents.get_mut() else { return false };
+        let was_safe = parents.miscounted.is_empty();
         for row in &entry.net.jobs {
-            let [before, after] = [row.before, row.after].map(|job| job.is_some_and(|job| children.includes(job)));
-            children.count = (children.count + usize::from(after)).saturating_sub(before.into());
+            if let Some(before) = row.before {
+                parents.count(before, -1);
+            }
+            if let Some(after) = row.after {
+                parents.count(after, 1);
+            }
         }
-        was_safe != (children.count == 0)
+        was_safe != parents.miscounted.is_empty()
     }
 
     /// Gives each open fault the remedy, unless it would miscount a child.
     pub fn advise(&self, faults: &mut [Fault], state: &State) {
         let (Some(version), None) = (self.version, state.coverage()) else { return };
         for fault in faults.iter_mut().filter(|fault| fault.wrong_now && state.job(&fault.key()).is_some()) {
-            if self.miscounted.get_or_init(|| MiscountedChildren::of(state)).count > 0 {
+            if !self.parents.get_or_init(|| ParentIds::of(state)).miscounted.is_empty() {
                 return;
             }
             fault.remedy = Some(Remedy {

@@ -2,7 +2,7 @@
 
 pub(super) mod forecast;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -14,7 +14,7 @@ use crate::coverage::topics::CHILD_COUNTS;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{LogType, Record};
 use crate::fsm::Fsm;
-use crate::replay::{Subscriber, apply};
+use crate::replay::{Replay, Subscriber, apply};
 use crate::types::{Index, JobKey, Term, Version};
 
 pub(super) const RECONCILE: &str = "nomad system reconcile summaries";
@@ -56,51 +56,82 @@ pub fn reconcile(fsm: &mut Fsm, at: (Index, Term), subscriber: &mut dyn Subscrib
     apply(fsm, &record, message.as_ref(), &mut [subscriber]);
 }
 
-/// Gives each lasting fault its remedy, by a trial on a copy of `live`, which stands after the entry `at`.
-pub(super) fn find(faults: &mut [Fault], live: &Fsm, at: (Index, Term)) {
-    // The command ignores namespaces, so a job that the evidence lacks could make it do harm.
-    let has_all_jobs = live
-        .state()
-        .coverage()
-        .is_none_or(|coverage| CHILD_COUNTS.needs.iter().all(|table| coverage.of(*table).has_all_rows()));
-    if faults.iter().all(|fault| !fault.wrong_now) || !has_all_jobs {
-        return;
+/// What a reconcile after the last entry of a replay would do.
+pub(crate) struct RemedyTrial {
+    version: Version,
+    still_wrong: HashSet<JobKey>,
+    /// The jobs whose counts would be wrong, or more wrong, because of it.
+    broken: Vec<JobKey>,
+    namesakes: BTreeSet<Arc<str>>,
+}
+
+impl RemedyTrial {
+    /// Tries the remedy on a copy of the state. `faults` must have the open faults of all jobs, because the remedy is
+    /// judged by its effect on them all. Returns `None` if no remedy is needed, or if the evidence cannot judge it.
+    pub fn run(faults: &[Fault], replay: &mut Replay) -> Option<Self> {
+        let open = faults.iter().filter(|fault| fault.wrong_now);
+        let before: HashMap<JobKey, u64> = open.map(|fault| (fault.key(), deviation(fault))).collect();
+        // The command ignores namespaces, so a job that the evidence lacks could make it do harm.
+        let has_all_jobs = replay
+            .state()
+            .coverage()
+            .is_none_or(|coverage| CHILD_COUNTS.needs.iter().all(|table| coverage.of(*table).has_all_rows()));
+        if before.is_empty() || !has_all_jobs {
+            return None;
+        }
+        let mut fsm = Fsm::from_state(replay.fsm().rules().clone(), replay.state().clone());
+        let wrong = wrong_after_reconcile(&mut fsm, (replay.reached.index, replay.reached.term));
+        let is_worse = |after: &&Fault| before.get(&after.key()).is_none_or(|before| deviation(after) > *before);
+        let has_namesake = |fault: &&Fault| {
+            fsm.state().jobs().any(|job| job.parent_id == fault.parent && job.key.namespace != fault.namespace)
+        };
+        Some(RemedyTrial {
+            version: fsm.rules().version,
+            still_wrong: wrong.iter().map(Fault::key).collect(),
+            broken: wrong.iter().filter(is_worse).map(Fault::key).collect(),
+            namesakes: wrong.iter().filter(has_namesake).map(|fault| fault.parent.clone()).collect(),
+        })
     }
-    let fsm = &mut Fsm::from_state(live.rules().clone(), live.state().clone());
+
+    /// Gives each open fault its remedy.
+    pub fn advise(&self, faults: &mut [Fault]) {
+        for fault in faults.iter_mut().filter(|fault| fault.wrong_now) {
+            let checked = if !self.broken.is_empty() {
+                RemedyCheck::BreaksOthers
+            } else if self.still_wrong.contains(&fault.key()) {
+                RemedyCheck::DoesNotRepair
+            } else {
+                RemedyCheck::Repairs
+            };
+            fault.remedy = Some(Remedy {
+                command: RECONCILE,
+                checked,
+                upgrade_first: upgrade(fault, self.version).map(|version| version.to_string()),
+                breaks: self.broken.clone(),
+                namesakes: self.namesakes.clone(),
+            });
+        }
+    }
+}
+
+/// Tries the remedy, and gives it to each open fault. `faults` are those of all jobs.
+pub(crate) fn find(faults: &mut [Fault], replay: &mut Replay) {
+    if let Some(trial) = RemedyTrial::run(faults, replay) {
+        trial.advise(faults);
+    }
+}
+
+fn wrong_after_reconcile(fsm: &mut Fsm, (index, term): (Index, Term)) -> Vec<Fault> {
     let mut audit = Audit::new(MessageTypes::new());
-    audit.base(fsm.state(), at.0, at.1);
-    reconcile(fsm, at, &mut audit);
-    let after = audit.finish(fsm.state()).faults;
+    audit.base(fsm.state(), index, term);
+    reconcile(fsm, (index, term), &mut audit);
     // The audit checks Unknown in any state that it starts from, although rules before Nomad 1.3 lack that counter.
     let is_wrong = |finding: &Finding| {
-        finding.end().is_none() && (finding.counter != Some("Unknown") || live.rules().unknown_client_status)
+        finding.end().is_none() && (finding.counter != Some("Unknown") || fsm.rules().unknown_client_status)
     };
-    let wrong = || after.iter().filter(|fault| fault.findings.iter().any(is_wrong));
-    let is_worse = |after: &Fault| {
-        let before = faults.iter().find(|fault| fault.wrong_now && fault.key() == after.key());
-        before.is_none_or(|before| deviation(after) > deviation(before))
-    };
-    let broken: Vec<JobKey> = wrong().filter(|after| is_worse(after)).map(Fault::key).collect();
-    let has_namesake = |fault: &&Fault| {
-        let is_namesake = |id: &str, namespace: &str| *id == *fault.parent && *namespace != *fault.namespace;
-        fsm.state().jobs().any(|job| is_namesake(&job.parent_id, &job.key.namespace))
-    };
-    let namesakes: BTreeSet<Arc<str>> = wrong().filter(has_namesake).map(|fault| fault.parent.clone()).collect();
-    let version = fsm.rules().version;
-    for fault in faults.iter_mut().filter(|fault| fault.wrong_now) {
-        let checked = match (broken.is_empty(), wrong().any(|after| after.key() == fault.key())) {
-            (false, _) => RemedyCheck::BreaksOthers,
-            (true, true) => RemedyCheck::DoesNotRepair,
-            (true, false) => RemedyCheck::Repairs,
-        };
-        fault.remedy = Some(Remedy {
-            command: RECONCILE,
-            checked,
-            upgrade_first: upgrade(fault, version).map(|version| version.to_string()),
-            breaks: broken.clone(),
-            namesakes: namesakes.clone(),
-        });
-    }
+    let mut faults = audit.finish(fsm.state()).faults;
+    faults.retain(|fault| fault.findings.iter().any(is_wrong));
+    faults
 }
 
 impl Fault {

@@ -7,7 +7,7 @@ use super::explanation::{CauseContext, CountSource, registration_clause};
 use crate::audit::fault::negative;
 use crate::audit::fault::{FaultEnd, WrongCount};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
-use crate::audit::lasting::{FindingId, FindingList, close};
+use crate::audit::list::{FindingId, FindingList};
 use crate::replay::counts::{Balance, CountEvent};
 use crate::types::JobKey;
 
@@ -52,7 +52,7 @@ impl AuditedParent {
             }
             if verdict.drift == SymptomChange::Continues && verdict.is_worse {
                 let cause = self.explain(&verdict, happened, findings);
-                if let Some(drift) = self.open.get(&(counter, FindingKind::Drift)).and_then(|id| findings.change(*id)) {
+                if let Some(drift) = self.open.get(&(counter, FindingKind::Drift)).and_then(|id| findings.change(id)) {
                     drift.worsen(&cause, happened.entry.at.index);
                 }
             }
@@ -102,11 +102,11 @@ impl AuditedParent {
         entry: &SentEntry,
         findings: &mut FindingList<'_>,
     ) {
-        let Some(finding) = self.open.get(&(counter, kind)).and_then(|id| findings.change(*id)) else { return };
+        let Some(finding) = self.open.get(&(counter, kind)).and_then(|id| findings.change(id)) else { return };
         match change {
-            SymptomChange::Ended => close(finding, &entry.at),
+            SymptomChange::Ended => finding.close(&entry.at),
             SymptomChange::EndedAfter(last) => {
-                close(finding, &entry.at.or_earlier());
+                finding.close(&entry.at.or_earlier());
                 finding.ended = Some(FaultEnd::Between { between: (last, entry.at.index) });
             }
             _ => {

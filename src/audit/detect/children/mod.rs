@@ -17,7 +17,7 @@ use foldhash::HashMap;
 use self::account::{ParentRemoval, SentEntry};
 use self::explanation::CountSource;
 use self::findings::{AuditedParent, ParentEvents};
-use crate::audit::lasting::FindingList;
+use crate::audit::list::FindingList;
 use crate::fsm::id::Word;
 use crate::fsm::row::Children;
 use crate::fsm::state::State;

@@ -1,0 +1,142 @@
+//! Turns what an audit has kept into the released faults and findings.
+
+use std::collections::BTreeSet;
+
+use super::detect::Detector;
+use super::fault::kept::KeptFault;
+use super::fault::negative::NegativeChildren;
+use super::fault::{Fault, FinalJobs, JobsWithoutBase, WrongCount};
+use super::finding::{Finding, FindingKind};
+use super::{Audit, fault, finding, restarts};
+use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
+use crate::fsm::state::State;
+use crate::replay::Subscriber;
+use crate::rows::Bodies;
+use crate::types::{Index, JobKey};
+
+#[derive(Clone, Debug, Default)]
+pub struct Audited {
+    /// In order of index.
+    pub faults: Vec<Fault>,
+    /// Those about anything else, in order of index.
+    pub findings: Vec<Finding>,
+    pub entries: u64,
+    pub undecodable: u64,
+    pub rejected: u64,
+    /// Every parent that exists at the end or has a finding, in order.
+    pub parents: Vec<JobKey>,
+    /// The snapshots that the replay went on from.
+    pub rebased: Vec<Index>,
+}
+
+impl Audited {
+    pub fn all_findings(&self) -> Vec<&Finding> {
+        finding::all(&self.faults, &self.findings)
+    }
+}
+
+/// All that an audit has found, including what the released [`Audited`] has no field for.
+#[doc(hidden)]
+pub struct AuditResults {
+    pub audited: Audited,
+    pub children: NegativeChildren,
+}
+
+impl Audit<'_> {
+    pub fn finish(self, state: &State) -> Audited {
+        self.into_results(state).audited
+    }
+
+    #[doc(hidden)]
+    pub fn into_results(mut self, state: &State) -> AuditResults {
+        let faults = std::mem::take(&mut self.findings.faults).into_values().flatten();
+        self.sum_up(faults, self.other_findings(), state).with_parents(state)
+    }
+
+    /// What [`Audit::finish`] would return now.
+    pub fn so_far(&self, state: &State) -> Audited {
+        self.results_so_far(state).audited
+    }
+
+    pub(crate) fn results_so_far(&self, state: &State) -> AuditResults {
+        let faults = self.findings.faults.values().flatten().cloned();
+        self.sum_up(faults, self.other_findings(), state).with_parents(state)
+    }
+
+    /// Returns the findings that are not about counts.
+    pub(super) fn other_findings(&self) -> Vec<Finding> {
+        self.findings.others.values().cloned().chain(self.restart_findings()).collect()
+    }
+
+    pub(super) fn restart_findings(&self) -> Vec<Finding> {
+        let Some((collector, amount)) = &self.restarts else { return Vec::new() };
+        let restarts = collector.finish(Some(*amount)).restarts;
+        restarts.iter().filter_map(|restart| restarts::finding(restart, &self.types)).collect()
+    }
+
+    pub(super) fn sum_up(
+        &self,
+        faults: impl Iterator<Item = KeptFault>,
+        others: Vec<Finding>,
+        state: &State,
+    ) -> AuditResults {
+        let mut findings = others;
+        let mut children = NegativeChildren::default();
+        for kept in faults.flat_map(KeptFault::into_findings) {
+            children.insert(&kept.finding, kept.children);
+            findings.push(kept.finding);
+        }
+        let (faults, findings) = self.describe(findings, state);
+        AuditResults { audited: Audited { faults, findings, ..self.audited.clone() }, children }
+    }
+
+    /// Describes faults without their repeats, and with only a few entries of each cause.
+    pub(super) fn outlines<'k>(&self, faults: impl IntoIterator<Item = &'k KeptFault>, state: &State) -> Vec<Fault> {
+        let findings = faults.into_iter().flat_map(KeptFault::outline).map(Finding::brief_copy);
+        let (faults, _) = self.describe(findings.collect(), state);
+        faults
+    }
+
+    /// Returns the faults and the other findings. The state decides which findings count, so a kept fault can turn out
+    /// to be several, or none.
+    fn describe(&self, mut findings: Vec<Finding>, state: &State) -> (Vec<Fault>, Vec<Finding>) {
+        findings.retain(|finding| finding.kind == FindingKind::Negative || is_supported(finding, state));
+        for finding in &mut findings {
+            // A count below zero is wrong without a recount, but the right count is then unknown.
+            if !is_supported(finding, state) {
+                finding.count = finding.count.map(|count| WrongCount { should_be: 0, ..count });
+            }
+            finding.committed = self.committed(&finding.at);
+        }
+        findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        let jobs: &dyn FinalJobs = if self.lacks_state { &JobsWithoutBase(state) } else { state };
+        let (mut faults, others) = fault::join(findings, jobs);
+        self.forecast.advise(&mut faults, state);
+        (faults, others)
+    }
+}
+
+impl AuditResults {
+    fn with_parents(mut self, state: &State) -> Self {
+        let judged = state.jobs().filter(|job| job.is_parent() && CHILD_COUNTS.can_judge(&job.key, state.coverage()));
+        let mut parents: BTreeSet<JobKey> = judged.map(|job| job.key.clone()).collect();
+        parents.extend(self.audited.all_findings().into_iter().filter_map(Finding::parent_key));
+        self.audited.parents = parents.into_iter().collect();
+        self
+    }
+}
+
+/// Returns true unless a row that the evidence may lack could refute the finding.
+fn is_supported(finding: &Finding, state: &State) -> bool {
+    let Some(coverage) = state.coverage() else { return true };
+    let topic = match finding.kind {
+        FindingKind::Negative if finding.group.is_some() => &GROUP_COUNTS,
+        FindingKind::Negative | FindingKind::Drift | FindingKind::Orphan => &CHILD_COUNTS,
+        FindingKind::GroupDrift => &GROUP_COUNTS,
+        // These findings rest only on rows that are there.
+        FindingKind::StatusMismatch | FindingKind::SummaryShape => return true,
+        _ => return finding.is_about_evidence(),
+    };
+    let job = finding.namespace.clone().zip(finding.job.clone().or_else(|| finding.parent.clone()));
+    job.is_some_and(|(namespace, id)| topic.can_judge(&JobKey::new(namespace, id), Some(coverage)))
+}

@@ -1,0 +1,208 @@
+//! Passes each state and each entry of a replay to the detectors.
+
+use super::detect::children::ChildrenDetector;
+use super::detect::{Detector, detectors};
+use super::fault::FaultEnd;
+use super::finding::{Finding, FindingKind, Until};
+use super::{Audit, restore};
+use crate::evidence::{Damage, DamageKind, Record};
+use crate::fsm::outcome::Outcome;
+use crate::fsm::state::State;
+use crate::replay::clock::{EntryRef, EntryTime, entry_name};
+use crate::replay::committed::{self};
+use crate::replay::{Rebased, Replayed, Subscriber};
+use crate::types::{Index, Term};
+use crate::words::counted;
+
+impl Subscriber for Audit<'_> {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.term = term;
+        if index > Index(0) {
+            self.first_term = Some(term);
+            self.proven = self.proven.max(index);
+            self.last = index;
+        }
+        self.start(state, &EntryRef { time: self.time, ..EntryRef::snapshot(index, term) });
+        if let Some((collector, _)) = &mut self.restarts {
+            collector.base(state, index, term);
+        }
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        let record = entry.record;
+        self.time = EntryTime::of(&entry).or(self.time);
+        if let Some(index) = self.undated_restore.take() {
+            restore::date(self.findings.change_all(), index, EntryTime::of(&entry));
+        }
+        self.note_term(record);
+        self.last = record.index;
+        let term_start = self.term_start;
+        if let Some(proven) = committed::proves(record, entry.message, || Some(term_start)) {
+            self.proven = self.proven.max(proven);
+        }
+        self.commit_signs.entry(record);
+        self.follow_jobs(&entry);
+        self.findings.senders.entry(&entry);
+        self.audited.entries += 1;
+        match entry.step.outcome {
+            Outcome::Undecodable(_) | Outcome::Empty => self.audited.undecodable += 1,
+            Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_) => self.audited.rejected += 1,
+            _ => {}
+        }
+        let at = EntryRef {
+            index: record.index,
+            term: record.term,
+            entry: entry_name(record, &self.types),
+            time: self.time,
+        };
+        if !self.lacks_state {
+            self.children.replayed(&entry, &at, &mut self.findings);
+        }
+        for detector in &mut self.detectors {
+            detector.entry(&entry, &at, &mut self.findings);
+        }
+        self.pass_on_changes(entry.state);
+        if let Some((collector, _)) = &mut self.restarts {
+            collector.entry(entry);
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        let stretch = self.reconstruction.leading_to(rebased.index);
+        // A count that is wrong in this snapshot can be younger than the last entry before a gap.
+        let time = if self.last < rebased.index { stretch.and_then(|stretch| stretch.end.time) } else { self.time };
+        let at = EntryRef { time, ..EntryRef::snapshot(rebased.index, rebased.term) };
+        let gap = self.last.next()..=stretch.map_or(at.index, |stretch| stretch.start.index);
+        if !gap.is_empty() {
+            self.children.cross_gap(gap, rebased.state, &mut self.findings);
+        }
+        // The reconstructed entries show whether a wrong count of children lasts up to the snapshot.
+        let goes_on = |finding: &Finding| stretch.is_some() && finding.children_counter().is_some();
+        if stretch.is_none() {
+            self.children = ChildrenDetector::default();
+        }
+        self.lacks_state = false;
+        let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
+        self.audited.rebased.push(at.index);
+        let between = (self.last, at.index);
+        for finding in lasting.filter(|finding| !goes_on(finding)) {
+            finding.close(&at);
+            if self.last < at.index {
+                finding.ended = Some(FaultEnd::Between { between });
+            }
+        }
+        self.last = at.index;
+        if at.term > self.term {
+            // The election is among the lost entries.
+            self.term = at.term;
+            self.findings.leader_change = None;
+        }
+        if !rebased.differences.is_empty() {
+            let detail = Some(mismatch(rebased.differences));
+            self.findings.add(Finding { detail, ..Finding::new(FindingKind::SnapshotMismatch, at.clone()) });
+        }
+        // The detectors know a history that led elsewhere.
+        self.detectors = detectors();
+        self.start(rebased.state, &at);
+        if let Some((collector, _)) = &mut self.restarts {
+            collector.rebase(rebased);
+        }
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        let at = EntryRef { time: self.restore_times.get(&restored.index).copied(), ..restore::entry(&restored) };
+        let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
+        for finding in lasting {
+            finding.close(&at);
+        }
+        self.audited.rebased.push(at.index);
+        self.last = at.index;
+        self.undated_restore = Some(at.index);
+        self.detectors = detectors();
+        self.children = ChildrenDetector::default();
+        self.lacks_state = false;
+        self.start(restored.state, &at);
+        if let Some((collector, _)) = &mut self.restarts {
+            collector.restore(restored);
+        }
+    }
+
+    fn damage(&mut self, damage: &Damage) {
+        self.audited.undecodable += u64::from(damage.kind == DamageKind::UndecodableEntry);
+        for detector in &mut self.detectors {
+            detector.damage(damage, &mut self.findings);
+        }
+    }
+}
+
+impl Audit<'_> {
+    fn note_term(&mut self, record: &Record<'_>) {
+        if record.term > self.term {
+            self.term = record.term;
+            self.term_start = record.index;
+            if self.first_term.is_some() {
+                let (index, term) = (record.index, record.term);
+                self.findings.leader_change = Some(EntryRef { index, term, time: self.time, ..EntryRef::default() });
+            }
+        }
+        // No leader wrote the bootstrap entry, so the first election changes none.
+        if self.first_term.is_none() && record.index != Index(1) {
+            self.first_term = Some(record.term);
+        }
+    }
+
+    fn start(&mut self, state: &State, at: &EntryRef) {
+        self.findings.senders.base(state);
+        self.commit_signs.skip_to(at.index);
+        self.forecast.forget_jobs();
+        self.count_children_up_to(state, at);
+        for detector in &mut self.detectors {
+            detector.base(state, at, &mut self.findings);
+        }
+        self.pass_on_changes(state);
+    }
+
+    fn count_children_up_to(&mut self, state: &State, at: &EntryRef) {
+        if self.lacks_state {
+            for stretch in &self.reconstruction.stretches {
+                self.children.reconstructed(stretch, state, &mut self.findings);
+            }
+            // The replay is yet to come to the elections among those entries.
+            self.findings.leader_change = None;
+            return;
+        }
+        if let Some(stretch) = self.reconstruction.leading_to(at.index) {
+            self.children.reconstructed(stretch, state, &mut self.findings);
+            self.findings.senders.base(state);
+        }
+        self.children.snapshot(state, at, &mut self.findings);
+    }
+
+    /// The description of a fault also depends on whether its job is a parent, and on whether the remedy is safe.
+    fn follow_jobs(&mut self, entry: &Replayed<'_>) {
+        for row in &entry.net.jobs {
+            if row.before.map(|job| job.is_parent()) != row.after.map(|job| job.is_parent()) {
+                self.findings.describe_again(row.key);
+            }
+        }
+        if self.forecast.update(entry) {
+            for job in Vec::from_iter(self.findings.faults.keys().cloned()) {
+                self.findings.describe_again(&job);
+            }
+        }
+    }
+}
+
+/// The first few differences to a snapshot, and how many there are.
+fn mismatch(differences: &[String]) -> String {
+    const SHOWN: usize = 3;
+    let shown: Vec<String> = differences.iter().take(SHOWN).cloned().collect();
+    let more = differences.len().saturating_sub(SHOWN);
+    let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+    format!(
+        "the replay (here) and the snapshot (there) differ in {}: {}{more}. Other rules may have been in force; \
+         the replay goes on from the snapshot",
+        counted(differences.len(), "row"),
+        shown.join("; ")
+    )
+}
