@@ -3,7 +3,7 @@
 //! A run saves its results before it prints them, so that a failed write loses no entries. The same transaction lists
 //! the new faults under the key `unreported` of `meta`. The run removes them from that list once its reader has them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -51,16 +51,26 @@ pub(super) struct OpenAlarms(BTreeMap<AlarmSubject, Index>);
 
 impl OpenAlarms {
     pub fn read(conn: &Connection) -> Sqlite<Self> {
+        Self::with_findings(conn, "lasts = 1")
+    }
+
+    /// Also reads the findings about single entries, which never end, and so grow in number with the ledger's age.
+    fn read_with_single_entries(conn: &Connection) -> Sqlite<Self> {
+        Self::with_findings(conn, "lasts IN (0, 1) AND until_idx IS NULL")
+    }
+
+    fn with_findings(conn: &Connection, condition: &str) -> Sqlite<Self> {
         // A harmless fault has failed no run, so it is still new if it begins to do harm.
-        let sql = "SELECT ?, namespace, job, idx FROM fault
-                    WHERE lasts = 1 AND (namespace, job) IN (
-                              SELECT namespace, coalesce(parent, job) FROM finding
-                               WHERE lasts = 1
-                                 AND (kind IN ('negative', 'group_drift') OR (kind = 'drift' AND severity = 'error')))
-                   UNION ALL
-                   SELECT kind, namespace, coalesce(parent, job), max(idx) FROM finding
-                    WHERE lasts IN (0, 1) AND until_idx IS NULL GROUP BY 1, 2, 3";
-        let rows = conn.rows(sql, [FAULT], |row| {
+        let sql = format!(
+            "SELECT ?, namespace, job, idx FROM fault
+              WHERE lasts = 1 AND (namespace, job) IN (
+                        SELECT namespace, coalesce(parent, job) FROM finding
+                         WHERE lasts = 1
+                           AND (kind IN ('negative', 'group_drift') OR (kind = 'drift' AND severity = 'error')))
+             UNION ALL
+             SELECT kind, namespace, coalesce(parent, job), max(idx) FROM finding WHERE {condition} GROUP BY 1, 2, 3"
+        );
+        let rows = conn.rows(&sql, [FAULT], |row| {
             Ok((AlarmSubject { kind: row.get(0)?, namespace: row.get(1)?, job: row.get(2)? }, index(row.get(3)?)))
         })?;
         Ok(OpenAlarms(rows.into_iter().collect()))
@@ -70,11 +80,11 @@ impl OpenAlarms {
     pub fn list_newer_as_unreported(&self, conn: &Connection) -> Sqlite<()> {
         use FindingKind::{RestartBelowThreshold, StatusMismatch, SummaryShape};
         let failing_kinds = [FAULT, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];
-        let earlier = read_unreported(conn)?;
+        let earlier = BTreeSet::from_iter(read_unreported(conn)?.into_iter().map(|alarm| alarm.subject));
         let mut unreported = Vec::new();
         for (subject, since) in OpenAlarms::read(conn)?.0 {
             let is_newer = self.0.get(&subject).is_none_or(|known| *known < since);
-            let is_listed = earlier.iter().any(|alarm| alarm.subject == subject);
+            let is_listed = earlier.contains(&subject);
             if failing_kinds.contains(&subject.kind.as_str()) && (is_newer || is_listed) {
                 unreported.push(UnreportedAlarm { subject, since });
             }
@@ -104,7 +114,7 @@ pub(super) fn mark_known(
     last: Index,
     handover: &CountHandover,
 ) -> Sqlite<()> {
-    let OpenAlarms(mut known) = OpenAlarms::read(conn)?;
+    let OpenAlarms(mut known) = OpenAlarms::read_with_single_entries(conn)?;
     for alarm in read_unreported(conn)? {
         known.remove(&alarm.subject);
     }
@@ -141,7 +151,7 @@ impl ReportedFindings<'_> {
 
     pub(super) fn remove_from_unreported(&self, conn: &Connection) -> Sqlite<()> {
         let open = self.findings.iter().filter(|finding| finding.end().is_none());
-        let reported = Vec::from_iter(open.map(|finding| AlarmSubject::from(*finding)));
+        let reported = BTreeSet::from_iter(open.map(|finding| AlarmSubject::from(*finding)));
         let mut unreported = read_unreported(conn)?;
         unreported.retain(|alarm| alarm.since > self.last || !reported.contains(&alarm.subject));
         write_unreported(conn, &unreported)

@@ -52,6 +52,7 @@ pub use coverage::{LedgerGap, LedgerInfo};
 pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;
 pub(crate) use file::has_blocking_reader;
+pub(crate) use findings::FindingBatch;
 pub use output::OutputFile;
 #[doc(hidden)]
 pub use reader::StoredEntry;

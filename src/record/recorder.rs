@@ -7,7 +7,7 @@
 //! ledger's checkpoint, and then adopts any open problem that it still does not know.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,7 +22,7 @@ use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::history::{ActHistory, SummedUp};
-use crate::ledger::{Durability, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
+use crate::ledger::{Durability, FindingBatch, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -56,8 +56,8 @@ pub struct Recorder<'b> {
     writer: LedgerWriter<'b>,
     history: ActHistory<'b>,
     doctor: Doctor<'b>,
-    /// The audit's faults at the last commit.
-    wrong_counts: Vec<Problem>,
+    /// The audit's open faults at the last commit.
+    wrong_counts: BTreeMap<JobKey, Problem>,
     /// Each change in their description since the last handover.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
     /// The problems that have ended since the last diagnosis.
@@ -257,12 +257,24 @@ impl<'b> Recorder<'b> {
         audited_from: Index,
         notes: impl Notes,
     ) -> Result<(), Error> {
+        let batch = audited.map(|audited| FindingBatch { complete_from: audited_from, ..FindingBatch::whole(audited) });
+        self.commit_batch(state, batch, notes)
+    }
+
+    /// Returns false once a batch may consist of the changed findings alone.
+    pub(crate) fn needs_all_findings(&self) -> bool {
+        self.writer.needs_all_findings()
+    }
+
+    /// `batch` is `None` if no finding has changed.
+    pub(crate) fn commit_batch(
+        &mut self,
+        state: &State,
+        batch: Option<FindingBatch<'_>>,
+        notes: impl Notes,
+    ) -> Result<(), Error> {
         let problems = self.take_problems(state, DescriptionSource::Revisions);
-        // The first diagnosis reads the ended problems from the ledger.
-        if self.has_diagnosed {
-            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned());
-        }
-        self.commit_with(problems, state, audited, audited_from, notes)
+        self.commit_with(problems, state, batch, notes)
     }
 
     /// The doctor's open problems, and those that have ended since the last commit.
@@ -276,8 +288,7 @@ impl<'b> Recorder<'b> {
         &mut self,
         mut problems: Vec<Problem>,
         state: &State,
-        audited: Option<&mut Audited>,
-        audited_from: Index,
+        batch: Option<FindingBatch<'_>>,
         notes: impl Notes,
     ) -> Result<(), Error> {
         self.writer.write_acts(std::mem::take(&mut self.history.acts));
@@ -286,15 +297,14 @@ impl<'b> Recorder<'b> {
         if let Some(revisions) = &self.history.revisions {
             self.writer.write_stretches(open, revisions);
         }
-        if let Some(audited) = audited {
-            self.writer.write_findings(audited, audited_from);
-            if self.delivery == FindingDelivery::Returned {
-                self.writer.take_as_reported(audited);
-            }
-            audited.faults.iter_mut().for_each(|fault| fault.reconsider_upgrade(self.nomad_version));
-            self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
+        if let Some(batch) = batch {
+            problems.extend(self.write_findings(batch));
         }
-        problems.extend_from_slice(&self.wrong_counts);
+        // The first diagnosis reads the ended problems from the ledger.
+        if self.has_diagnosed {
+            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned().map(Problem::identified));
+        }
+        problems.extend(self.wrong_counts.values().cloned());
         let forecast = |quiet| self.doctor.problems_after(quiet, state, DescriptionSource::Revisions);
         self.writer.write_problems(problems, &forecast);
         if self.pacing.is_due() {
@@ -304,6 +314,25 @@ impl<'b> Recorder<'b> {
         Ok(self.writer.commit(state, durability, notes)?)
     }
 
+    /// Also renews the problems of the open faults, and returns those of the healed ones.
+    fn write_findings(&mut self, mut batch: FindingBatch<'_>) -> Vec<Problem> {
+        self.writer.write_findings(&mut batch);
+        if self.delivery == FindingDelivery::Returned {
+            self.writer.take_as_reported(batch.audited);
+        }
+        self.wrong_counts.retain(|job, _| batch.changed.is_some_and(|changed| !changed.jobs.contains(job)));
+        let mut healed = Vec::new();
+        for fault in &mut batch.audited.faults {
+            fault.reconsider_upgrade(self.nomad_version);
+            if fault.wrong_now {
+                self.wrong_counts.insert(fault.key(), wrong_count::problem(fault));
+            } else {
+                healed.push(wrong_count::problem(fault));
+            }
+        }
+        healed
+    }
+
     /// What is wrong now, under the IDs that the ledger has. The replay must not be ahead of the last commit.
     #[doc(hidden)]
     pub fn diagnose(&mut self, watch: &mut IncidentWatch, replay: &Replay) -> Result<DoctorReport, Error> {
@@ -311,7 +340,7 @@ impl<'b> Recorder<'b> {
             watch.inherit(self.writer.ended_problems()?);
         }
         let mut report =
-            watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay);
+            watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.values().cloned(), replay);
         // The server may have compacted its log by the time that somebody runs a suggested command.
         let path = &self.writer.absolute_path();
         report.suggest(CommandSource::Ledger { path, knows_id: &|id| self.writer.knows_object(id) });
@@ -331,7 +360,7 @@ impl<'b> Recorder<'b> {
     /// Saves a whole replay.
     pub fn finish(mut self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
         let problems = self.take_problems(state, DescriptionSource::Checks);
-        self.commit_with(problems, state, Some(audited), Index(0), notes)?;
+        self.commit_with(problems, state, Some(FindingBatch::whole(audited)), notes)?;
         self.into_ledger()
     }
 

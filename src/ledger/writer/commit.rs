@@ -12,7 +12,7 @@ use crate::audit::Audited;
 use crate::fsm::state::State;
 use crate::ledger::retention::Pruner;
 use crate::ledger::sql::CachedQueries;
-use crate::ledger::{CountGap, Durability, Ledger, LedgerError, LedgerGap, RangeCoverage, coverage};
+use crate::ledger::{CountGap, Durability, FindingBatch, Ledger, LedgerError, LedgerGap, RangeCoverage, coverage};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
@@ -76,7 +76,7 @@ impl LedgerWriter<'_> {
     /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
     pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
         self.attempt(|writer| writer.write_waiting(None));
-        self.write_findings(audited, Index(0));
+        self.write_findings(&mut FindingBatch::whole(audited));
         self.take_as_reported(audited);
         let overwritten = self.run.removed.overwritten;
         self.commit(state, Durability::Flushed, ())?;

@@ -1,4 +1,4 @@
-//! Decides for which entries a run's faults and findings replace the ledger's. `ledger/findings.rs` has the statements.
+//! Decides for which entries a run's faults and findings replace the ledger's. `ledger/findings/` has the statements.
 
 use rusqlite::Result as Sqlite;
 
@@ -7,7 +7,7 @@ use super::run::{Run, RunRanges};
 use crate::audit::Audited;
 use crate::fsm::state::State;
 use crate::ledger::alarms::{self, OpenAlarms};
-use crate::ledger::findings::{self, AuditedSpan};
+use crate::ledger::findings::{self, AuditedSpan, FindingBatch};
 use crate::ledger::handover::CountHandover;
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, indexes};
@@ -17,6 +17,8 @@ use crate::types::Index;
 pub(super) struct FindingWriter {
     /// This serves only the first findings of a run, because the ledger then has a state for the base.
     handover: CountHandover,
+    /// True if the ledger ends with the findings of this run, so that the next commit needs only their changes.
+    pub is_up_to_date: bool,
     /// The next commit gives these warnings.
     pub warnings: Vec<String>,
 }
@@ -34,7 +36,8 @@ impl FindingWriter {
         alarms::mark_known(run.conn(), audited, run.ranges.ledger_last.unwrap_or_default(), &self.handover)
     }
 
-    pub fn write(&mut self, run: &Run<'_>, audited: &mut Audited, complete_from: Index) -> Sqlite<()> {
+    pub fn write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> {
+        let audited = &mut *batch.audited;
         let conn = run.conn();
         let handover = std::mem::take(&mut self.handover);
         let resumes = run.ledger_resumes()?;
@@ -50,10 +53,12 @@ impl FindingWriter {
                 findings::backdate(conn, fault)?;
             }
         }
-        let Some(span) = audited_span(run, audited, complete_from, resumes)? else { return Ok(()) };
+        let span = audited_span(run, audited, batch.complete_from, resumes)?;
+        self.is_up_to_date = span.is_some() && resumes.is_none();
+        let Some(span) = span else { return Ok(()) };
         let parents = handover.spans(conn, &audited.faults, span, run.ranges.end)?;
         let earlier = OpenAlarms::read(conn)?;
-        findings::replace(conn, audited, span, &parents)?;
+        findings::replace(conn, batch, span, &parents)?;
         earlier.list_newer_as_unreported(conn)
     }
 }

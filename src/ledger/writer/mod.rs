@@ -44,7 +44,7 @@ use super::alarms::ReportedFindings;
 use super::retention::{Pruner, Retention};
 use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
-use super::{Durability, Ledger, LedgerError, LedgerProblem, LedgerSummary};
+use super::{Durability, FindingBatch, Ledger, LedgerError, LedgerProblem, LedgerSummary};
 use crate::acts::Act;
 use crate::audit::Audited;
 use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
@@ -203,9 +203,13 @@ impl<'b> LedgerWriter<'b> {
         self.attempt(|writer| Ok(writer.findings.mark_known(&writer.run, audited)?));
     }
 
-    /// `audited` has every finding that reaches the entry `complete_from`. It gains what only the ledger knows.
-    pub(crate) fn write_findings(&mut self, audited: &mut Audited, complete_from: Index) {
-        self.attempt(|writer| Ok(writer.findings.write(&writer.run, audited, complete_from)?));
+    pub(crate) fn write_findings(&mut self, batch: &mut FindingBatch<'_>) {
+        self.attempt(|writer| Ok(writer.findings.write(&writer.run, batch)?));
+    }
+
+    /// Returns false once a batch may consist of the changed findings alone.
+    pub(crate) fn needs_all_findings(&self) -> bool {
+        !self.findings.is_up_to_date
     }
 
     /// Treats all findings as reported with the next commit, for a caller that gets them as a value.
