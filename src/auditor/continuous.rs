@@ -4,14 +4,11 @@
 //! replays the new entries, commits them, publishes the metrics, flushes the ledger if that is due, and then reports the
 //! new findings. The caller decides how to wait and when to stop, and prints the findings.
 
-use std::collections::HashSet;
 use std::path::Path;
 use std::time::Duration;
 
-use super::running::answer;
-use super::{AuditAnswer, AuditRequest, Auditor, select};
-use crate::audit::AuditResults;
-use crate::audit::report::FailOn;
+use super::{AuditAnswer, AuditRequest, Auditor};
+use crate::audit::finding::Finding;
 use crate::doctor::IncidentWatch;
 use crate::error::Error;
 use crate::filter::Filter;
@@ -21,6 +18,7 @@ use crate::metrics::{MetricsServer, Observation};
 use crate::record::Recorder;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
+use crate::types::Index;
 
 /// The result of [`GrowingLog::advance_or_wait`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,11 +60,11 @@ pub trait FindingListener {
     /// A new replay begins, and can repeat the findings of the previous one.
     fn start_over(&mut self, cause: StartCause);
 
-    /// Marks the findings that the reader already knows, such as those of a baseline.
-    fn mark_known(&self, answer: &mut AuditAnswer);
+    /// Receives an answer with the faults that have changed. It has a new finding, and can also have earlier ones.
+    fn found(&mut self, answer: &mut AuditAnswer) -> Result<(), Error>;
 
-    /// Receives a report that has a new finding among the earlier ones.
-    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error>;
+    /// The log now begins with the entry `first`. Of the findings before it, only the `remembered` ones can come again.
+    fn compacted(&mut self, first: Index, remembered: &[&Finding]);
 }
 
 pub struct ContinuousAudit<'a> {
@@ -89,7 +87,7 @@ impl ContinuousAudit<'_> {
         let mut watch = IncidentWatch::new(self.path.to_owned());
         let mut ledger = None;
         let mut summary = None;
-        'replays: while let Some(mut replay) = log.start()? {
+        while let Some(mut replay) = log.start()? {
             if let (Some(path), None) = (self.request.options.db, &ledger) {
                 if !wait_for_readers(path, log, &mut notes) {
                     break;
@@ -103,76 +101,57 @@ impl ContinuousAudit<'_> {
             watch.start_over(log.cause(), &replay);
             let mut auditor = Auditor::start(self.request, &replay, &bodies, ledger.take())?;
             auditor.recorder = auditor.recorder.map(|recorder| recorder.deferring_flushes(log.longest_turn()));
-            let mut revision = None;
-            let mut reported = HashSet::new();
-            while let Some(turn) = log.advance_or_wait(&mut replay, &mut auditor.subscribers(&mut []))? {
-                let audit = &mut auditor.audit;
-                audit.proven = audit.proven.max(replay.proven);
-                let has_changed = turn == Turn::Grew && revision.replace(audit.revision()) != Some(audit.revision());
-                let mut results = has_changed.then(|| audit.results_so_far(replay.state()));
-                let mut audited = results.as_mut().map(|results| &mut results.audited);
-                if let Some(recorder) = &mut auditor.recorder {
-                    if turn == Turn::Grew {
-                        if self.request.plan.fail_on == FailOn::New
-                            && let Some(audited) = &mut audited
-                        {
-                            recorder.mark_known(audited);
-                        }
-                        match recorder.commit(replay.state(), audited, audit.forgotten().before, &mut notes) {
-                            // A reader has begun a transaction during the first replay.
-                            Err(error) if is_busy(&error) => continue 'replays,
-                            committed => committed?,
-                        }
-                    }
-                    if let Some(server) = self.metrics {
-                        let is_due = turn != Turn::Unknown && server.wants_observation();
-                        let observation = is_due.then(|| observe(recorder, &mut watch, &replay));
-                        server.publish(observation.transpose()?, log.failed_reads());
-                    }
-                    recorder.flush_if_due(&replay)?;
-                }
-                let Some(results) = results else { continue };
-                // A report tries the remedy on a copy of the state, so only a new finding is worth one.
-                let found: HashSet<_> = results.audited.all_findings().iter().map(|f| (f.kind, f.at.index)).collect();
-                if !found.is_subset(&reported) {
-                    let answer = answer_so_far(&auditor, results, &mut replay, listener)?;
-                    listener.found(&answer)?;
-                    if let Some(recorder) = &mut auditor.recorder {
-                        recorder.mark_reported(&ReportedFindings {
-                            findings: answer.report.all_findings(),
-                            last: replay.reached.index,
-                        })?;
-                    }
-                }
-                reported = found;
-                auditor.audit.forget_settled(replay.state());
+            match self.follow(&mut auditor, &mut replay, &mut watch, log, listener, &mut notes) {
+                // A reader has begun a transaction during the first replay.
+                Err(error) if is_busy(&error) => continue,
+                followed => followed?,
             }
             ledger = auditor.recorder.take().map(|recorder| recorder.stop(replay.state())).transpose()?;
             // The files can be gone if the replay starts over; the next one then brings the summary.
-            let results = auditor.audit.results_so_far(replay.state());
-            summary = Some(answer_so_far(&auditor, results, &mut replay, listener));
+            summary = Some(auditor.so_far(&replay));
         }
         summary.transpose()
     }
-}
 
-fn answer_so_far(
-    auditor: &Auditor<'_>,
-    mut results: AuditResults,
-    replay: &mut Replay,
-    listener: &impl FindingListener,
-) -> Result<AuditAnswer, Error> {
-    let Auditor { request, audit, .. } = auditor;
-    // The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
-    let _ = request.plan.filter.check(&replay.evidence);
-    crate::audit::remedy::find(&mut results.audited.faults, replay);
-    let mut answer = select(answer(results, request, replay, ()), request, replay)?;
-    listener.mark_known(&mut answer);
-    answer.report.complete &= !audit.forgotten().has_damage;
-    if request.plan.filter.is_empty() && replay.since().is_none() {
-        answer.report.healed += audit.forgotten().healed;
+    /// Takes turns for as long as this replay can continue.
+    fn follow(
+        &self,
+        auditor: &mut Auditor<'_>,
+        replay: &mut Replay,
+        watch: &mut IncidentWatch,
+        log: &mut impl GrowingLog,
+        listener: &mut impl FindingListener,
+        mut notes: impl Notes,
+    ) -> Result<(), Error> {
+        let mut reported = Index(0);
+        let mut first_entry = replay.evidence.window.first_index;
+        while let Some(turn) = log.advance_or_wait(replay, &mut auditor.subscribers(&mut []))? {
+            let news = if turn == Turn::Grew { auditor.commit(replay, &mut notes)? } else { None };
+            if let Some(recorder) = &mut auditor.recorder {
+                if let Some(server) = self.metrics {
+                    let is_due = turn != Turn::Unknown && server.wants_observation();
+                    let observation = is_due.then(|| observe(recorder, watch, replay));
+                    server.publish(observation.transpose()?, log.failed_reads());
+                }
+                recorder.flush_if_due(replay)?;
+            }
+            if let Some(news) = news {
+                let mut answer = auditor.news(news, reported, replay)?;
+                listener.found(&mut answer)?;
+                reported = answer.reached;
+                if let Some(recorder) = &mut auditor.recorder {
+                    recorder
+                        .mark_reported(&ReportedFindings { findings: answer.report.all_findings(), last: reported })?;
+                }
+            }
+            if let Some(first) = replay.evidence.window.first_index
+                && first_entry.replace(first) != Some(first)
+            {
+                listener.compacted(first, &auditor.audit.remembered_findings());
+            }
+        }
+        Ok(())
     }
-    Ok(answer)
 }
 
 /// A recorder needs the file to itself once, to give it a write-ahead log. Returns false if it is time to stop.

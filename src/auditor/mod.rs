@@ -6,11 +6,12 @@
 //!
 //! [`crate::audit`] finds the faults, and [`crate::record`] saves them. This module puts those steps in order. `running.rs`
 //! has an audit in progress, which the commands that drive their own replay use too. `continuous.rs` follows a running
-//! server with it.
+//! server, with the steps in `following.rs`.
 
 #[doc(hidden)]
 pub mod continuous;
 mod driver;
+mod following;
 mod older;
 mod request;
 mod running;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::printed::PrintedLines;
 use crate::audit::finding::{Finding, FindingKind};
-use crate::audit::report::AuditReport;
 use crate::follow::StartCause;
 use crate::types::{Index, Term};
 
@@ -33,10 +32,10 @@ impl FindingFeed {
         self.printed.start_over(cause);
     }
 
-    /// A finding before the log that the report has dropped cannot come again.
-    pub fn forget_dropped(&mut self, report: &AuditReport) {
-        let listed: HashSet<FindingKey> = report.all_findings().into_iter().map(key).collect();
-        self.printed.remove_if(|key, index| Some(index.next()) < report.evidence.first_index && !listed.contains(key));
+    /// Forgets the findings before the log's `first` entry, because only the `remembered` ones can come again.
+    pub fn forget_before(&mut self, first: Index, remembered: &[&Finding]) {
+        let remembered: HashSet<FindingKey> = remembered.iter().copied().map(key).collect();
+        self.printed.remove_if(|key, index| index.next() < first && !remembered.contains(key));
     }
 
     /// True once for each finding. Other rules can reveal one in an entry that was replayed before.

@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
+use raftscope::audit::finding::Finding;
 use raftscope::auditor::AuditAnswer;
 use raftscope::auditor::continuous::{ContinuousAudit, FindingListener};
 use raftscope::error::Error;
 use raftscope::follow::StartCause;
+use raftscope::types::Index;
 
 use super::AuditCommand;
 use super::follow::{FindingLines, INTERVAL};
@@ -23,10 +25,11 @@ impl AuditCommand {
         let server = self.metrics.serve(reporter)?;
         let audit = ContinuousAudit { path, request: self.request(), metrics: server.as_ref() };
         let mut printer = FindingPrinter { command: self, lines: FindingLines::new(&self.output, self.fail_on) };
-        let answer = match audit.run(&mut following, &mut printer, reporter)? {
+        let mut answer = match audit.run(&mut following, &mut printer, reporter)? {
             Some(last) => last,
             None => AuditAnswer::of_nothing(path)?,
         };
+        self.old.apply_baseline(&mut answer, self.fail_on);
         printer.lines.summary(answer.verdict(), reporter)?;
         Ok(following.exit())
     }
@@ -42,11 +45,12 @@ impl FindingListener for FindingPrinter<'_> {
         self.lines.feed.start_over(cause);
     }
 
-    fn mark_known(&self, answer: &mut AuditAnswer) {
+    fn found(&mut self, answer: &mut AuditAnswer) -> Result<(), Error> {
         self.command.old.apply_baseline(answer, self.command.fail_on);
+        self.lines.print_new(answer)
     }
 
-    fn found(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
-        self.lines.print_new(answer)
+    fn compacted(&mut self, first: Index, remembered: &[&Finding]) {
+        self.lines.feed.forget_before(first, remembered);
     }
 }

@@ -105,6 +105,7 @@ impl AuditCommand {
                 reporter.warn(format!("{}: {why}", evidence.path));
                 findings.feed.start_over(StartCause::Replaced);
             }
+            findings.feed.forget_before(evidence.first_index.unwrap_or_default(), &answer.report().all_findings());
             findings.print_new(&answer)?;
             if last.replace(answer).is_none() {
                 reporter.note("waiting for new entries; Ctrl-C ends with the summary");
@@ -161,7 +162,6 @@ impl<'o> FindingLines<'o> {
     pub fn print_new(&mut self, answer: &AuditAnswer) -> Result<(), Error> {
         let report = answer.report();
         let FindingLines { output, fail_on, feed, refusals } = self;
-        feed.forget_dropped(report);
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
             let new = report.all_findings().into_iter().filter(|finding| is_new(finding));

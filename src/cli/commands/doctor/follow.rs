@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use raftscope::audit::Audit;
 use raftscope::auditor::continuous::{GrowingLog, Turn};
+use raftscope::auditor::{AuditRequest, Auditor};
 use raftscope::diagnosis::ProblemSource;
 use raftscope::doctor::{Doctor, DoctorReport, IncidentWatch};
 use raftscope::error::Error;
@@ -42,17 +42,16 @@ impl DoctorCommand {
             if server.is_none() {
                 doctor.set_secret_values(self.output.secret_values());
             }
-            let mut audit = Audit::of_log(&replay, &bodies, rows.types.clone(), None);
-            let (mut faults, mut revision) = (Vec::new(), None);
-            while let Some(turn) = following.advance_or_wait(&mut replay, &mut [&mut doctor, &mut audit])? {
+            let mut auditor = Auditor::start(AuditRequest::new(&rows.filter, &rows.types), &replay, &bodies, None)?;
+            let mut faults = Vec::new();
+            while let Some(turn) =
+                following.advance_or_wait(&mut replay, &mut auditor.subscribers(&mut [&mut doctor]))?
+            {
                 if turn == Turn::Unknown {
                     server.iter().for_each(|server| server.publish(None, following.failed_reads()));
                     continue;
                 }
-                if revision.replace(audit.revision()) != Some(audit.revision()) {
-                    faults = audit.so_far(replay.state()).faults;
-                    audit.forget_settled(replay.state());
-                }
+                auditor.renew_faults(&mut faults, replay.state());
                 let mut report = watch.diagnose(&mut doctor, &faults, &replay);
                 ProblemSource::Log(&replay).select(&mut report, &rows.filter)?;
                 if let Some(server) = &server {

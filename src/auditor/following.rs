@@ -1,0 +1,95 @@
+//! What an audit in progress does after each read of a growing log. Each step costs as much as has changed.
+
+use super::running::answer;
+use super::{AuditAnswer, Auditor, select};
+use crate::audit::fault::Fault;
+use crate::audit::remedy::RemedyTrial;
+use crate::audit::report::FailOn;
+use crate::audit::{AuditResults, ChangedFindings};
+use crate::error::Error;
+use crate::fsm::state::State;
+use crate::ledger::FindingBatch;
+use crate::replay::Replay;
+use crate::replay::notes::Notes;
+use crate::types::Index;
+
+impl Auditor<'_> {
+    /// Saves the entries since the last call. If they brought a new finding, it returns the findings that have changed.
+    pub(super) fn commit(&mut self, replay: &Replay, notes: impl Notes) -> Result<Option<AuditResults>, Error> {
+        let state = replay.state();
+        self.audit.proven = self.audit.proven.max(replay.proven);
+        let changed = self.audit.take_changes();
+        let saved = self.save(&changed, state, notes)?;
+        let news = changed.has_new.then(|| saved.unwrap_or_else(|| self.audit.changed_results(&changed, state)));
+        self.audit.forget_settled(state);
+        Ok(news)
+    }
+
+    /// Commits to the ledger, if there is one. Returns the findings that it has saved, with what only the ledger knew.
+    fn save(
+        &mut self,
+        changed: &ChangedFindings,
+        state: &State,
+        notes: impl Notes,
+    ) -> Result<Option<AuditResults>, Error> {
+        let Some(recorder) = &mut self.recorder else { return Ok(None) };
+        let changed = (!recorder.needs_all_findings()).then_some(changed);
+        let mut results = match changed {
+            Some(changed) if changed.is_empty() => return recorder.commit_batch(state, None, notes).map(|()| None),
+            Some(changed) => self.audit.changed_results(changed, state),
+            None => self.audit.results_so_far(state),
+        };
+        if self.request.plan.fail_on == FailOn::New {
+            recorder.mark_known(&mut results.audited);
+        }
+        let batch =
+            FindingBatch { audited: &mut results.audited, complete_from: self.audit.forgotten().before, changed };
+        recorder.commit_batch(state, Some(batch), notes)?;
+        self.audit.await_commitment(&results.audited);
+        Ok(Some(results))
+    }
+
+    /// Returns an answer with only these results. The reader knows the faults that began before the entry `reported`.
+    pub(super) fn news(
+        &self,
+        mut results: AuditResults,
+        reported: Index,
+        replay: &mut Replay,
+    ) -> Result<AuditAnswer, Error> {
+        // The trial copies the state, and only the explanation of a new fault shows its result.
+        let is_new = |fault: &Fault| fault.findings.first().is_some_and(|first| first.at.index >= reported);
+        if results.audited.faults.iter().any(is_new)
+            && let Some(trial) = RemedyTrial::run(&self.audit.all_outlines(replay.state()), replay)
+        {
+            trial.advise(&mut results.audited.faults);
+        }
+        self.renew_filter(replay);
+        let all_jobs = answer(results, &self.request, replay, ());
+        Ok(AuditAnswer { report: self.request.plan.filtered_report(all_jobs.report, replay)?, ..all_jobs })
+    }
+
+    /// Returns the answer up to now. Its totals include the faults that have been forgotten.
+    pub(super) fn so_far(&self, replay: &Replay) -> Result<AuditAnswer, Error> {
+        let Auditor { request, audit, .. } = self;
+        self.renew_filter(replay);
+        let mut answer = select(answer(audit.results_so_far(replay.state()), request, replay, ()), request, replay)?;
+        answer.report.complete &= !audit.forgotten().has_damage;
+        if request.plan.filter.is_empty() && replay.since().is_none() {
+            answer.report.healed += audit.forgotten().healed;
+        }
+        Ok(answer)
+    }
+
+    /// The check finds new tokens. Its error is ignored, because compaction can remove a name that was valid.
+    fn renew_filter(&self, replay: &Replay) {
+        let _ = self.request.plan.filter.check(&replay.evidence);
+    }
+
+    /// Renews a list of the open faults, and of at least those that have healed since the last call.
+    pub fn renew_faults(&mut self, faults: &mut Vec<Fault>, state: &State) {
+        let changed = self.audit.take_changes();
+        faults.retain(|fault| fault.wrong_now && !changed.jobs.contains(&fault.key()));
+        faults.extend(self.audit.changed_outlines(&changed, state));
+        self.audit.forget_settled(state);
+    }
+}
