@@ -1,8 +1,9 @@
 //! The account of one parent, which decides when each of its counters is wrong, and why.
 //!
-//! A counter's error is the stored count minus the children that exist. An entry that moves the error away from zero
-//! gives the counter at most one cause: its first event in that direction. A counter can only be negative while its
-//! error is, so the event that took the error below zero also caused the negative count, however much later that shows.
+//! A counter's error is the stored count minus the children that exist. An entry that moves the error away from zero,
+//! or across it, gives the counter at most one cause: its first event in that direction. A counter can only be negative
+//! while its error is, so the event that took the error below zero also caused the negative count, however much later
+//! that shows.
 //!
 //! In a compacted log, a number can be unknown for a while. A symptom then stays as it was until the evidence decides.
 
@@ -61,7 +62,7 @@ pub(in crate::audit) struct CounterVerdict {
     pub drift: SymptomChange,
     pub negative: SymptomChange,
     pub cause: CountCause,
-    /// True if the entry moved the error further from zero.
+    /// True if the entry moved the error further from zero, or turned its sign.
     pub is_worse: bool,
     /// True if the counter is now too low, and was not known to be so before.
     pub became_too_low: bool,
@@ -237,7 +238,7 @@ impl CounterHistory {
         if drift == SymptomChange::Absent && negative == SymptomChange::Absent {
             return None;
         }
-        let is_worse = is_proven_by_cause || is_further_from_zero(before, error, direction);
+        let is_worse = is_proven_by_cause || adds_to_error(before, error, direction);
         let is_to_blame = is_worse || before.exact().is_some();
         Some(CounterVerdict {
             counter,
@@ -286,13 +287,11 @@ pub(in crate::audit) fn is_wrong(counter: Counter, error: Bounds) -> Option<bool
     }
 }
 
-fn is_further_from_zero(before: Bounds, after: Bounds, direction: Option<Ordering>) -> bool {
-    if let (Some(before), Some(after)) = (before.exact(), after.exact()) {
-        return after.unsigned_abs() > before.unsigned_abs();
-    }
+/// Returns true if the error has moved in the direction in which the counter is now wrong.
+fn adds_to_error(before: Bounds, after: Bounds, direction: Option<Ordering>) -> bool {
     match direction {
-        Some(Ordering::Less) => before.max <= 0,
-        Some(Ordering::Greater) => before.min >= 0,
+        Some(Ordering::Less) => before.max <= 0 || after.max < 0,
+        Some(Ordering::Greater) => before.min >= 0 || after.min > 0,
         Some(Ordering::Equal) | None => false,
     }
 }
