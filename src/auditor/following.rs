@@ -42,8 +42,9 @@ impl Auditor<'_> {
         if self.request.plan.fail_on == FailOn::New {
             recorder.mark_known(&mut results.audited);
         }
+        let complete_from = self.audit.forgotten().before;
         let batch =
-            FindingBatch { audited: &mut results.audited, complete_from: self.audit.forgotten().before, changed };
+            FindingBatch { complete_from, changed, ..FindingBatch::whole(&mut results.audited, &results.children) };
         recorder.commit_batch(state, Some(batch), notes)?;
         self.audit.await_commitment(&results.audited);
         Ok(Some(results))

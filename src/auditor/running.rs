@@ -9,7 +9,7 @@ use crate::audit::report::FailOn;
 use crate::audit::{Audit, AuditResults, remedy};
 use crate::error::Error;
 use crate::fsm::state::State;
-use crate::ledger::Ledger;
+use crate::ledger::{FindingBatch, Ledger};
 use crate::record::{self, Recorder};
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
@@ -70,7 +70,8 @@ impl<'a> Auditor<'a> {
             if request.plan.fail_on == FailOn::New {
                 recorder.mark_known(&mut results.audited);
             }
-            recorder.finish(replay.state(), &mut results.audited, &mut notes)?;
+            let batch = FindingBatch::whole(&mut results.audited, &results.children);
+            recorder.finish_batch(replay.state(), batch, &mut notes)?;
         }
         remedy::find(&mut results.audited.faults, replay);
         let mut answer = answer(results, &request, replay, notes);
@@ -81,7 +82,8 @@ impl<'a> Auditor<'a> {
     /// Ends an audit whose caller wants only the ledger.
     pub fn into_ledger(self, state: &State) -> Result<Ledger, Error> {
         let recorder = self.recorder.ok_or_else(|| Error::Internal("the audit has no ledger".into()))?;
-        recorder.finish(state, &mut self.audit.finish(state), ())
+        let AuditResults { mut audited, children } = self.audit.into_results(state);
+        recorder.finish_batch(state, FindingBatch::whole(&mut audited, &children), ())
     }
 
     /// Ends an audit whose caller asks about one entry.

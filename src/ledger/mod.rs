@@ -67,7 +67,7 @@ pub use summary::LedgerSummary;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 15;
+pub const SCHEMA_VERSION: i64 = 16;
 
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;

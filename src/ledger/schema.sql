@@ -179,10 +179,12 @@ CREATE TABLE finding (
     cause_job TEXT,
     cause_status TEXT,
     cause_by TEXT,             -- who sent that entry, if known
-    cause_detail TEXT
+    cause_detail TEXT,
+    children TEXT              -- JSON: for a negative count, the children that the entry subtracted; read it in v_negative
 );
 CREATE INDEX finding_by_idx ON finding (idx);
 CREATE INDEX finding_by_end ON finding (lasts, until_idx);
+CREATE INDEX finding_by_counter ON finding (parent, kind, counter, idx) WHERE parent IS NOT NULL;
 
 -- The states that the history in this ledger continues from.
 CREATE TABLE snapshot (
@@ -466,11 +468,12 @@ SELECT f.namespace, f.parent, f.counter, f.value, f.idx, e.term, e.type AS entry
 CREATE VIEW v_negative AS
 -- Each time that a parent's counter went below zero, with one row for each child that the entry subtracted from it.
 -- status_before is NULL if the entry created the child, and status_after if it removed the child. counted_as is the
--- status whose counter Nomad lowered. The child is NULL if the ledger lacks the entry.
+-- status whose counter Nomad lowered. The child is NULL if the entry is unknown.
 WITH subtracted AS MATERIALIZED (
+    -- A finding from before schema 16 has no children, so they are taken from the moves of its entry.
     SELECT f.id, r.child, lower(f.counter) AS counted_as
-      FROM finding f JOIN count_row r USING (idx, namespace, parent)
-     WHERE f.kind = 'negative' AND f.entry IS NOT 'snapshot'
+      FROM finding f CROSS JOIN count_row r USING (idx, namespace, parent)
+     WHERE f.kind = 'negative' AND f.entry IS NOT 'snapshot' AND f.children IS NULL
      GROUP BY f.id, r.child HAVING sum(r.old_status IS lower(f.counter)) > sum(r.new_status IS lower(f.counter))
 ), status AS MATERIALIZED (
     SELECT namespace, job, status, idx, lead(idx) OVER (PARTITION BY namespace, job ORDER BY id) AS until_idx
@@ -484,7 +487,12 @@ SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term, f.entry, s.chil
                           AND earlier.idx < f.idx AND (earlier.until_idx IS NULL OR earlier.until_idx >= f.idx)
   LEFT JOIN status later ON later.namespace = f.namespace AND later.job = s.child
                         AND later.idx <= f.idx AND (later.until_idx IS NULL OR later.until_idx > f.idx)
- WHERE f.kind = 'negative' AND f.parent IS NOT NULL
+ WHERE f.kind = 'negative' AND f.parent IS NOT NULL AND f.children IS NULL
+UNION ALL
+SELECT f.namespace, f.parent, f.counter, f.value, f.idx, f.term,
+       coalesce((SELECT type FROM entry WHERE idx = f.idx), f.entry), json_extract(c.value, '$.job'),
+       json_extract(c.value, '$.status_before'), json_extract(c.value, '$.status_after'), lower(f.counter), f.until_idx
+  FROM finding f, json_each(f.children) c
  ORDER BY f.idx, f.namespace, f.parent, f.counter, s.child;
 
 CREATE VIEW v_entry_types AS

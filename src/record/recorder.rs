@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::pacing::{CheckpointPacing, FlushPacing};
+use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{
     CommandSource, DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count,
@@ -257,7 +258,9 @@ impl<'b> Recorder<'b> {
         audited_from: Index,
         notes: impl Notes,
     ) -> Result<(), Error> {
-        let batch = audited.map(|audited| FindingBatch { complete_from: audited_from, ..FindingBatch::whole(audited) });
+        let children = &NegativeChildren::default();
+        let batch = audited
+            .map(|audited| FindingBatch { complete_from: audited_from, ..FindingBatch::whole(audited, children) });
         self.commit_batch(state, batch, notes)
     }
 
@@ -358,9 +361,18 @@ impl<'b> Recorder<'b> {
     }
 
     /// Saves a whole replay.
-    pub fn finish(mut self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
+    pub fn finish(self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
+        self.finish_batch(state, FindingBatch::whole(audited, &NegativeChildren::default()), notes)
+    }
+
+    pub(crate) fn finish_batch(
+        mut self,
+        state: &State,
+        batch: FindingBatch<'_>,
+        notes: impl Notes,
+    ) -> Result<Ledger, Error> {
         let problems = self.take_problems(state, DescriptionSource::Checks);
-        self.commit_with(problems, state, Some(FindingBatch::whole(audited)), notes)?;
+        self.commit_with(problems, state, Some(batch), notes)?;
         self.into_ledger()
     }
 

@@ -16,6 +16,7 @@ use self::replacement::RowReplacement;
 use self::table::{FAULTS, FINDINGS, FoundRow, RowSubject};
 use super::sql::{CachedQueries, int, stored};
 use crate::audit::fault::Fault;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::{Audited, ChangedFindings};
 use crate::types::{Index, JobKey};
 
@@ -23,6 +24,7 @@ use crate::types::{Index, JobKey};
 pub(crate) struct FindingBatch<'b> {
     /// The faults gain what only the ledger knows.
     pub audited: &'b mut Audited,
+    pub children: &'b NegativeChildren,
     /// The batch can lack the findings that do not reach this entry.
     pub complete_from: Index,
     /// If this is set, the batch has only these findings, and the ledger has all others from this run already.
@@ -30,8 +32,8 @@ pub(crate) struct FindingBatch<'b> {
 }
 
 impl<'b> FindingBatch<'b> {
-    pub fn whole(audited: &'b mut Audited) -> Self {
-        FindingBatch { audited, complete_from: Index(0), changed: None }
+    pub fn whole(audited: &'b mut Audited, children: &'b NegativeChildren) -> Self {
+        FindingBatch { audited, children, complete_from: Index(0), changed: None }
     }
 }
 
@@ -77,10 +79,10 @@ pub(super) fn replace(
 }
 
 /// Gives the rows that begin with a snapshot the earlier beginning that a run has reconstructed. They keep their IDs.
-pub(super) fn backdate(conn: &Connection, fault: &Fault) -> Result<()> {
+pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChildren) -> Result<()> {
     if FAULTS.backdate(conn, &FoundRow::Fault(fault))? > 0 {
         for finding in &fault.findings {
-            FINDINGS.backdate(conn, &FoundRow::Finding(finding))?;
+            FINDINGS.backdate(conn, &FoundRow::Finding(finding, children))?;
         }
     }
     Ok(())
@@ -94,7 +96,7 @@ fn replace_rows(replacement: &RowReplacement<'_>, batch: &FindingBatch<'_>) -> R
         let is_kept = keeps_first && from > Index(0) && finding.at.index == from && finding.until.is_none();
         !is_kept && finding.reaches(from)
     });
-    replacement.apply(&FINDINGS, findings.map(FoundRow::Finding))
+    replacement.apply(&FINDINGS, findings.map(|finding| FoundRow::Finding(finding, batch.children)))
 }
 
 /// A counter that goes negative has the cause of its drift, which another copy may have shown.

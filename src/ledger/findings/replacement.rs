@@ -121,8 +121,9 @@ impl RowReplacement<'_> {
         for row in self.holding_at(table, resumes)? {
             self.conn.execute(&format!("INSERT INTO temp.rest SELECT * FROM {name} WHERE id = ?"), [row.id])?;
         }
-        let begin = "UPDATE temp.rest SET id = NULL, entry = iif(idx < ?1, 'snapshot', entry), idx = ?1";
-        self.conn.execute(begin, indexes([resumes])).map(drop)
+        let begin = format!("UPDATE temp.rest SET idx = ?1, {} WHERE idx < ?1", table.without_entry);
+        self.conn.execute(&begin, indexes([resumes]))?;
+        self.conn.execute_batch("UPDATE temp.rest SET id = NULL")
     }
 
     /// Ends the run's rows at the entry `resumes`, and continues each with the row of its subject that was set aside.

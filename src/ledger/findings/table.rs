@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Result, Row, params};
 
-use crate::audit::answer::json::FaultJson;
+use crate::audit::answer::json::{FaultJson, FindingJson};
 use crate::audit::fault::Fault;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::finding::{Finding, Until};
 use crate::ledger::sql::CachedQueries;
 use crate::types::{Index, JobKey};
@@ -21,6 +22,8 @@ pub(super) struct LastingTable {
     pub subject: &'static str,
     /// The columns that describe the beginning.
     beginning: &'static str,
+    /// The assignments for a row that is cut off from its first entry.
+    pub without_entry: &'static str,
     /// The columns that can change between two commits of one run.
     pub changing: &'static str,
     /// The columns that a later run knows better.
@@ -41,6 +44,7 @@ pub(super) const FAULTS: LastingTable = LastingTable {
           f ->> 'wrong_now', f -> 'counters', f -> 'groups', f ->> '$.causes[0].rule', f ->> '$.causes[0].index',
           f ->> '$.causes[0].by', f ->> '$.causes[0].explanation', f -> 'causes', f ->> 'leader_change'",
     subject: "NULL, namespace, job, NULL, NULL, NULL",
+    without_entry: "entry = 'snapshot'",
     changing: "time, until_idx, until_entry, until_time, lasts, counters, groups, causes",
     beginning: "idx, term, entry, time, time_from, cause_rule, cause_idx, cause_by, explanation, causes, leader_change",
     later_columns: "until_idx, until_entry, until_time, lasts, counters, groups, causes",
@@ -59,18 +63,19 @@ pub(super) const FINDINGS: LastingTable = LastingTable {
     columns: "kind, severity, namespace, parent, job, task_group, counter, value, min_value, stored, recount, final_value,
               idx, term, entry, until_idx, until_entry, lasts, last_idx, partial, detail, committed, leader_idx,
               leader_term, cause_rule, cause_idx, cause_term, cause_entry, cause_namespace, cause_job, cause_status,
-              cause_by, cause_detail",
+              cause_by, cause_detail, children",
     row: "f ->> 'kind', f ->> 'severity', f ->> 'namespace', f ->> 'parent', f ->> 'job', f ->> 'group', f ->> 'counter',
           f ->> 'value', f ->> 'min_value', f ->> 'stored', f ->> 'recount', f ->> 'final_value', max(f ->> 'index', ?2),
           f ->> 'term', f ->> 'entry', f ->> 'until', f ->> 'until_entry', json_type(f, '$.until') IS 'null',
           f ->> 'last_index', f ->> 'partial', f ->> 'detail', f ->> 'committed', f ->> '$.leader_change.index',
           f ->> '$.leader_change.term', f ->> '$.cause.rule', f ->> '$.cause.index', f ->> '$.cause.term',
           f ->> '$.cause.entry', f ->> '$.cause.namespace', f ->> '$.cause.job', f ->> '$.cause.status', f ->> '$.cause.by',
-          f ->> '$.cause.detail'",
+          f ->> '$.cause.detail', iif(f ->> 'index' < ?2, NULL, f -> 'children')",
     subject: "kind, namespace, parent, job, task_group, counter",
+    without_entry: "entry = 'snapshot', children = NULL",
     changing: "severity, value, min_value, final_value, until_idx, until_entry, lasts, detail, committed",
     beginning: "value, stored, recount, idx, term, entry, detail, leader_idx, leader_term, cause_rule, cause_idx, cause_term,
-                cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail",
+                cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail, children",
     later_columns: "until_idx, until_entry, lasts, severity, final_value, min_value",
     later_values: "new.until_idx, new.until_entry, new.lasts, new.severity, new.final_value,
          coalesce(min(old.min_value, new.min_value), old.min_value, new.min_value)",
@@ -130,7 +135,7 @@ impl RowSubject {
 /// What a run has found, and wants to store as a row.
 pub(super) enum FoundRow<'f> {
     Fault(&'f Fault),
-    Finding(&'f Finding),
+    Finding(&'f Finding, &'f NegativeChildren),
 }
 
 impl FoundRow<'_> {
@@ -141,7 +146,7 @@ impl FoundRow<'_> {
                 parent: Some(fault.parent.clone()),
                 ..RowSubject::default()
             },
-            FoundRow::Finding(finding) => RowSubject {
+            FoundRow::Finding(finding, _) => RowSubject {
                 kind: Some(finding.kind.name().into()),
                 namespace: finding.namespace.clone(),
                 parent: finding.parent.clone(),
@@ -155,7 +160,7 @@ impl FoundRow<'_> {
     pub fn start(&self) -> Index {
         match self {
             FoundRow::Fault(fault) => fault.since.at.index,
-            FoundRow::Finding(finding) => finding.at.index,
+            FoundRow::Finding(finding, _) => finding.at.index,
         }
     }
 
@@ -163,7 +168,7 @@ impl FoundRow<'_> {
     pub fn outlasts(&self, index: Index) -> bool {
         match self {
             FoundRow::Fault(fault) => fault.until.as_ref().is_none_or(|until| until.index() > index),
-            FoundRow::Finding(finding) => {
+            FoundRow::Finding(finding, _) => {
                 finding.until == Some(Until::Never) || finding.end().is_some_and(|end| end > index)
             }
         }
@@ -172,7 +177,7 @@ impl FoundRow<'_> {
     pub fn json(&self) -> String {
         let json = match self {
             FoundRow::Fault(fault) => serde_json::to_string(&FaultJson::without_findings(fault)),
-            FoundRow::Finding(finding) => serde_json::to_string(finding),
+            FoundRow::Finding(finding, children) => serde_json::to_string(&FindingJson::new(finding, children)),
         };
         // Texts and numbers always become JSON.
         json.unwrap_or_default()

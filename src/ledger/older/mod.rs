@@ -43,8 +43,11 @@ const WITH_NEGATIVES: i64 = 14;
 /// The first schema with the table `restart_write` and the view `count_gap`, at which other views end their counts.
 const WITH_COUNT_GAPS: i64 = 15;
 
+/// The first schema that stores the children of a negative count with its finding.
+const WITH_CHILDREN: i64 = 16;
+
 /// The schemas that can be read and migrated.
-pub(super) const READABLE: [i64; 10] = [
+pub(super) const READABLE: [i64; 11] = [
     4,
     WITH_EVENTS,
     WITH_ACCESSORS,
@@ -55,6 +58,7 @@ pub(super) const READABLE: [i64; 10] = [
     WITH_STATES,
     WITH_NEGATIVES,
     WITH_COUNT_GAPS,
+    WITH_CHILDREN,
 ];
 
 /// The tables that only schema 4 has: caches of the replay, and what views now derive.

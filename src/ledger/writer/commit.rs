@@ -9,6 +9,7 @@ use super::rules::RulesFit;
 use super::run::Run;
 use super::{LedgerWriter, Written};
 use crate::audit::Audited;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::fsm::state::State;
 use crate::ledger::retention::Pruner;
 use crate::ledger::sql::CachedQueries;
@@ -76,7 +77,7 @@ impl LedgerWriter<'_> {
     /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
     pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
         self.attempt(|writer| writer.write_waiting(None));
-        self.write_findings(&mut FindingBatch::whole(audited));
+        self.write_findings(&mut FindingBatch::whole(audited, &NegativeChildren::default()));
         self.take_as_reported(audited);
         let overwritten = self.run.removed.overwritten;
         self.commit(state, Durability::Flushed, ())?;

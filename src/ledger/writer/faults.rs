@@ -50,7 +50,7 @@ impl FindingWriter {
         }
         if !run.has_committed && resumes.is_none() && run.rules.fit == RulesFit::Same {
             for fault in audited.faults.iter().filter(|fault| run.copy.reconstruction.covers(fault.since.at.index)) {
-                findings::backdate(conn, fault)?;
+                findings::backdate(conn, fault, batch.children)?;
             }
         }
         let span = audited_span(run, audited, batch.complete_from, resumes)?;

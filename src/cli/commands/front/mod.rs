@@ -57,9 +57,7 @@ pub struct FrontPage {
 #[derive(Serialize)]
 struct FrontDocument<'d, I> {
     #[serde(flatten)]
-    report: &'d AuditReport,
-    #[serde(flatten)]
-    scope: &'d AuditScope,
+    answer: AnswerJson<'d>,
     problems: &'d [Problem],
     incidents: I,
 }
@@ -107,8 +105,7 @@ impl FrontPage {
         found.problems.retain(|problem| problem.open);
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
-                report,
-                scope: answer.verdict().scope,
+                answer: AnswerJson::new(&answer),
                 problems: &found.problems,
                 incidents: found.listed_incidents(),
             })?;
