@@ -316,6 +316,11 @@ impl Finding {
         self.causes().map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
     }
 
+    /// Returns true if both findings say the same about one counter of their job.
+    pub(super) fn has_same_symptom(&self, other: &Finding) -> bool {
+        self.kind == other.kind && self.counter == other.counter && self.group == other.group
+    }
+
     fn causes(&self) -> impl Iterator<Item = &Cause> {
         self.cause.iter().chain(self.worsened.iter().map(|(cause, _)| cause))
     }

@@ -1,7 +1,7 @@
 //! Audits a log, a state or a ledger in one call, and returns one answer.
 //!
 //! ```text
-//! start → replay → prove the causes → save to the ledger → try the remedy → filter → answer
+//! start → replay → prove the causes → read older copies → save to the ledger → try the remedy → filter → answer
 //! ```
 //!
 //! [`crate::audit`] finds the faults, and [`crate::record`] saves them. This module puts those steps in order. `running.rs`
@@ -47,11 +47,7 @@ pub fn audit(
         AuditSource::Replay(replay) => {
             replay.check_last_state()?;
             let whole = audit_all_jobs(replay, request, &mut [], driver)?;
-            let mut answer = select(whole, request, replay)?;
-            if let Some(copies) = request.copies {
-                answer.scope.omissions.extend(older::take_origins(&mut answer.report, replay, copies)?);
-            }
-            answer
+            select(whole, request, replay)?
         }
     };
     request.plan.warn_of_filter(&answer.report, answer.last, driver);
@@ -88,5 +84,6 @@ pub(crate) fn select(whole: AuditAnswer, request: &AuditRequest<'_>, replay: &Re
         let omission = "--prove can test a cause among those entries only with an older backup in --backup";
         scope.omissions.push(omission.to_owned());
     }
+    scope.omissions.extend(whole.scope.omissions);
     Ok(AuditAnswer { report, scope, ..whole })
 }

@@ -1,35 +1,74 @@
-//! Looks for the causes of faults in copies that end before the audited log begins.
+//! Looks for the beginnings of faults in copies that end before the audited log begins.
 
-use super::request::OtherCopies;
-use crate::audit::report::AuditReport;
+use std::collections::HashMap;
+
+use super::request::{AuditRequest, OtherCopies};
+use crate::audit::fault::origin::OlderCopy;
+use crate::audit::{Audit, AuditResults};
 use crate::error::Error;
 use crate::replay::range::Range;
 use crate::replay::{Replay, ReplayPlan, ReplaySource};
+use crate::rows::LogBodies;
 
-/// Looks for missing causes in the paths that end before the replayed entries begin. Returns a note for each find.
-pub(super) fn take_origins(
-    report: &mut AuditReport,
+/// Audits the older copies if a fault needs them. The results gain the children of those copies' negative counts.
+pub(super) fn find(
+    results: &mut AuditResults,
+    request: &AuditRequest<'_>,
     replay: &Replay,
-    copies: OtherCopies<'_>,
-) -> Result<Vec<String>, Error> {
-    let mut notes = Vec::new();
-    if !report.faults.iter().any(|fault| fault.wrong_now && fault.since.at.is_state()) {
-        return Ok(notes);
+) -> Result<Vec<OlderCopy>, Error> {
+    let mut copies = Vec::new();
+    let Some(OtherCopies { paths, plan }) = request.copies else { return Ok(copies) };
+    let unexplained = results.audited.faults.iter().filter(|fault| fault.lacks_beginning());
+    let unexplained: HashMap<_, _> = unexplained.map(|fault| (fault.key(), fault)).collect();
+    if unexplained.is_empty() {
+        return Ok(copies);
     }
-    let first = report.evidence.first_index.unwrap_or(replay.base.index());
-    let plan = ReplayPlan { range: Range::default(), ..copies.plan.clone() };
-    for path in copies.paths {
+    let next_state = replay.base.index();
+    let first = replay.evidence.window.first_index.unwrap_or(next_state);
+    let plan = ReplayPlan { range: Range::default(), ..plan.clone() };
+    for path in paths {
         let source = ReplaySource::open_unverified(path, ())?;
-        if let Some(last) = source.evidence.window.last_index.filter(|last| *last < first)
-            && let Ok(Some(mut older)) = source.replay(&plan, ())
-            && report.take_origins(replay.state(), &mut older)?
-        {
-            notes.push(format!(
-                "the causes up to entry {last} come from {}, which ends with the same errors; any missing entry after \
-                     it could have repaired a count and broken it again",
-                path.display()
+        let Some(last) = source.evidence.window.last_index.filter(|last| *last < first) else { continue };
+        let Ok(Some(mut older)) = source.replay(&plan, ()) else { continue };
+        let AuditResults { audited, children } = audit(&mut older, &plan)?;
+        if older.state().cluster_id() != replay.state().cluster_id() {
+            continue;
+        }
+        let mut faults = HashMap::new();
+        for earlier in audited.faults.into_iter().filter(|fault| fault.wrong_now) {
+            if unexplained.get(&earlier.key()).is_some_and(|later| later.continues(older.state(), replay.state())) {
+                faults.insert(earlier.key(), earlier);
+            }
+        }
+        results.children.extend(children);
+        copies.push(OlderCopy { path: path.clone(), last, next_state, faults, is_used: false });
+    }
+    Ok(copies)
+}
+
+fn audit(replay: &mut Replay, plan: &ReplayPlan) -> Result<AuditResults, Error> {
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), None);
+    replay.run(&mut [&mut audit])?;
+    Ok(audit.into_results(replay.state()))
+}
+
+/// Extends the faults that still lack a beginning, and returns a clause for each copy that has supplied one.
+pub(super) fn extend_faults(results: &mut AuditResults, copies: Vec<OlderCopy>) -> Vec<String> {
+    let mut omissions = Vec::new();
+    for mut copy in copies {
+        for fault in &mut results.audited.faults {
+            copy.extend(fault);
+        }
+        if copy.is_used {
+            omissions.push(format!(
+                "the causes up to entry {} come from {}, which ends with the same errors; any missing entry after it \
+                 could have repaired a count and broken it again",
+                copy.last,
+                copy.path.display()
             ));
         }
     }
-    Ok(notes)
+    omissions
 }

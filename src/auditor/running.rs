@@ -1,5 +1,6 @@
 //! An audit in progress, with the recorder that saves it.
 
+use super::older;
 use super::request::AuditRequest;
 use crate::acts::Subject;
 use crate::audit::answer::AuditAnswer;
@@ -66,15 +67,19 @@ impl<'a> Auditor<'a> {
         if request.options.prove {
             results.audited.prove(replay)?;
         }
+        let mut older = older::find(&mut results, &request, replay)?;
         if let Some(mut recorder) = recorder {
             if request.plan.fail_on == FailOn::New {
                 recorder.mark_known(&mut results.audited);
             }
-            let batch = FindingBatch::whole(&mut results.audited, &results.children);
+            let batch =
+                FindingBatch { older: &mut older, ..FindingBatch::whole(&mut results.audited, &results.children) };
             recorder.finish_batch(replay.state(), batch, &mut notes)?;
         }
+        let omissions = older::extend_faults(&mut results, older);
         remedy::find(&mut results.audited.faults, replay);
         let mut answer = answer(results, &request, replay, notes);
+        answer.scope.omissions = omissions;
         answer.job_summary = summary.and_then(|summary| summary.finish(replay));
         Ok(answer)
     }

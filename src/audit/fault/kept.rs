@@ -59,7 +59,7 @@ impl KeptFault {
     /// Adds a finding. Those that the same counter had earlier have ended by now, so some can have become repeats.
     pub fn add(&mut self, new: KeptFinding) {
         while let Some(position) =
-            self.outline.iter().position(|kept| is_same_symptom(&kept.finding, &new.finding) && self.is_repeat(kept))
+            self.outline.iter().position(|kept| kept.finding.has_same_symptom(&new.finding) && self.is_repeat(kept))
         {
             self.repeats.push(self.outline.remove(position));
         }
@@ -91,13 +91,9 @@ impl KeptFault {
     }
 }
 
-fn is_same_symptom(one: &Finding, other: &Finding) -> bool {
-    one.kind == other.kind && one.counter == other.counter && one.group == other.group
-}
-
 /// Returns true if both findings have ended, and differ only in their entries and their numbers.
 fn are_alike(one: &Finding, other: &Finding) -> bool {
-    is_same_symptom(one, other)
+    one.has_same_symptom(other)
         && one.end().is_some()
         && other.end().is_some()
         && one.severity == other.severity

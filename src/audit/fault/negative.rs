@@ -138,6 +138,10 @@ impl NegativeChildren {
         }
     }
 
+    pub(crate) fn extend(&mut self, others: NegativeChildren) {
+        self.0.extend(others.0);
+    }
+
     /// Adds a child that a ledger has stored.
     pub(crate) fn add(&mut self, parent: JobKey, counter: Counter, index: Index, child: SubtractedChild) {
         self.0.entry(NegativeStart { parent, counter: counter.name(), index }).or_default().push(child);

@@ -1,17 +1,22 @@
 //! Gives a fault that is older than its log the beginning and the causes that older evidence has.
 
+use std::collections::HashMap;
+use std::path::PathBuf;
+
 use serde::Deserialize;
 
-use super::{DatedEntry, Fault, FaultCause};
+use super::{DatedEntry, Fault, FaultCause, FaultEnd};
 use crate::audit::Audit;
-use crate::audit::finding::{Counter, FindingKind, Rule};
+use crate::audit::finding::{Counter, Finding, FindingKind, Rule};
 use crate::audit::report::AuditReport;
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;
 use crate::replay::Replay;
+use crate::replay::clock::EntryRef;
 use crate::replay::counts::Balance;
 use crate::rows::LogBodies;
+use crate::types::{Index, JobKey, Term};
 
 #[derive(Deserialize)]
 pub(crate) struct FaultOrigin {
@@ -21,6 +26,11 @@ pub(crate) struct FaultOrigin {
 }
 
 impl Fault {
+    /// Returns true if the fault is open, and was there before the entries that could be counted.
+    pub(crate) fn lacks_beginning(&self) -> bool {
+        self.wrong_now && self.since.at.is_state()
+    }
+
     pub(crate) fn begin_with(&mut self, origin: FaultOrigin) {
         self.since = origin.since;
         self.leader_change = origin.leader_change;
@@ -30,23 +40,8 @@ impl Fault {
         }
     }
 
-    /// Gives each finding without a guilty entry the cause and the first entry that the earlier fault has for its counter.
-    fn explain_findings_by(&mut self, earlier: &Fault) {
-        for finding in &mut self.findings {
-            let mut alike = earlier.findings.iter().filter(|known| known.counter == finding.counter);
-            if finding.cause.as_ref().is_some_and(|cause| cause.rule == Rule::Base)
-                && let Some(known) = alike.clone().next_back()
-            {
-                finding.cause.clone_from(&known.cause);
-            }
-            if finding.at.is_state() && finding.detail.is_none() {
-                finding.detail = alike.find(|known| known.kind == finding.kind).and_then(|known| known.detail.clone());
-            }
-        }
-    }
-
     /// Returns true if the earlier state has the same job, with the error that this fault was first seen with.
-    fn continues(&self, earlier: &State, later: &State) -> bool {
+    pub(crate) fn continues(&self, earlier: &State, later: &State) -> bool {
         let created = |state: &State| state.job(&self.key()).map(|job| job.indexes.create);
         let error = Balance::in_state(&self.key(), earlier).error;
         let has_same_error = |counter: Counter| {
@@ -61,32 +56,78 @@ impl Fault {
     }
 }
 
-impl AuditReport {
-    /// Audits a log that ends before the audited one begins, and takes from it the origins of the faults that continue.
-    /// `state` is the last state of this report. Returns true if a fault has gained an origin.
-    #[doc(hidden)]
-    pub fn take_origins(&mut self, state: &State, older: &mut Replay) -> Result<bool, Error> {
-        let evidence = older.evidence.clone();
-        let bodies = LogBodies::of(&evidence);
-        let mut audit = Audit::of_log(older, &bodies, MessageTypes::new(), None);
-        older.run(&mut [&mut audit])?;
-        if older.state().cluster_id() != state.cluster_id() {
-            return Ok(false);
+/// A copy of the log that ends before the audited one begins.
+pub(crate) struct OlderCopy {
+    pub path: PathBuf,
+    pub last: Index,
+    /// The base of the audited log, at which all counts are known again.
+    pub next_state: Index,
+    /// The faults that are open at the end of this copy, and with whose errors the audited log begins.
+    pub faults: HashMap<JobKey, Fault>,
+    /// True once a fault has got its beginning from this copy.
+    pub is_used: bool,
+}
+
+impl OlderCopy {
+    /// Adds the earlier part to a fault whose beginning is unknown. Returns false if this copy knows no better.
+    pub fn extend(&mut self, fault: &mut Fault) -> bool {
+        let seen = fault.since.at.index;
+        let Some(earlier) = self.faults.get(&fault.key()) else { return false };
+        if !fault.lacks_beginning() || seen <= earlier.since.at.index {
+            return false;
         }
-        let mut has_gained = false;
-        for earlier in audit.finish(older.state()).faults.into_iter().filter(|fault| fault.wrong_now) {
-            let later = self.faults.iter_mut().find(|fault| fault.wrong_now && fault.key() == earlier.key());
-            if let Some(later) = later
-                && later.since.at.is_state()
-                && later.since.at.index > earlier.since.at.index
-                && later.continues(older.state(), state)
+        let Fault { since, causes, leader_change, findings, .. } = earlier.clone();
+        for later in &mut fault.findings {
+            if later.cause.as_ref().is_some_and(|cause| cause.rule == Rule::Base)
+                && let Some(known) = findings.iter().rfind(|known| known.counter == later.counter)
             {
-                later.explain_findings_by(&earlier);
-                let Fault { since, causes, leader_change, .. } = earlier;
-                later.begin_with(FaultOrigin { since, causes, leader_change });
-                has_gained = true;
+                later.cause.clone_from(&known.cause);
             }
         }
-        Ok(has_gained)
+        let (ended, open): (Vec<_>, Vec<_>) = findings
+            .into_iter()
+            .filter(|finding| finding.at.index <= seen)
+            .partition(|finding| finding.end().is_some_and(|end| end <= seen));
+        for finding in open {
+            self.carry_across_gap(finding, &mut fault.findings, self.next_state.max(seen));
+        }
+        fault.findings.extend(ended);
+        fault.findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        fault.begin_with(FaultOrigin { since, causes, leader_change });
+        self.is_used = true;
+        true
+    }
+
+    /// A finding that is open before the gap continues if the next state has its symptom, and has ended otherwise.
+    fn carry_across_gap(&self, mut earlier: Finding, later: &mut Vec<Finding>, next_state: Index) {
+        let next = later.iter_mut().find(|next| next.has_same_symptom(&earlier) && next.at.index <= next_state);
+        match next {
+            // A detail describes the entry with which a symptom began anew.
+            Some(next) if next.at.is_state() && next.detail.is_none() => next.begin_with(earlier),
+            _ => {
+                if earlier.end().is_none() {
+                    let end = next.map_or(next_state, |next| next.at.index);
+                    earlier.close(&EntryRef::snapshot(end, Term::default()));
+                    earlier.ended = Some(FaultEnd::Between { between: (self.last, end) });
+                }
+                later.push(earlier);
+            }
+        }
+    }
+}
+
+impl Finding {
+    fn begin_with(&mut self, earlier: Finding) {
+        *self = Finding {
+            severity: self.severity,
+            min_value: self.min_value.into_iter().chain(earlier.min_value).min(),
+            final_value: self.final_value,
+            count: self.count,
+            until: self.until,
+            until_entry: self.until_entry.take(),
+            ended: self.ended.take(),
+            worsened: std::mem::take(&mut self.worsened),
+            ..earlier
+        };
     }
 }

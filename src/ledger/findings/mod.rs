@@ -17,6 +17,7 @@ use self::table::{FAULTS, FINDINGS, FoundRow, RowSubject};
 use super::sql::{CachedQueries, int, stored};
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
+use crate::audit::fault::origin::OlderCopy;
 use crate::audit::{Audited, ChangedFindings};
 use crate::types::{Index, JobKey};
 
@@ -25,6 +26,8 @@ pub(crate) struct FindingBatch<'b> {
     /// The faults gain what only the ledger knows.
     pub audited: &'b mut Audited,
     pub children: &'b NegativeChildren,
+    /// These copies give a fault its beginning if the ledger does not know it.
+    pub older: &'b mut [OlderCopy],
     /// The batch can lack the findings that do not reach this entry.
     pub complete_from: Index,
     /// If this is set, the batch has only these findings, and the ledger has all others from this run already.
@@ -33,7 +36,7 @@ pub(crate) struct FindingBatch<'b> {
 
 impl<'b> FindingBatch<'b> {
     pub fn whole(audited: &'b mut Audited, children: &'b NegativeChildren) -> Self {
-        FindingBatch { audited, children, complete_from: Index(0), changed: None }
+        FindingBatch { audited, children, older: &mut [], complete_from: Index(0), changed: None }
     }
 }
 
@@ -78,12 +81,16 @@ pub(super) fn replace(
     Ok(())
 }
 
-/// Gives the rows that begin with a snapshot the earlier beginning that a run has reconstructed. They keep their IDs.
+/// Gives the rows that begin with a snapshot the earlier beginning that a run has found. They keep their IDs, and the
+/// findings that had ended before them are added.
 pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChildren) -> Result<()> {
-    if FAULTS.backdate(conn, &FoundRow::Fault(fault))? > 0 {
-        for finding in &fault.findings {
-            FINDINGS.backdate(conn, &FoundRow::Finding(finding, children))?;
-        }
+    if FAULTS.backdate(conn, &FoundRow::Fault(fault))? == 0 {
+        return Ok(());
+    }
+    for finding in &fault.findings {
+        let row = FoundRow::Finding(finding, children);
+        FINDINGS.backdate(conn, &row)?;
+        FINDINGS.add_if_missing(conn, &row)?;
     }
     Ok(())
 }

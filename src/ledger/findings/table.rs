@@ -74,8 +74,8 @@ pub(super) const FINDINGS: LastingTable = LastingTable {
     subject: "kind, namespace, parent, job, task_group, counter",
     without_entry: "entry = 'snapshot', children = NULL",
     changing: "severity, value, min_value, final_value, until_idx, until_entry, lasts, detail, committed",
-    beginning: "value, stored, recount, idx, term, entry, detail, leader_idx, leader_term, cause_rule, cause_idx, cause_term,
-                cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail, children",
+    beginning: "value, min_value, stored, recount, idx, term, entry, detail, leader_idx, leader_term, cause_rule, cause_idx,
+                cause_term, cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail, children",
     later_columns: "until_idx, until_entry, lasts, severity, final_value, min_value",
     later_values: "new.until_idx, new.until_entry, new.lasts, new.severity, new.final_value,
          coalesce(min(old.min_value, new.min_value), old.min_value, new.min_value)",
@@ -94,6 +94,20 @@ impl LastingTable {
              UPDATE {table} SET ({beginning}) = (SELECT {beginning} FROM found)
               WHERE id = ({overlapping} ORDER BY idx LIMIT 1) AND entry = 'snapshot' AND idx > (SELECT idx FROM found)
                 AND idx < (SELECT coalesce(until_idx, {table}.idx + 1) FROM found)"
+        );
+        conn.run(&sql, params![found.json(), 0])
+    }
+
+    /// Adds a row that has ended, unless it would overlap one of the same subject.
+    pub fn add_if_missing(&self, conn: &Connection, found: &FoundRow<'_>) -> Result<usize> {
+        let LastingTable { table, columns, row, subject, .. } = self;
+        let sql = format!(
+            "WITH found ({columns}) AS (SELECT {row} FROM (SELECT ?1 AS f))
+             INSERT INTO {table} ({columns}) SELECT * FROM found
+              WHERE until_idx NOT NULL AND 1 IS NOT (
+                        SELECT lasts OR until_idx > found.idx FROM {table}
+                         WHERE ({subject}) IS (SELECT {subject} FROM found) AND idx < found.until_idx
+                         ORDER BY idx DESC LIMIT 1)"
         );
         conn.run(&sql, params![found.json(), 0])
     }

@@ -55,12 +55,29 @@ impl FindingWriter {
         }
         let span = audited_span(run, audited, batch.complete_from, resumes)?;
         self.is_up_to_date = span.is_some() && resumes.is_none();
-        let Some(span) = span else { return Ok(()) };
-        let parents = handover.spans(conn, &audited.faults, span, run.ranges.end)?;
-        let earlier = OpenAlarms::read(conn)?;
-        findings::replace(conn, batch, span, &parents)?;
-        earlier.list_newer_as_unreported(conn)
+        if let Some(span) = span {
+            let parents = handover.spans(conn, &audited.faults, span, run.ranges.end)?;
+            let earlier = OpenAlarms::read(conn)?;
+            findings::replace(conn, batch, span, &parents)?;
+            earlier.list_newer_as_unreported(conn)?;
+        }
+        if span.is_some() || run.replays_alike() {
+            write_older_parts(run, batch)?;
+        }
+        Ok(())
     }
+}
+
+/// The older copies come last, because the ledger can have seen the entries between them and the run.
+fn write_older_parts(run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> {
+    for copy in batch.older.iter_mut() {
+        for fault in &mut batch.audited.faults {
+            if copy.extend(fault) {
+                findings::backdate(run.conn(), fault, batch.children)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns `None` if the run knows no better than the ledger.

@@ -279,6 +279,14 @@ fn omissions_of_faults(conn: &Connection, report: &AuditReport, end: Option<&Ear
              made it worse"
         ));
     }
+    let first = conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default();
+    if report.faults.iter().any(|fault| fault.since.at.index.next() < first) && conn.meta("expired_through")?.is_none()
+    {
+        clauses.push(format!(
+            "the causes before entry {first} come from an older copy; any missing entry after that copy could have \
+             repaired a count and broken it again"
+        ));
+    }
     let mut findings = report.faults.iter().flat_map(|fault| &fault.findings);
     if let Some(end) = end
         && findings.any(|f| f.group.is_some() && f.until == Some(Until::Never) && f.at.index < end.index)
