@@ -13,13 +13,27 @@ struct FindingKey {
     kind: FindingKind,
     names: [Option<Arc<str>>; 3],
     counter: Option<&'static str>,
+    /// The group of a wrong count, or the text that names an orphaned evaluation.
+    part: Option<Arc<str>>,
     index: Index,
     term: Term,
 }
 
 fn key(finding: &Finding) -> FindingKey {
     let names = [&finding.namespace, &finding.parent, &finding.job].map(Clone::clone);
-    FindingKey { kind: finding.kind, names, counter: finding.counter, index: finding.at.index, term: finding.at.term }
+    let part = match finding.kind {
+        FindingKind::Negative | FindingKind::GroupDrift => finding.group.clone(),
+        FindingKind::Orphan => finding.detail.as_deref().map(Arc::from),
+        _ => None,
+    };
+    FindingKey {
+        part,
+        kind: finding.kind,
+        names,
+        counter: finding.counter,
+        index: finding.at.index,
+        term: finding.at.term,
+    }
 }
 
 #[derive(Default)]

@@ -2,6 +2,7 @@
 //!
 //! A replay cannot continue over several logs or an altered one. Those are audited again whenever they change.
 
+use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -171,13 +172,15 @@ impl<'o> FindingLines<'o> {
         let mut new: Vec<&Fault> = Vec::new();
         let mut updates = String::new();
         for fault in &report.faults {
-            let negatives = Vec::from_iter(fault.later_negatives().filter(|finding| is_new(finding)));
-            if fault.findings.first().is_some_and(&mut is_new) {
+            let is_new_fault = fault.findings.first().is_some_and(&mut is_new);
+            let later = fault.later_negatives().chain(first_of_each_group(fault));
+            let later = Vec::from_iter(later.filter(|finding| is_new(finding)));
+            if is_new_fault {
                 new.push(fault);
                 continue;
             }
-            for sentence in negatives.into_iter().filter_map(words::negative_sentence) {
-                text::line(&mut updates, 0, &format!("{}: {sentence}", words::job_name(&fault.key())), &output.style);
+            for line in later.into_iter().filter_map(|finding| update_line(fault, finding)) {
+                text::line(&mut updates, 0, &line, &output.style);
             }
         }
         if report.has_baseline {
@@ -196,4 +199,17 @@ impl<'o> FindingLines<'o> {
         folded.iter().for_each(|sentence| text::line(&mut text, 0, sentence, &output.style));
         if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
     }
+}
+
+fn first_of_each_group(fault: &Fault) -> impl Iterator<Item = &Finding> {
+    let mut seen = HashSet::new();
+    fault.findings.iter().filter(move |finding| finding.group.as_ref().is_some_and(|group| seen.insert(group)))
+}
+
+/// Words a later finding of a fault that was printed before.
+fn update_line(fault: &Fault, finding: &Finding) -> Option<String> {
+    if finding.group.is_some() {
+        return Some(words::finding(finding));
+    }
+    Some(format!("{}: {}", words::job_name(&fault.key()), words::negative_sentence(finding)?))
 }
