@@ -4,7 +4,7 @@ pub(crate) mod prose;
 #[doc(hidden)]
 pub mod verdict;
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use self::prose::Prose;
 use self::verdict::ScopedVerdict;
@@ -283,6 +283,28 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
     let mut seen = HashSet::new();
     let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.detail.is_some());
     negatives.filter(|finding| seen.insert(finding.counter)).filter_map(negative_sentence).collect()
+}
+
+/// Sums up the entries that took a counter of children below zero again, in one sentence.
+#[doc(hidden)]
+pub fn repeated_negatives(fault: &Fault) -> Option<String> {
+    let mut seen = HashSet::new();
+    let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
+    // A snapshot after a gap can show a negative count that has never ended.
+    let has_entry = |finding: &Finding| finding.detail.is_some() || !finding.at.is_state();
+    let repeats = Vec::from_iter(negatives.filter(|finding| has_entry(finding) && !seen.insert(finding.counter)));
+    let counters = list(BTreeSet::from_iter(repeats.iter().filter_map(|finding| finding.counter)), "and");
+    match repeats[..] {
+        [] => None,
+        [only] if only.detail.is_some() => negative_sentence(only),
+        [only] => Some(format!("{counters} went negative again at entry {}.", only.at.index)),
+        [first, .., last] => Some(format!(
+            "{counters} went negative {} more times, from entry {} to entry {}.",
+            number(repeats.len()),
+            first.at.index,
+            last.at.index
+        )),
+    }
 }
 
 /// Returns the paragraphs about the causes of a fault and about its first negative counts.

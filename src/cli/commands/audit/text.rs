@@ -1,6 +1,5 @@
 //! The audit's report in words.
 
-use std::collections::HashSet;
 use std::fmt::Write;
 
 use raftscope::audit::fault::Fault;
@@ -73,17 +72,12 @@ pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style
     text
 }
 
-/// Lists the entries that took a counter below zero again. The explanation of a fault has only the first.
+/// Lists the faults whose counters went below zero again. The explanation of a fault has only the first time.
 fn repeated_negatives(report: &AuditReport, style: &Style) -> String {
     let mut text = String::new();
     for fault in &report.faults {
-        let mut seen = HashSet::new();
-        for finding in &fault.findings {
-            if let Some(sentence) = words::negative_sentence(finding)
-                && !seen.insert(finding.counter)
-            {
-                line(&mut text, 2, &format!("{}: {sentence}", words::job_name(&fault.key())), style);
-            }
+        if let Some(sentence) = words::repeated_negatives(fault) {
+            line(&mut text, 2, &format!("{}: {sentence}", words::job_name(&fault.key())), style);
         }
     }
     if text.is_empty() { text } else { format!("Counts that went below zero again:\n{text}\n") }
