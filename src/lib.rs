@@ -1,5 +1,26 @@
 //! Reads the raft log of a HashiCorp Nomad server, and says what is wrong, since when, and who did what.
 //!
+//! This finds the entry that first took a job's count of children below zero, and the child behind it:
+//!
+//! ```
+//! let answer = raftscope::auditor::audit_path("fixtures/horizontal_hey")?;
+//! assert!(answer.is_complete(), "a fault could hide in what is missing");
+//! # let mut found = Vec::new();
+//! for fault in answer.faults() {
+//!     println!("{} was counted wrong", fault.job().id);
+//!     let Some(negative) = fault.first_negative() else { continue };
+//!     println!("entry {} in term {} took a count below zero", negative.index(), negative.term());
+//!     for child in negative.children() {
+//!         println!("it subtracted {} as {}", child.job(), child.counted_as());
+//! #       found.push((negative.index().0, negative.term().0, child.counted_as()));
+//!     }
+//! }
+//! # assert_eq!(found, [(1609, 3, "running")]);
+//! # Ok::<(), raftscope::error::Error>(())
+//! ```
+//!
+//! This lists the open problems of a cluster, with a subscriber to a replay:
+//!
 //! ```no_run
 //! use std::path::Path;
 //!
@@ -24,7 +45,7 @@
 //!
 //! A [`replay`] runs the log through our own implementation of Nomad's state machine. Everything else subscribes to it:
 //!
-//! - [`doctor`] finds problems and their causes, and [`audit`] finds wrong counts.
+//! - [`doctor`] finds problems and their causes, and [`audit`] finds wrong counts. [`auditor`] runs a whole audit.
 //! - [`history`], [`restarts`], [`questions`] and [`compare`] say who did what, and what the state was.
 //! - [`ledger`] keeps these answers in SQLite, and [`render`] and [`report`] write them.
 //!
@@ -86,7 +107,6 @@ pub mod render;
 // These modules combine the other layers for a whole task.
 #[cfg(unix)]
 pub mod api;
-#[doc(hidden)]
 pub mod auditor;
 #[doc(hidden)]
 pub mod diagnosis;

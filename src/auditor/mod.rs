@@ -16,18 +16,44 @@ mod older;
 mod request;
 mod running;
 
+use std::path::Path;
+
 #[doc(hidden)]
 pub use self::{
     driver::ReplayDriver,
     request::{AuditRequest, OtherCopies},
     running::Auditor,
 };
+#[doc(inline)]
 pub use crate::audit::answer::AuditAnswer;
+#[doc(inline)]
+pub use crate::audit::answer::faults::{JobFault, NegativeCount};
 use crate::audit::answer::scope::AuditScope;
+#[doc(inline)]
+pub use crate::audit::fault::negative::SubtractedChild;
 use crate::error::Error;
-use crate::ledger::StoredCounts;
-use crate::replay::{Replay, Subscriber, TrialOutcome};
+use crate::filter::Filter;
+use crate::ledger::{LedgerFile, StoredCounts};
+use crate::replay::{Replay, ReplayPlan, ReplaySource, Subscriber, TrialOutcome};
 use crate::rows::LogBodies;
+
+/// Audits a server's data directory, a copy of its log, a backup or a ledger, as `raftscope audit PATH` does.
+pub fn audit_path(path: impl AsRef<Path>) -> Result<AuditAnswer, Error> {
+    let path = path.as_ref();
+    let everything = Filter::default();
+    let plan = ReplayPlan::default();
+    let request = AuditRequest::new(&everything, &plan.types);
+    if let Some(ledger) = LedgerFile::open(path)? {
+        return match ledger.counts(&plan.range, ())? {
+            Some(counts) => audit(AuditSource::Ledger(&counts), &request, ()),
+            None => Ok(ledger.audit_of_nothing()?),
+        };
+    }
+    match ReplaySource::open_unverified(path, ())?.start(&plan, request.start_options(), ())? {
+        Some(mut replay) => audit(AuditSource::Replay(&mut replay), &request, ()),
+        None => AuditAnswer::of_nothing(path),
+    }
+}
 
 #[doc(hidden)]
 pub enum AuditSource<'s> {
@@ -36,6 +62,7 @@ pub enum AuditSource<'s> {
     Ledger(&'s StoredCounts<'s>),
 }
 
+/// Audits evidence that the caller has opened.
 #[doc(hidden)]
 pub fn audit(
     source: AuditSource<'_>,

@@ -1,8 +1,10 @@
 //! The one answer of an audit, from which every format is printed. A log, a state and a ledger all give this type.
 //!
-//! `selection` narrows it to a range and a filter, and `scope` records what was checked. `json` has its form in JSON.
+//! `selection` narrows it to a range and a filter, and `scope` records what was checked. `json` has its form in JSON,
+//! and `faults` has what other programs can read of it.
 
 pub mod broken;
+pub(crate) mod faults;
 pub mod json;
 pub mod reconstructed;
 pub mod scope;

@@ -279,6 +279,14 @@ impl Fault {
         negatives.filter(move |finding| seen.insert(finding.counter) && Some(finding.at.index) > start)
     }
 
+    /// Returns true if the findings reach back to the entry with which the fault began, and this one has its own entry.
+    /// A ledger can know an earlier part of a fault than its findings show.
+    pub(crate) fn has_seen_all_before(&self, finding: &Finding) -> bool {
+        self.findings.first().is_some_and(|first| first.at.index == self.since.at.index)
+            && !self.since.at.is_state()
+            && !finding.at.is_state()
+    }
+
     /// The entries that play a part in it. A ledger can add some that its findings lack.
     pub(crate) fn entries(&self) -> BTreeSet<Index> {
         let dated = self.leader_change.iter().chain([&self.since]).map(|entry| entry.at.index);

@@ -37,6 +37,16 @@ impl SubtractedChild {
         SubtractedChild { job, status_before, status_after, counted_as: counter.status() }
     }
 
+    /// Returns the child's job ID.
+    pub fn job(&self) -> &str {
+        &self.job
+    }
+
+    /// Returns the status whose counter Nomad lowered, such as `running`.
+    pub fn counted_as(&self) -> &str {
+        self.counted_as
+    }
+
     /// Returns a phrase for the statuses, such as `went from running to dead`.
     fn change(&self) -> String {
         let counted_as = self.counted_as;

@@ -6,16 +6,10 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use super::{DatedEntry, Fault, FaultCause, FaultEnd};
-use crate::audit::Audit;
 use crate::audit::finding::{Counter, Finding, FindingKind, Rule};
-use crate::audit::report::AuditReport;
-use crate::entry::message_type::MessageTypes;
-use crate::error::Error;
 use crate::fsm::state::State;
-use crate::replay::Replay;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::Balance;
-use crate::rows::LogBodies;
 use crate::types::{Index, JobKey, Term};
 
 #[derive(Deserialize)]

@@ -238,12 +238,8 @@ pub(crate) fn since(fault: &Fault) -> Prose {
 /// The words of [`FaultWords::since`] for a column whose heading stands for the preposition.
 pub(crate) fn period(fault: &Fault) -> Prose {
     let mut words = stretch(fault);
-    // A ledger can know an earlier part of the fault than this log shows.
-    let is_whole = fault.findings.first().is_some_and(|first| first.at.index == fault.since.at.index)
-        && !fault.since.at.is_state();
     for finding in fault.later_negatives() {
-        let became = if is_whole && !finding.at.is_state() { "first went negative at" } else { "went negative at" };
-
+        let became = if fault.has_seen_all_before(finding) { "first went negative at" } else { "went negative at" };
         let counter = finding.counter.unwrap_or_default();
         words = words.then(format!("; {counter} {became} ")).then(dated_count(&(&finding.at).into()));
     }

@@ -10,8 +10,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 use raftscope::audit::answer::json::AnswerJson;
-use raftscope::audit::answer::scope::AuditScope;
-use raftscope::audit::report::{AuditReport, AuditVerdict, FailOn};
+use raftscope::audit::report::{AuditVerdict, FailOn};
 use raftscope::auditor::{AuditAnswer, AuditRequest};
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;

@@ -1,0 +1,61 @@
+//! Shows the faults of an answer to a program.
+
+use super::AuditAnswer;
+use crate::audit::fault::Fault;
+use crate::audit::fault::negative::{NegativeChildren, SubtractedChild};
+use crate::audit::finding::{Finding, FindingKind};
+use crate::types::{Index, JobKey, Term};
+
+/// One job, and one unbroken period in which its counts were wrong.
+#[derive(Clone, Copy, Debug)]
+pub struct JobFault<'a> {
+    fault: &'a Fault,
+    children: &'a NegativeChildren,
+}
+
+/// An entry that took a counter below zero.
+#[derive(Clone, Copy, Debug)]
+pub struct NegativeCount<'a> {
+    finding: &'a Finding,
+    children: &'a [SubtractedChild],
+}
+
+impl AuditAnswer {
+    /// Returns the open faults, and then those that have healed.
+    pub fn faults(&self) -> impl Iterator<Item = JobFault<'_>> {
+        self.report.faults.iter().map(|fault| JobFault { fault, children: &self.children })
+    }
+
+    /// Returns false if a fault could hide in evidence that is missing, or behind a guess of Nomad's version.
+    pub fn is_complete(&self) -> bool {
+        self.report.complete && !self.report.depends_on_guessed_version()
+    }
+}
+
+impl<'a> JobFault<'a> {
+    pub fn job(&self) -> JobKey {
+        self.fault.key()
+    }
+
+    /// Returns the first entry that took a counter below zero. Returns `None` if no entry did, or if the evidence does
+    /// not show which one was the first.
+    pub fn first_negative(&self) -> Option<NegativeCount<'a>> {
+        let finding = self.fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
+        self.fault.has_seen_all_before(finding).then(|| NegativeCount { finding, children: self.children.of(finding) })
+    }
+}
+
+impl<'a> NegativeCount<'a> {
+    pub fn index(&self) -> Index {
+        self.finding.at.index
+    }
+
+    pub fn term(&self) -> Term {
+        self.finding.at.term
+    }
+
+    /// Returns the children that the entry subtracted from the counter. The list is empty if they are unknown.
+    pub fn children(&self) -> &'a [SubtractedChild] {
+        self.children
+    }
+}
