@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::detect::Detector;
 use super::fault::kept::KeptFault;
 use super::fault::negative::NegativeChildren;
 use super::fault::{Fault, FinalJobs, JobsWithoutBase, WrongCount};
@@ -10,8 +9,6 @@ use super::finding::{Finding, FindingKind};
 use super::{Audit, fault, finding, restarts};
 use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
 use crate::fsm::state::State;
-use crate::replay::Subscriber;
-use crate::rows::Bodies;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Debug, Default)]

@@ -7,10 +7,10 @@ use crate::audit::finding::{Finding, FindingKind};
 use crate::types::{Index, JobKey, Term};
 
 /// One job, and one unbroken period in which its counts were wrong.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct JobFault<'a> {
     fault: &'a Fault,
-    children: &'a NegativeChildren,
+    answer: &'a AuditAnswer,
 }
 
 /// An entry that took a counter below zero.
@@ -23,7 +23,7 @@ pub struct NegativeCount<'a> {
 impl AuditAnswer {
     /// Returns the open faults, and then those that have healed.
     pub fn faults(&self) -> impl Iterator<Item = JobFault<'_>> {
-        self.report.faults.iter().map(|fault| JobFault { fault, children: &self.children })
+        self.report.faults.iter().map(|fault| JobFault { fault, answer: self })
     }
 
     /// Returns false if a fault could hide in evidence that is missing, or behind a guess of Nomad's version.
@@ -41,7 +41,12 @@ impl<'a> JobFault<'a> {
     /// not show which one was the first.
     pub fn first_negative(&self) -> Option<NegativeCount<'a>> {
         let finding = self.fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
-        self.fault.has_seen_all_before(finding).then(|| NegativeCount { finding, children: self.children.of(finding) })
+        let mut gaps = self.answer.report.evidence.gaps.iter();
+        let follows_gap = gaps.any(|gap| (self.fault.since.at.index..finding.at.index).contains(&gap.first_index));
+        if follows_gap || !self.fault.has_seen_all_before(finding) {
+            return None;
+        }
+        Some(NegativeCount { finding, children: self.answer.children.of(finding) })
     }
 }
 

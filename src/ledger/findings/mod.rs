@@ -92,7 +92,7 @@ pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChil
         FINDINGS.backdate(conn, &row)?;
         FINDINGS.add_if_missing(conn, &row)?;
     }
-    Ok(())
+    inherit_causes(conn, fault.since.at.index)
 }
 
 fn replace_rows(replacement: &RowReplacement<'_>, batch: &FindingBatch<'_>) -> Result<()> {

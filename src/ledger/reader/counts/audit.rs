@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
 
-use super::faults::{EarlyEnd, FaultRows};
+use super::faults::{EarlyEnd, FaultRows, LedgerStart};
 use super::jobs::{entry_at, entry_of};
 use super::{StoredCounts, findings, last_state, term_at};
 use crate::audit::Audited;
@@ -149,8 +149,10 @@ impl StoredCounts<'_> {
         }
         let (mut faults, mut findings) = history.rewind(found, end.map(|end| end.index));
         let stored = FaultRows::read(conn)?;
+        let start = LedgerStart::read(conn)?;
         for fault in &mut faults {
             stored.complete(fault, end, &self.reconstructed);
+            start.allow_for_missing_part(fault);
         }
         self.add_gaps(&mut findings)?;
         Ok(Audited { faults, findings, parents: parents.into_iter().collect(), ..Audited::default() })
@@ -279,14 +281,7 @@ fn omissions_of_faults(conn: &Connection, report: &AuditReport, end: Option<&Ear
              made it worse"
         ));
     }
-    let first = conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default();
-    if report.faults.iter().any(|fault| fault.since.at.index.next() < first) && conn.meta("expired_through")?.is_none()
-    {
-        clauses.push(format!(
-            "the causes before entry {first} come from an older copy; any missing entry after that copy could have \
-             repaired a count and broken it again"
-        ));
-    }
+    clauses.extend(LedgerStart::read(conn)?.omission(&report.faults));
     let mut findings = report.faults.iter().flat_map(|fault| &fault.findings);
     if let Some(end) = end
         && findings.any(|f| f.group.is_some() && f.until == Some(Until::Never) && f.at.index < end.index)

@@ -82,6 +82,43 @@ impl FaultRows {
     }
 }
 
+/// Where a ledger begins. A fault is older than that if its entries have expired, or if an older copy has shown it.
+pub(super) struct LedgerStart {
+    first: Index,
+    has_expired: bool,
+}
+
+impl LedgerStart {
+    pub fn read(conn: &Connection) -> Sqlite<Self> {
+        Ok(LedgerStart {
+            first: conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default(),
+            has_expired: conn.meta("expired_through")?.is_some(),
+        })
+    }
+
+    fn is_after(&self, fault: &Fault) -> bool {
+        fault.since.at.index.next() < self.first
+    }
+
+    /// The retention removes any finding that has ended, but an older copy has supplied all of its own.
+    pub fn allow_for_missing_part(&self, fault: &mut Fault) {
+        if self.is_after(fault) {
+            fault.lose_track_after(if self.has_expired { fault.since.at.index } else { self.first.prev() });
+        }
+    }
+
+    /// Returns a clause if some of these faults have their causes from an older copy.
+    pub fn omission(&self, faults: &[Fault]) -> Option<String> {
+        (!self.has_expired && faults.iter().any(|fault| self.is_after(fault))).then(|| {
+            format!(
+                "the causes before entry {} come from an older copy; any missing entry after that copy could have \
+                 repaired a count and broken it again",
+                self.first
+            )
+        })
+    }
+}
+
 fn fault_in(row: &Row<'_>) -> Sqlite<FaultRow> {
     Ok(FaultRow {
         job: JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("job")?.as_str()?),
