@@ -8,6 +8,13 @@ use crate::support::synth::{put, write_bolt, write_entries};
 use serde_json::Value;
 
 #[test]
+fn each_group_that_one_entry_breaks_is_printed() {
+    let log = fixture("reports/follow-drops-second-group/log.json");
+    let findings = Following::with(&["audit", "--follow"], log.as_ref()).end();
+    assert_eq!(Vec::from_iter(findings.iter().filter_map(|finding| finding["group"].as_str())), ["g", "h"]);
+}
+
+#[test]
 fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");

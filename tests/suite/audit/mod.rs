@@ -15,6 +15,7 @@ mod production;
 mod prove;
 mod recorded_children;
 mod removal;
+mod same_facts;
 mod selection;
 mod summary;
 mod survivors;

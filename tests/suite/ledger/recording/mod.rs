@@ -8,6 +8,7 @@ mod following;
 mod gaps;
 mod handovers;
 mod merging;
+mod old_faults;
 mod problems;
 mod rebuilds;
 mod restarts;
@@ -16,6 +17,7 @@ mod reused_secret;
 mod review;
 mod running_counts;
 mod same_answers;
+mod stepping;
 
 use std::fs::{self, Permissions};
 

@@ -1,0 +1,93 @@
+//! The text, the JSON, the ledger and the library give the same facts. `fixtures/README.md` describes the recordings.
+
+use raftscope::auditor::audit_path;
+use rusqlite::Connection;
+use serde_json::{Value, json};
+use tempfile::{TempDir, tempdir};
+
+use super::production::{report, text};
+use crate::ledger::queries::rows;
+use crate::support::commands::{fixture, run_to};
+use crate::support::findings::all;
+
+const COMPACTED: &str = "reports/negative-without-child/raft.tar.xz";
+const TURNED: &str = "reports/error-changes-its-sign/raft.tar.xz";
+
+fn ledger_in(dir: &TempDir) -> String {
+    dir.path().join("ledger.db").display().to_string()
+}
+
+fn first_negative(db: &str, parent: &str) -> String {
+    let columns = "idx, entry, substr(child, -8), status_before, status_after";
+    rows(&Connection::open(db).unwrap(), &format!("SELECT {columns} FROM v_negative WHERE parent = '{parent}' LIMIT 1"))
+}
+
+fn facts(answer: &Value) -> Vec<Value> {
+    let counts = all(answer).into_iter().filter(|finding| finding["counter"].is_string());
+    counts.map(|one| json!([one["kind"], one["index"], one["until"], one["cause"]["index"], one["children"]])).collect()
+}
+
+#[test]
+fn a_negative_count_that_may_not_be_the_first_has_its_child_everywhere() {
+    let dir = tempdir().unwrap();
+    let db = ledger_in(&dir);
+    let answer = report(1, &["--db", &db, &fixture(COMPACTED)]);
+    assert_eq!(first_negative(&db, "invoices"), "33|AllocClientUpdateRequestType|a9ff581b|running|dead\n");
+    assert_eq!(facts(&report(1, &[&db])), facts(&answer));
+    assert_eq!(facts(&run_to(1, &[&fixture(COMPACTED), "--json"]).json()), facts(&answer));
+}
+
+#[test]
+fn the_library_names_a_first_negative_entry_only_if_it_is_known_to_be_the_first() {
+    let dir = tempdir().unwrap();
+    let db = ledger_in(&dir);
+    report(1, &["--db", &db, &fixture(COMPACTED)]);
+    for path in [fixture(COMPACTED), db] {
+        let answer = audit_path(path).unwrap();
+        let first = |job| answer.faults().find(|fault| &*fault.job().id == job).unwrap().first_negative();
+        assert!(first("invoices").is_none());
+        assert_eq!(first("thumbs").unwrap().children()[0].counted_as(), "running");
+    }
+    assert!(audit_path(dir.path().join("missing")).is_err());
+}
+
+#[test]
+fn a_ledger_keeps_what_an_older_path_has_shown() {
+    let [older, newer] =
+        ["older", "newer"].map(|copy| fixture(&format!("reports/cause-from-older-copy-not-stored/{copy}.tar.xz")));
+    for has_newer_already in [false, true] {
+        let dir = tempdir().unwrap();
+        let db = ledger_in(&dir);
+        if has_newer_already {
+            report(1, &["--db", &db, &newer]);
+        }
+        let answer = report(1, &["--db", &db, &newer, &older]);
+        let stored = report(1, &[&db]);
+        assert_eq!(stored["faults"][0]["causes"][0]["index"], 29);
+        assert_eq!(facts(&stored), facts(&answer));
+        assert_eq!(first_negative(&db, "etl"), "31|AllocClientUpdateRequestType|196783d4|running|dead\n");
+        assert!(text(1, &["audit", &db]).contains("come from an older copy"));
+    }
+}
+
+#[test]
+fn an_entry_that_turns_the_sign_of_an_error_is_a_cause() {
+    let answer = report(1, &[&fixture(TURNED)]);
+    let causes = answer["faults"][0]["causes"].as_array().unwrap().iter();
+    assert_eq!(
+        Vec::from_iter(causes.map(|cause| json!([cause["index"], cause["rule"]]))),
+        [json!([25, "parent_recreated"]), json!([28, "reconcile_merged_namespaces"])]
+    );
+}
+
+/// Running is negative after entry 1609, and again from entry 1614 to the end.
+#[test]
+#[ignore = "runs in CI"]
+fn a_negative_count_that_outlives_the_retention_keeps_its_child_and_is_not_called_the_first() {
+    let dir = tempdir().unwrap();
+    let db = ledger_in(&dir);
+    report(1, &["--db", &db, "--retention", "5min", &fixture("horizontal_hey")]);
+    assert_eq!(first_negative(&db, "horizontal_hey"), "1614|AllocClientUpdateRequestType|10940918|running|dead\n");
+    assert!(!text(1, &["audit", &db]).contains("first went negative"));
+    assert!(audit_path(&db).unwrap().faults().next().unwrap().first_negative().is_none());
+}
