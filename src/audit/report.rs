@@ -265,7 +265,8 @@ pub struct AuditPlan<'p> {
 }
 
 impl AuditPlan<'_> {
-    /// The report on a replay that has reached the end of its range.
+    /// Makes the report for a program that has run an [`Audit`](super::Audit) itself, to the end of the replay's range.
+    /// Our own commands get theirs from the module `auditor`.
     pub fn report(
         &self,
         mut audited: Audited,

@@ -1,4 +1,7 @@
-//! Turns what an audit has kept into the released faults and findings.
+//! Turns what an audit has kept into the public [`Fault`] and [`Finding`].
+//!
+//! A kept fault has every finding of its period. Only the state at the end shows which of them count: the evidence can
+//! lack a table, and a job can stop being a parent. `fault::join` makes the public faults of those that do.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +35,7 @@ impl Audited {
     }
 }
 
-/// All that an audit has found, including what the released [`Audited`] has no field for.
+/// All that an audit has found, including what the public [`Audited`] has no field for.
 #[doc(hidden)]
 pub struct AuditResults {
     pub audited: Audited,
@@ -94,8 +97,7 @@ impl Audit<'_> {
         faults
     }
 
-    /// Returns the faults and the other findings. The state decides which findings count, so a kept fault can turn out
-    /// to be several, or none.
+    /// Returns the faults and the other findings.
     fn describe(&self, mut findings: Vec<Finding>, state: &State) -> (Vec<Fault>, Vec<Finding>) {
         findings.retain(|finding| finding.kind == FindingKind::Negative || is_supported(finding, state));
         for finding in &mut findings {

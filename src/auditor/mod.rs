@@ -94,10 +94,12 @@ pub(crate) fn audit_all_jobs(
     let start = |replay: &Replay| Auditor::start(*request, replay, &bodies, request.open_ledger(replay)?);
 
     let mut auditor = start(replay)?;
+    // A lazy inference tries the likeliest rules on the first entries, and the auditor sees those entries too.
     if driver.infer_rules(replay, &mut auditor.subscribers(&mut []))? == TrialOutcome::Refuted {
         // The auditor has seen entries under the wrong rules, and the replay is back at its base.
         auditor = start(replay)?;
     }
+    // This continues after the entries of the trial.
     driver.replay_range(replay, &mut auditor.subscribers(companions))?;
     auditor.finish(replay, driver)
 }

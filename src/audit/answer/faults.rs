@@ -2,7 +2,7 @@
 
 use super::AuditAnswer;
 use crate::audit::fault::Fault;
-use crate::audit::fault::negative::{NegativeChildren, SubtractedChild};
+use crate::audit::fault::negative::SubtractedChild;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::types::{Index, JobKey, Term};
 

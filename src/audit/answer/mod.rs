@@ -79,12 +79,12 @@ impl AuditAnswer {
     }
 
     #[doc(hidden)]
-    pub fn verdict(&self) -> ScopedVerdict<'_> {
+    pub fn scoped_verdict(&self) -> ScopedVerdict<'_> {
         ScopedVerdict { report: &self.report, scope: &self.scope }
     }
 
     #[doc(hidden)]
-    pub fn children(&self) -> &NegativeChildren {
+    pub fn negative_children(&self) -> &NegativeChildren {
         &self.children
     }
 

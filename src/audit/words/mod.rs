@@ -115,8 +115,11 @@ pub fn of_all_with<'f>(
             explained.push(fault);
         }
         // The repair itself is always named, and what else is to be said of it only once.
-        let mut is_first = true;
-        words.remedy.retain(|sentence| said.insert(sentence.clone()) | std::mem::take(&mut is_first));
+        for sentence in std::mem::take(&mut words.remedy) {
+            if said.insert(sentence.clone()) || words.remedy.is_empty() {
+                words.remedy.push(sentence);
+            }
+        }
         all.push((fault, words));
     }
     all

@@ -37,7 +37,7 @@ pub fn finding_rows<'a>(
     later.retain(|_, more| counts_later && *more > 0);
     let mut rows = Vec::new();
     for finding in findings {
-        let mut row = FindingJson::new(finding, answer.children());
+        let mut row = FindingJson::new(finding, answer.negative_children());
         row.more = later.remove(&Fingerprint::of(finding));
         rows.push(row);
     }

@@ -29,7 +29,7 @@ struct RecountedJob {
 impl ReconcilePreview {
     /// Applies a reconcile after the last entry of a finished replay.
     pub fn of(replay: &mut Replay, answer: &AuditAnswer) -> Result<Self, Error> {
-        if let Some(limits) = &answer.verdict().scope.coverage
+        if let Some(limits) = &answer.scoped_verdict().scope.coverage
             && !answer.report().complete
         {
             return Err(Error::OutOfEvidence(format!("--preview-reconcile needs every job. {}", limits.text)));

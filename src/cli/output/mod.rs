@@ -6,5 +6,6 @@ pub mod format;
 pub mod json_out;
 pub mod pager;
 pub mod progress;
+mod replaying;
 pub mod streams;
 pub mod terminal;

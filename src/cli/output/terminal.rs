@@ -5,18 +5,15 @@ use std::env;
 use std::io::{self, IsTerminal};
 use std::rc::Rc;
 
-use raftscope::auditor::ReplayDriver;
 use raftscope::error::Error;
 use raftscope::render::text::{hanging, visible};
 use raftscope::replay::notes::{Level, Notes};
-use raftscope::replay::{Replay, Subscriber, TrialOutcome, preceded_by};
 use raftscope::types::Index;
 
 use super::exit::Exit;
 use super::progress::{Progress, ProgressWhen};
 use super::{pager, streams};
 use crate::cli::args::flags::{ColorWhen, MessageFlags};
-use crate::cli::args::source::salvage;
 
 /// The width of the terminal that stdout is; `None` when it is none.
 pub fn width() -> Option<usize> {
@@ -166,49 +163,6 @@ impl Reporter {
         super::progress::of_cluster(self.progress)
     }
 
-    /// Finishes a lazy inference of the version, with the progress shown.
-    pub fn try_rules(
-        &self,
-        replay: &mut Replay,
-        subscribers: &mut [&mut dyn Subscriber],
-    ) -> Result<TrialOutcome, Error> {
-        if !replay.is_on_trial() {
-            return Ok(TrialOutcome::Confirmed);
-        }
-        let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
-        let outcome = replay.try_rules(replay.range.1, &mut preceded_by(&mut progress, subscribers))?;
-        drop(progress);
-        replay.explain_rules(self);
-        Ok(outcome)
-    }
-
-    /// Replays to the end of the range, with the progress shown.
-    pub fn run(&self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
-        let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
-        replay.run(&mut preceded_by(&mut progress, subscribers))?;
-        drop(progress);
-        replay.warn_of_mismatches(self);
-        if !self.is_unsure() && salvage::can_help(replay) {
-            self.note("--salvage replays the entries that can be carved from the damaged log");
-        }
-        self.describe_end(replay);
-        Ok(())
-    }
-
-    /// Replays up to and with `to`, with the progress shown; a further run goes on from there.
-    pub fn run_to(&self, replay: &mut Replay, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
-        let mut progress = self.progress("replaying", replay.reached.index.next(), to);
-        replay.run_to(to, &mut preceded_by(&mut progress, subscribers))?;
-        drop(progress);
-        replay.warn_of_mismatches(self);
-        Ok(())
-    }
-
-    /// With `--verbose`, says how far a replay went.
-    pub fn describe_end(&self, replay: &Replay) {
-        self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
-    }
-
     pub fn is_verbose(&self) -> bool {
         self.verbose
     }
@@ -268,20 +222,6 @@ impl Reporter {
         let text = hanging(&format!("{word}: {}", visible(text)), width.filter(|width| *width > 0)).join("\n");
         let painted = || text.replacen(word, &format!("\x1b[{color}m{word}\x1b[0m"), 1);
         say(&if self.color { painted() } else { text });
-    }
-}
-
-impl ReplayDriver for &Reporter {
-    fn infer_rules(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<TrialOutcome, Error> {
-        self.try_rules(replay, subscribers)
-    }
-
-    fn replay_range(self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
-        self.run(replay, subscribers)
-    }
-
-    fn replay_to(self, replay: &mut Replay, last: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
-        self.run_to(replay, last, subscribers)
     }
 }
 

@@ -30,7 +30,7 @@ impl AuditCommand {
             None => AuditAnswer::of_nothing(path)?,
         };
         self.old.apply_baseline(&mut answer, self.fail_on);
-        printer.lines.summary(answer.verdict(), reporter)?;
+        printer.lines.summary(answer.scoped_verdict(), reporter)?;
         Ok(following.exit())
     }
 }

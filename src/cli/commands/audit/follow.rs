@@ -114,7 +114,7 @@ impl AuditCommand {
             Ok(None)
         })?;
         if let Some(answer) = last {
-            findings.summary(answer.verdict(), reporter)?;
+            findings.summary(answer.scoped_verdict(), reporter)?;
         }
         Ok(exit)
     }
@@ -166,7 +166,7 @@ impl<'o> FindingLines<'o> {
         let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
             let new = report.all_findings().into_iter().filter(|finding| is_new(finding));
-            let new = Vec::from_iter(new.map(|finding| FindingJson::new(finding, answer.children())));
+            let new = Vec::from_iter(new.map(|finding| FindingJson::new(finding, answer.negative_children())));
             return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, &new) };
         }
         let mut new: Vec<&Fault> = Vec::new();
@@ -190,7 +190,7 @@ impl<'o> FindingLines<'o> {
             + &text::faults(
                 new,
                 |fault| *fail_on == FailOn::New && fail_on.fails_by(fault),
-                answer.children(),
+                answer.negative_children(),
                 &output.style,
             );
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));

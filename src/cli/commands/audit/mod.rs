@@ -62,7 +62,7 @@ impl AuditCommand {
         self.old.use_baselines(&mut answer, &self.selection, self.fail_on, reporter)?;
         let exit = self.replay.exit(answer.report().verdict);
 
-        self.state_limits(answer.verdict(), reporter);
+        self.warn_of_omissions(answer.scoped_verdict(), reporter);
         self.apply_limit(&mut answer, reporter);
         let is_silent = reporter.is_quiet() && is_text && exit == Exit::Success && preview.is_none();
         if !is_silent {

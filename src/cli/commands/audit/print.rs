@@ -52,17 +52,19 @@ impl AuditCommand {
                 output.records(COLUMNS, &keys::finding_rows(answer, self.rows(answer, reporter), !self.all))
             }
             Format::Csv => output.records(COLUMNS, self.rows(answer, reporter)),
-            Format::Sarif => output.document(&sarif::log_with_verdict(report, answer.verdict(), fail_on, self.all)),
+            Format::Sarif => {
+                output.document(&sarif::log_with_verdict(report, answer.scoped_verdict(), fail_on, self.all))
+            }
             Format::Junit => {
                 let mut out = output.stdout();
-                let written = junit::write_with_verdict(report, answer.verdict(), fail_on, &mut out);
+                let written = junit::write_with_verdict(report, answer.scoped_verdict(), fail_on, &mut out);
                 written.and_then(|()| out.flush()).map_err(Error::Output)
             }
         }
     }
 
     /// Says on stderr what the audit has left out, as far as the format has no place for that.
-    pub(super) fn state_limits(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
+    pub(super) fn warn_of_omissions(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
         let format = self.output.style.format;
         if !matches!(format, Format::Table | Format::Json) {
             for caveat in verdict.caveats() {

@@ -27,7 +27,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
     let is_new = |fault: &Fault| has_known_faults && fail_on.fails_by(fault);
     let mut explained = Vec::from_iter(report.faults.iter().filter(|fault| fault.wrong_now || all));
     explained.sort_by_key(|fault| !is_new(fault));
-    let mut text = faults(explained, is_new, answer.children(), style);
+    let mut text = faults(explained, is_new, answer.negative_children(), style);
     text += &hint(report, style);
     if all {
         text += &repeated_negatives(report, style);
@@ -46,7 +46,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
     if let Some(job) = answer.job_summary() {
         text += &super::summary::text(job, style);
     }
-    let totals = summary(answer.verdict(), style);
+    let totals = summary(answer.scoped_verdict(), style);
     match terminal::height().filter(|_| style.width.is_some()) {
         Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
         _ => text + &totals,
@@ -56,9 +56,10 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
 /// The audit's report as text, without the healed faults, which appear only in the totals. If `open_problems` is given,
 /// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
 pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style) -> String {
-    let verdict = answer.verdict();
+    let verdict = answer.scoped_verdict();
     let report = answer.report();
-    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer.children(), style);
+    let mut text =
+        faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer.negative_children(), style);
     text += &hint(report, style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
     let lines = match open_problems {
@@ -144,8 +145,7 @@ pub fn summary(verdict: ScopedVerdict<'_>, style: &Style) -> String {
     text
 }
 
-/// Writes sentences in lines that fit, and what stands at the margin in one line where that is no terminal. Writing to a
-/// String cannot fail, so the results below are of no interest.
+/// Adds sentences in wrapped lines. A line without an indent is wrapped only on a terminal.
 pub(super) fn line(text: &mut String, indent: usize, words: &str, style: &Style) {
     let longest = if indent == 0 && style.width.is_none() { usize::MAX } else { LONGEST };
     let width = style.width.map_or(longest, |width| width.min(longest)).saturating_sub(indent).max(20);
