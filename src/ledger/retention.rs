@@ -93,10 +93,18 @@ const REMOVE: &[&str] = &[
              SELECT namespace, job FROM job_row WHERE idx <= (SELECT idx FROM base)
              UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))",
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
-    // The new base was replayed past any unreadable entry, so the last such finding stays as a warning.
-    "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1 AND id IS NOT (
+    // The new base was replayed past any unreadable entry, so the last such finding stays as a warning. A count that is
+    // still wrong keeps the first time that it went below zero, and the first for which the children are known.
+    "DELETE FROM finding AS old WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1 AND id IS NOT (
          SELECT max(id) FROM finding
-          WHERE idx <= ?1 AND kind IN ('unknown_type', 'undecodable_entry') AND severity != 'note')",
+          WHERE idx <= ?1 AND kind IN ('unknown_type', 'undecodable_entry') AND severity != 'note')
+        AND NOT (kind = 'negative' AND EXISTS (
+         SELECT 1 FROM finding drift
+          WHERE (kind, namespace, parent, counter) = ('drift', old.namespace, old.parent, old.counter)
+            AND idx <= old.idx AND (lasts OR until_idx > ?1) AND NOT EXISTS (
+                SELECT 1 FROM finding
+                 WHERE (kind, namespace, parent, counter) = (old.kind, old.namespace, old.parent, old.counter)
+                   AND idx >= drift.idx AND idx < old.idx AND (detail NOT NULL OR old.detail IS NULL))))",
     "DELETE FROM problem WHERE until_idx <= ?1",
     "DELETE FROM checkpoint WHERE idx < ?1",
     "DELETE FROM entry_time WHERE idx <= ?1",

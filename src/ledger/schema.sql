@@ -470,7 +470,7 @@ CREATE VIEW v_negative AS
 -- status_before is NULL if the entry created the child, and status_after if it removed the child. counted_as is the
 -- status whose counter Nomad lowered. The child is NULL if the entry is unknown.
 WITH subtracted AS MATERIALIZED (
-    -- A finding from before schema 16 has no children, so they are taken from the moves of its entry.
+    -- If a finding was stored without its children, as before schema 16, they are taken from the moves of its entry.
     SELECT f.id, r.child, lower(f.counter) AS counted_as
       FROM finding f CROSS JOIN count_row r USING (idx, namespace, parent)
      WHERE f.kind = 'negative' AND f.entry IS NOT 'snapshot' AND f.children IS NULL

@@ -1,5 +1,6 @@
 //! Gives a fault that is older than its log the beginning and the causes that older evidence has.
 
+use std::cmp::Ordering;
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 
@@ -29,7 +30,7 @@ impl Fault {
     pub(crate) fn lose_track_after(&mut self, last: Index) {
         let mut seen = HashSet::new();
         for finding in self.findings.iter_mut().filter(|finding| finding.kind == FindingKind::Negative) {
-            if seen.insert(finding.counter) && finding.at.index > last {
+            if seen.insert(finding.children_counter()) && finding.at.index > last {
                 finding.at = finding.at.or_earlier();
             }
         }
@@ -75,13 +76,25 @@ pub(crate) struct OlderCopy {
 impl OlderCopy {
     /// Adds the earlier part to a fault whose beginning is unknown. Returns false if this copy knows no better.
     pub fn extend(&mut self, fault: &mut Fault) -> bool {
-        let seen = fault.since.at.index;
-        let Some(earlier) = self.faults.get(&fault.key()) else { return false };
-        if !fault.lacks_beginning() || seen <= earlier.since.at.index {
+        let (Some(earlier), Some(first)) = (self.faults.get(&fault.key()), fault.findings.first()) else {
+            return false;
+        };
+        let seen = first.at.index;
+        let knows_better = match earlier.since.at.index.cmp(&fault.since.at.index) {
+            Ordering::Less => fault.lacks_beginning(),
+            // A ledger has recalled this beginning, but not the findings that followed it.
+            Ordering::Equal => fault.wrong_now && fault.since.at.index < seen,
+            Ordering::Greater => false,
+        };
+        if !knows_better {
             return false;
         }
         let Fault { since, causes, leader_change, findings, .. } = earlier.clone();
         for later in &mut fault.findings {
+            // A ledger lends a finding the detail of an earlier one, which is about to be added itself.
+            if later.at.is_state() && findings.iter().any(|known| known.detail == later.detail) {
+                later.detail = None;
+            }
             if later.cause.as_ref().is_some_and(|cause| cause.rule == Rule::Base)
                 && let Some(known) = findings.iter().rfind(|known| known.counter == later.counter)
             {

@@ -284,9 +284,10 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
     negatives.filter(|finding| seen.insert(finding.counter)).filter_map(negative_sentence).collect()
 }
 
-/// Sums up the entries that took a counter of children below zero again, in one sentence.
+/// Sums up the entries that took a counter of children below zero again, in one sentence. `may_lack_some` is true if
+/// the evidence has entries whose counts are unknown.
 #[doc(hidden)]
-pub fn repeated_negatives(fault: &Fault) -> Option<String> {
+pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
     let mut seen = HashSet::new();
     let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
     // A snapshot after a gap can show a negative count that has never ended.
@@ -298,7 +299,8 @@ pub fn repeated_negatives(fault: &Fault) -> Option<String> {
         [only] if only.detail.is_some() => negative_sentence(only),
         [only] => Some(format!("{counters} went negative again at entry {}.", only.at.index)),
         [first, .., last] => Some(format!(
-            "{counters} went negative {} more times, from entry {} to entry {}.",
+            "{counters} went negative {}{} more times, from entry {} to entry {}.",
+            if may_lack_some { "at least " } else { "" },
             number(repeats.len()),
             first.at.index,
             last.at.index

@@ -2,9 +2,11 @@
 
 use rusqlite::Result as Sqlite;
 
+use super::problem_rows;
 use super::rules::RulesFit;
 use super::run::{Run, RunRanges};
 use crate::audit::Audited;
+use crate::doctor::wrong_count;
 use crate::fsm::state::State;
 use crate::ledger::alarms::{self, OpenAlarms};
 use crate::ledger::findings::{self, AuditedSpan, FindingBatch};
@@ -74,6 +76,7 @@ fn write_older_parts(run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> 
         for fault in &mut batch.audited.faults {
             if copy.extend(fault) {
                 findings::backdate(run.conn(), fault, batch.children)?;
+                problem_rows::backdate(run.conn(), wrong_count::problem(fault))?;
             }
         }
     }

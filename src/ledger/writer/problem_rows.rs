@@ -268,6 +268,21 @@ pub(super) fn merge_reconstructed(run: &Run<'_>, problems: &[Problem]) -> Sqlite
     Ok(())
 }
 
+/// Gives a stored wrong count the start and the cause that an older copy has shown. It keeps its ID.
+pub(super) fn backdate(conn: &Connection, found: Problem) -> Sqlite<()> {
+    let Problem { check, namespace, object, since, cause, count_explanation, .. } = found;
+    let sql = "SELECT id, found_idx, json FROM problem
+                WHERE check_name = ? AND namespace IS ? AND object = ? AND coalesce(until_idx > ?, 1)
+                ORDER BY idx LIMIT 1";
+    let first = conn.rows(sql, params![check, namespace, object, stored(since.index)], ProblemRow::read)?.pop();
+    let Some(row) = first.filter(|row| row.problem.since.or_earlier && row.problem.since.index > since.index) else {
+        return Ok(());
+    };
+    conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+    let problem = Problem { since, cause, count_explanation, ..row.problem.identified() };
+    insert_problem(conn, &ProblemRow { problem, ..row })
+}
+
 /// Returns the problems that have ended most recently.
 pub(super) fn recently_ended(conn: &Connection) -> Sqlite<Vec<Problem>> {
     let sql = "SELECT json FROM problem WHERE until_idx NOT NULL ORDER BY until_idx DESC LIMIT 20000";

@@ -55,18 +55,23 @@ fn the_library_names_a_first_negative_entry_only_if_it_is_known_to_be_the_first(
 fn a_ledger_keeps_what_an_older_path_has_shown() {
     let [older, newer] =
         ["older", "newer"].map(|copy| fixture(&format!("reports/cause-from-older-copy-not-stored/{copy}.tar.xz")));
-    for has_newer_already in [false, true] {
+    let without_ledger = report(1, &[&newer, &older]);
+    for earlier_run in [&[][..], &[&*newer], &[&newer, &older], &["--until", "20", &older]] {
         let dir = tempdir().unwrap();
         let db = ledger_in(&dir);
-        if has_newer_already {
-            report(1, &["--db", &db, &newer]);
+        if !earlier_run.is_empty() {
+            report(0, &[&["--exit-zero", "--db", &db], earlier_run].concat());
         }
         let answer = report(1, &["--db", &db, &newer, &older]);
         let stored = report(1, &[&db]);
         assert_eq!(stored["faults"][0]["causes"][0]["index"], 29);
+        assert_eq!(facts(&answer), facts(&without_ledger), "{earlier_run:?}");
+        assert!(stored["faults"][0]["since"]["time"].as_str().unwrap().contains("20:01:33"), "{stored}");
+        assert!(text(1, &["doctor", &db]).contains("entry 29 purged"), "{earlier_run:?}");
         assert_eq!(facts(&stored), facts(&answer));
         assert_eq!(first_negative(&db, "etl"), "31|AllocClientUpdateRequestType|196783d4|running|dead\n");
-        assert!(text(1, &["audit", &db]).contains("come from an older copy"));
+        let words = text(1, &["audit", "--all", &db]);
+        assert!(words.contains("come from an older copy") && words.contains("at least 2 more times"), "{words}");
     }
 }
 
@@ -83,11 +88,10 @@ fn an_entry_that_turns_the_sign_of_an_error_is_a_cause() {
 /// Running is negative after entry 1609, and again from entry 1614 to the end.
 #[test]
 #[ignore = "runs in CI"]
-fn a_negative_count_that_outlives_the_retention_keeps_its_child_and_is_not_called_the_first() {
+fn the_retention_keeps_the_first_negative_count_of_an_open_fault() {
     let dir = tempdir().unwrap();
     let db = ledger_in(&dir);
     report(1, &["--db", &db, "--retention", "5min", &fixture("horizontal_hey")]);
-    assert_eq!(first_negative(&db, "horizontal_hey"), "1614|AllocClientUpdateRequestType|10940918|running|dead\n");
-    assert!(!text(1, &["audit", &db]).contains("first went negative"));
-    assert!(audit_path(&db).unwrap().faults().next().unwrap().first_negative().is_none());
+    assert_eq!(first_negative(&db, "horizontal_hey"), "1609|JobRegisterRequestType|10940918|NULL|pending\n");
+    assert_eq!(audit_path(&db).unwrap().faults().next().unwrap().first_negative().unwrap().index().0, 1609);
 }

@@ -30,7 +30,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
     let mut text = faults(explained, is_new, answer.negative_children(), style);
     text += &hint(report, style);
     if all {
-        text += &repeated_negatives(report, style);
+        text += &repeated_negatives(answer, style);
     }
     for fault in report.faults.iter().filter(|fault| !fault.wrong_now && !all) {
         let summary = format!("healed: {}", words::summary(fault));
@@ -74,10 +74,12 @@ pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style
 }
 
 /// Lists the faults whose counters went below zero again. The explanation of a fault has only the first time.
-fn repeated_negatives(report: &AuditReport, style: &Style) -> String {
+fn repeated_negatives(answer: &AuditAnswer, style: &Style) -> String {
+    let report = answer.listed();
+    let may_lack_some = !report.complete || !answer.scoped_verdict().omissions().is_empty();
     let mut text = String::new();
     for fault in &report.faults {
-        if let Some(sentence) = words::repeated_negatives(fault) {
+        if let Some(sentence) = words::repeated_negatives(fault, may_lack_some) {
             line(&mut text, 2, &format!("{}: {sentence}", words::job_name(&fault.key())), style);
         }
     }

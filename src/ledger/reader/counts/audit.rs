@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
 
-use super::faults::{EarlyEnd, FaultRows, LedgerStart};
+use super::faults::{EarlyEnd, FaultRows, entry_after_older_copy};
 use super::jobs::{entry_at, entry_of};
 use super::{StoredCounts, findings, last_state, term_at};
 use crate::audit::Audited;
@@ -149,10 +149,11 @@ impl StoredCounts<'_> {
         }
         let (mut faults, mut findings) = history.rewind(found, end.map(|end| end.index));
         let stored = FaultRows::read(conn)?;
-        let start = LedgerStart::read(conn)?;
         for fault in &mut faults {
             stored.complete(fault, end, &self.reconstructed);
-            start.allow_for_missing_part(fault);
+            if let Some(next) = entry_after_older_copy(conn, fault)? {
+                fault.lose_track_after(next.prev());
+            }
         }
         self.add_gaps(&mut findings)?;
         Ok(Audited { faults, findings, parents: parents.into_iter().collect(), ..Audited::default() })
@@ -281,7 +282,15 @@ fn omissions_of_faults(conn: &Connection, report: &AuditReport, end: Option<&Ear
              made it worse"
         ));
     }
-    clauses.extend(LedgerStart::read(conn)?.omission(&report.faults));
+    for fault in &report.faults {
+        if let Some(next) = entry_after_older_copy(conn, fault)? {
+            clauses.push(format!(
+                "some causes before entry {next} come from an older copy; any missing entry after that copy could \
+                 have repaired a count and broken it again"
+            ));
+            break;
+        }
+    }
     let mut findings = report.faults.iter().flat_map(|fault| &fault.findings);
     if let Some(end) = end
         && findings.any(|f| f.group.is_some() && f.until == Some(Until::Never) && f.at.index < end.index)

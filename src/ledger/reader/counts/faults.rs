@@ -8,7 +8,7 @@ use rusqlite::{Connection, Result as Sqlite, Row};
 
 use crate::audit::answer::reconstructed::ReconstructedRanges;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause, WrongCount, counter_named};
-use crate::ledger::sql::{CachedQueries, index, json_in};
+use crate::ledger::sql::{CachedQueries, index, indexes, json_in};
 use crate::types::{Index, JobKey};
 
 type NamedCounts = BTreeMap<String, WrongCount>;
@@ -82,41 +82,15 @@ impl FaultRows {
     }
 }
 
-/// Where a ledger begins. A fault is older than that if its entries have expired, or if an older copy has shown it.
-pub(super) struct LedgerStart {
-    first: Index,
-    has_expired: bool,
-}
-
-impl LedgerStart {
-    pub fn read(conn: &Connection) -> Sqlite<Self> {
-        Ok(LedgerStart {
-            first: conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default(),
-            has_expired: conn.meta("expired_through")?.is_some(),
-        })
+/// If an older copy has supplied the beginning of a fault, this returns the first later entry that the ledger has.
+pub(super) fn entry_after_older_copy(conn: &Connection, fault: &Fault) -> Sqlite<Option<Index>> {
+    let since = fault.since.at.index;
+    let has_expired = conn.has("SELECT 1 FROM meta WHERE key = 'expired_through' AND value >= ?", indexes([since]))?;
+    if has_expired || conn.knows_state(since)? {
+        return Ok(None);
     }
-
-    fn is_after(&self, fault: &Fault) -> bool {
-        fault.since.at.index.next() < self.first
-    }
-
-    /// The retention removes any finding that has ended, but an older copy has supplied all of its own.
-    pub fn allow_for_missing_part(&self, fault: &mut Fault) {
-        if self.is_after(fault) {
-            fault.lose_track_after(if self.has_expired { fault.since.at.index } else { self.first.prev() });
-        }
-    }
-
-    /// Returns a clause if some of these faults have their causes from an older copy.
-    pub fn omission(&self, faults: &[Fault]) -> Option<String> {
-        (!self.has_expired && faults.iter().any(|fault| self.is_after(fault))).then(|| {
-            format!(
-                "the causes before entry {} come from an older copy; any missing entry after that copy could have \
-                 repaired a count and broken it again",
-                self.first
-            )
-        })
-    }
+    let next = conn.find_index("SELECT min(first_idx) FROM source WHERE last_idx >= ?", indexes([since]))?;
+    Ok(next.filter(|next| since.next() < *next))
 }
 
 fn fault_in(row: &Row<'_>) -> Sqlite<FaultRow> {

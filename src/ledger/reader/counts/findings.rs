@@ -136,12 +136,14 @@ fn end_at(conn: &Connection, since: Index, until: i64, entry: Option<Arc<str>>) 
 }
 
 /// As in a replay, an entry without a time has that of the last one before it, and a restore has that of the next.
-/// No time carries across a gap, so a reconstructed state has only that of its own entry.
+/// No time carries across a gap, so a reconstructed state has only that of its own entry, and a missing entry
+/// has none.
 fn dated(conn: &Connection, idx: i64, stored_term: i64, entry: Option<Arc<str>>) -> Sqlite<EntryRef> {
     let at = EntryRef { index: index(idx), term: term(stored_term), entry: entry.unwrap_or_default(), time: None };
     let sql = "SELECT appended_at, time FROM entry LEFT JOIN entry_time USING (idx)
                 WHERE idx BETWEEN ?1 - ?2 AND ?1 AND coalesce(appended_at, time) NOT NULL
-                  AND iif(?3, iif(?1 IN (SELECT idx FROM snapshot), outcome != 'unknown', idx = ?1), 1)
+                  AND iif(?3, iif(?1 IN (SELECT idx FROM snapshot), outcome != 'unknown', idx = ?1),
+                          ?1 IN (SELECT idx FROM entry))
                   AND NOT EXISTS (SELECT 1 FROM snapshot s WHERE role = 'gap' AND s.idx > entry.idx AND s.idx <= ?1)
                 ORDER BY idx DESC LIMIT 1";
     let [last, reach] = if restore::is_at(&at) { [idx.saturating_add(1), 0] } else { [idx, MAX_UNDATED_ENTRIES] };
