@@ -34,11 +34,11 @@ use std::sync::Arc;
 
 use crate::acts::senders::Senders;
 use crate::entry::message_type::MessageTypes;
+use crate::replay::Replay;
 use crate::replay::base::Base;
 use crate::replay::clock::{self, EntryRef, EntryTime};
 use crate::replay::committed::Committed;
 use crate::replay::reconstruct::Reconstruction;
-use crate::replay::{Replay, Subscriber};
 use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;

@@ -1,7 +1,7 @@
 //! Passes each state and each entry of a replay to the detectors.
 
 use super::detect::children::ChildrenDetector;
-use super::detect::{Detector, detectors};
+use super::detect::detectors;
 use super::fault::FaultEnd;
 use super::finding::{Finding, FindingKind, Until};
 use super::{Audit, restore};

@@ -1,4 +1,4 @@
-//! What an audit in progress does after each read of a growing log. Each step costs as much as has changed.
+//! What an audit in progress does after each read of a growing log. It passes on only the faults that have changed.
 
 use super::running::answer;
 use super::{AuditAnswer, Auditor, select};

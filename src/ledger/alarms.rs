@@ -11,6 +11,7 @@ use rusqlite::{Connection, Result as Sqlite};
 use serde::{Deserialize, Serialize};
 
 use super::handover::CountHandover;
+use super::job_ids::JobIds;
 use super::sql::{CachedQueries, index, json_in};
 use super::{LedgerError, LedgerProblem, file};
 use crate::audit::Audited;
@@ -50,45 +51,49 @@ struct UnreportedAlarm {
 pub(super) struct OpenAlarms(BTreeMap<AlarmSubject, Index>);
 
 impl OpenAlarms {
-    pub fn read(conn: &Connection) -> Sqlite<Self> {
-        Self::with_findings(conn, "lasts = 1")
+    pub fn read(conn: &Connection, jobs: &JobIds) -> Sqlite<Self> {
+        Self::with_findings(conn, jobs, "lasts = 1")
     }
 
     /// Also reads the findings about single entries, which never end, and so grow in number with the ledger's age.
     fn read_with_single_entries(conn: &Connection) -> Sqlite<Self> {
-        Self::with_findings(conn, "lasts IN (0, 1) AND until_idx IS NULL")
+        Self::with_findings(conn, &JobIds::ALL, "lasts IN (0, 1) AND until_idx IS NULL")
     }
 
-    fn with_findings(conn: &Connection, condition: &str) -> Sqlite<Self> {
+    fn with_findings(conn: &Connection, jobs: &JobIds, condition: &str) -> Sqlite<Self> {
+        let of_jobs = JobIds::condition("coalesce(parent, job)", "?2");
         // A harmless fault has failed no run, so it is still new if it begins to do harm.
         let sql = format!(
-            "SELECT ?, namespace, job, idx FROM fault
+            "SELECT ?1, namespace, job, idx FROM fault
               WHERE lasts = 1 AND (namespace, job) IN (
                         SELECT namespace, coalesce(parent, job) FROM finding
-                         WHERE lasts = 1
+                         WHERE lasts = 1 AND {of_jobs}
                            AND (kind IN ('negative', 'group_drift') OR (kind = 'drift' AND severity = 'error')))
              UNION ALL
-             SELECT kind, namespace, coalesce(parent, job), max(idx) FROM finding WHERE {condition} GROUP BY 1, 2, 3"
+             SELECT kind, namespace, coalesce(parent, job), max(idx) FROM finding
+              WHERE {condition} AND {of_jobs} GROUP BY 1, 2, 3"
         );
-        let rows = conn.rows(&sql, [FAULT], |row| {
+        let rows = conn.rows(&sql, (FAULT, jobs), |row| {
             Ok((AlarmSubject { kind: row.get(0)?, namespace: row.get(1)?, job: row.get(2)? }, index(row.get(3)?)))
         })?;
         Ok(OpenAlarms(rows.into_iter().collect()))
     }
 
-    /// Lists as unreported what can fail an audit and has opened since these alarms were read.
-    pub fn list_newer_as_unreported(&self, conn: &Connection) -> Sqlite<()> {
+    /// Lists as unreported what can fail an audit and has opened since these alarms were read for the same `jobs`.
+    pub fn list_newer_as_unreported(&self, conn: &Connection, jobs: &JobIds) -> Sqlite<()> {
         use FindingKind::{RestartBelowThreshold, StatusMismatch, SummaryShape};
         let failing_kinds = [FAULT, RestartBelowThreshold.name(), StatusMismatch.name(), SummaryShape.name()];
-        let earlier = BTreeSet::from_iter(read_unreported(conn)?.into_iter().map(|alarm| alarm.subject));
-        let mut unreported = Vec::new();
-        for (subject, since) in OpenAlarms::read(conn)?.0 {
+        let mut unreported = read_unreported(conn)?;
+        let earlier = unreported.extract_if(.., |alarm| jobs.includes(alarm.subject.job.as_deref()));
+        let earlier = BTreeSet::from_iter(earlier.map(|alarm| alarm.subject));
+        for (subject, since) in OpenAlarms::read(conn, jobs)?.0 {
             let is_newer = self.0.get(&subject).is_none_or(|known| *known < since);
             let is_listed = earlier.contains(&subject);
             if failing_kinds.contains(&subject.kind.as_str()) && (is_newer || is_listed) {
                 unreported.push(UnreportedAlarm { subject, since });
             }
         }
+        unreported.sort_by(|a, b| a.subject.cmp(&b.subject));
         write_unreported(conn, &unreported)
     }
 }
@@ -114,7 +119,11 @@ pub(super) fn mark_known(
     last: Index,
     handover: &CountHandover,
 ) -> Sqlite<()> {
-    let OpenAlarms(mut known) = OpenAlarms::read_with_single_entries(conn)?;
+    let OpenAlarms(mut known) = if audited.findings.is_empty() {
+        OpenAlarms::read(conn, &JobIds::of(audited.faults.iter().map(|fault| fault.parent.clone())))?
+    } else {
+        OpenAlarms::read_with_single_entries(conn)?
+    };
     for alarm in read_unreported(conn)? {
         known.remove(&alarm.subject);
     }

@@ -83,8 +83,11 @@ impl CountHandover {
         common: AuditedSpan,
         end: Index,
     ) -> Sqlite<BTreeMap<JobKey, AuditedSpan>> {
-        let stored = StoredFault::ending_after(conn, self.known.min(common.from), common)?;
         let mut spans = BTreeMap::new();
+        if common.from != self.base && common.resumes.is_none() {
+            return Ok(spans);
+        }
+        let stored = StoredFault::ending_after(conn, self.known.min(common.from), common)?;
         if common.from == self.base {
             let found = faults.iter().flat_map(|fault| &fault.findings).filter(|finding| finding.reaches(self.known));
             let found = found.filter_map(|finding| Some((finding.parent_key()?, finding.at.index)));

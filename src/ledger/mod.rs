@@ -13,6 +13,7 @@ mod export;
 mod file;
 mod findings;
 mod handover;
+mod job_ids;
 mod lock;
 mod older;
 mod output;

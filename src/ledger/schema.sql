@@ -142,7 +142,7 @@ CREATE TABLE fault (
     leader_change TEXT         -- JSON: the last leader election before it
 );
 CREATE INDEX fault_by_idx ON fault (idx);
-CREATE INDEX fault_by_end ON fault (lasts, until_idx);
+CREATE INDEX fault_by_end ON fault (lasts, until_idx, job, namespace);
 
 -- The wrong counters of faults one by one, and whatever else the audit found.
 CREATE TABLE finding (
@@ -183,7 +183,7 @@ CREATE TABLE finding (
     children TEXT              -- JSON: for a negative count, the children that the entry subtracted; read it in v_negative
 );
 CREATE INDEX finding_by_idx ON finding (idx);
-CREATE INDEX finding_by_end ON finding (lasts, until_idx);
+CREATE INDEX finding_by_end ON finding (lasts, until_idx, parent, job);
 CREATE INDEX finding_by_counter ON finding (parent, kind, counter, idx) WHERE parent IS NOT NULL;
 
 -- The states that the history in this ledger continues from.

@@ -20,7 +20,7 @@ use crate::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::filter::Filter;
-use crate::replay::{Replay, Subscriber};
+use crate::replay::Replay;
 use crate::types::Index;
 
 /// The number of answers that are kept, so that reloading a page or stepping back needs no replay.

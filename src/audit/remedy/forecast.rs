@@ -1,4 +1,4 @@
-//! Predicts whether a reconcile repairs the counts. A recorder cannot afford the trial of `remedy.rs` after every entry.
+//! Predicts whether a reconcile repairs the counts. A recorder cannot afford a `RemedyTrial` after every entry.
 //!
 //! A reconcile recounts every job, but it finds children by their parent's ID alone. So it goes wrong only while a
 //! pending or running child has a parent whose ID is also that of a parent in another namespace.

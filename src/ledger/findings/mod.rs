@@ -14,6 +14,7 @@ use rusqlite::{Connection, Result, params};
 pub(super) use self::recall::recall;
 use self::replacement::RowReplacement;
 use self::table::{FAULTS, FINDINGS, FoundRow, RowSubject};
+use super::job_ids::JobIds;
 use super::sql::{CachedQueries, int, stored};
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
@@ -35,6 +36,14 @@ pub(crate) struct FindingBatch<'b> {
 }
 
 impl<'b> FindingBatch<'b> {
+    /// Returns the jobs whose rows this batch can change.
+    pub(super) fn job_ids(&self) -> JobIds {
+        match self.changed {
+            Some(changed) if !changed.has_others => JobIds::of(changed.jobs.iter().map(|job| job.id.clone())),
+            _ => JobIds::ALL,
+        }
+    }
+
     pub fn whole(audited: &'b mut Audited, children: &'b NegativeChildren) -> Self {
         FindingBatch { audited, children, older: &mut [], complete_from: Index(0), changed: None }
     }
@@ -69,7 +78,10 @@ pub(super) fn replace(
         let includes = &|row: &RowSubject| {
             span_of(row) == span && batch.changed.is_none_or(|changed| changed.includes(row.counted_job().as_ref()))
         };
-        replace_rows(&RowReplacement { conn, span, includes, rewrites_all: batch.changed.is_none() }, batch)?;
+        replace_rows(
+            &RowReplacement { conn, span, includes, jobs: batch.job_ids(), rewrites_all: batch.changed.is_none() },
+            batch,
+        )?;
         inherit_causes(conn, span.from)?;
     }
     for fault in lasting {

@@ -12,10 +12,11 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use rusqlite::{Connection, Params, Result, params};
+use rusqlite::{Connection, Result, ToSql, params, params_from_iter};
 
 use super::AuditedSpan;
 use super::table::{FoundRow, LastingTable, RowSubject};
+use crate::ledger::job_ids::JobIds;
 use crate::ledger::sql::{CachedQueries, index, indexes, stored};
 use crate::types::Index;
 
@@ -30,6 +31,8 @@ pub(super) struct RowReplacement<'r> {
     pub span: AuditedSpan,
     /// The rows about other subjects stay as they are.
     pub includes: &'r dyn Fn(&RowSubject) -> bool,
+    /// The jobs of all included rows.
+    pub jobs: JobIds,
     /// If this is false, the same run has written the stored rows, and only those that have changed are written again.
     pub rewrites_all: bool,
 }
@@ -133,7 +136,7 @@ impl RowReplacement<'_> {
             self.cut(table, row.id, resumes)?;
         }
         self.conn.execute_batch(&format!("INSERT INTO {name} SELECT * FROM temp.rest; DROP TABLE temp.rest"))?;
-        let mut ended = UnmatchedRows::new(self.read(table, IS_CUT, indexes([resumes]))?);
+        let mut ended = UnmatchedRows::new(self.read(table, IS_CUT, params![stored(resumes)])?);
         let extend = format!(
             "UPDATE {name} AS old SET ({later_columns}) = ({later_values}) FROM {name} AS new
               WHERE old.id = ? AND new.id = ?"
@@ -148,13 +151,17 @@ impl RowReplacement<'_> {
     }
 
     fn holding_at(&self, table: &LastingTable, at: Index) -> Result<Vec<StoredRow>> {
-        self.read(table, &format!("+idx <= ?1 AND {GOES_ON}"), indexes([at]))
+        self.read(table, &format!("+idx <= ?1 AND {GOES_ON}"), params![stored(at)])
     }
 
     /// Reads the included rows that meet a condition. A row that began before the index `?1` counts as beginning there.
-    fn read(&self, table: &LastingTable, condition: &str, values: impl Params) -> Result<Vec<StoredRow>> {
-        let LastingTable { table, subject, .. } = table;
-        let sql = format!("SELECT {subject}, id, max(idx, ?1) AS start FROM {table} WHERE {condition} ORDER BY +id");
+    fn read(&self, table: &LastingTable, condition: &str, values: &[&dyn ToSql]) -> Result<Vec<StoredRow>> {
+        let LastingTable { table, subject, job, .. } = table;
+        let of_jobs = JobIds::condition(job, ":jobs");
+        let sql = format!(
+            "SELECT {subject}, id, max(idx, ?1) AS start FROM {table} WHERE {condition} AND {of_jobs} ORDER BY +id"
+        );
+        let values = params_from_iter(values.iter().copied().chain([&self.jobs as &dyn ToSql]));
         let mut rows = self.conn.rows(&sql, values, |row| {
             let key = RowStart { subject: RowSubject::read(row)?, start: index(row.get("start")?) };
             Ok(StoredRow { id: row.get("id")?, key })

@@ -20,6 +20,8 @@ pub(super) struct LastingTable {
     pub row: &'static str,
     /// The values of a [`RowSubject`].
     pub subject: &'static str,
+    /// The ID of the job that the row is about.
+    pub job: &'static str,
     /// The columns that describe the beginning.
     beginning: &'static str,
     /// The assignments for a row that is cut off from its first entry.
@@ -44,6 +46,7 @@ pub(super) const FAULTS: LastingTable = LastingTable {
           f ->> 'wrong_now', f -> 'counters', f -> 'groups', f ->> '$.causes[0].rule', f ->> '$.causes[0].index',
           f ->> '$.causes[0].by', f ->> '$.causes[0].explanation', f -> 'causes', f ->> 'leader_change'",
     subject: "NULL, namespace, job, NULL, NULL, NULL",
+    job: "job",
     without_entry: "entry = 'snapshot'",
     changing: "time, until_idx, until_entry, until_time, lasts, counters, groups, causes",
     beginning: "idx, term, entry, time, time_from, cause_rule, cause_idx, cause_by, explanation, causes, leader_change",
@@ -72,6 +75,7 @@ pub(super) const FINDINGS: LastingTable = LastingTable {
           f ->> '$.cause.entry', f ->> '$.cause.namespace', f ->> '$.cause.job', f ->> '$.cause.status', f ->> '$.cause.by',
           f ->> '$.cause.detail', iif(f ->> 'index' < ?2, NULL, f -> 'children')",
     subject: "kind, namespace, parent, job, task_group, counter",
+    job: "coalesce(parent, job)",
     without_entry: "entry = 'snapshot', children = NULL",
     changing: "severity, value, min_value, final_value, until_idx, until_entry, lasts, detail, committed",
     beginning: "value, min_value, stored, recount, idx, term, entry, detail, leader_idx, leader_term, cause_rule, cause_idx,

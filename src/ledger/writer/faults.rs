@@ -59,9 +59,10 @@ impl FindingWriter {
         self.is_up_to_date = span.is_some() && resumes.is_none();
         if let Some(span) = span {
             let parents = handover.spans(conn, &audited.faults, span, run.ranges.end)?;
-            let earlier = OpenAlarms::read(conn)?;
+            let jobs = batch.job_ids();
+            let earlier = OpenAlarms::read(conn, &jobs)?;
             findings::replace(conn, batch, span, &parents)?;
-            earlier.list_newer_as_unreported(conn)?;
+            earlier.list_newer_as_unreported(conn, &jobs)?;
         }
         if span.is_some() || run.replays_alike() {
             write_older_parts(run, batch)?;

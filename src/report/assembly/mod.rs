@@ -28,7 +28,6 @@ use crate::history::Wanted;
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::replay::Replay;
 use crate::replay::clock::EntryTime;
-use crate::replay::notes::Notes;
 use crate::rows::LogBodies;
 pub use charts::ChartChoice;
 

@@ -21,7 +21,7 @@ use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::metrics::{self, Observation};
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Subscriber};
+use raftscope::replay::Purpose;
 use raftscope::types::Index;
 use raftscope::words::counted;
 use serde::Serialize;
