@@ -15,6 +15,27 @@ fn each_group_that_one_entry_breaks_is_printed() {
 }
 
 #[test]
+fn the_text_has_a_group_that_breaks_while_its_job_has_a_fault() {
+    let recorded = std::fs::read(fixture("reports/follow-drops-second-group/log.json")).unwrap();
+    let mut entries: Vec<Value> = serde_json::from_slice(&recorded).unwrap();
+    let mut later = entries[12].clone();
+    later["Index"] = 14.into();
+    entries[12]["Body"]["Allocs"].as_array_mut().unwrap().pop();
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("log.json");
+    let write = |entries: &[Value]| {
+        std::fs::write(dir.path().join("draft"), serde_json::to_vec(entries).unwrap()).unwrap();
+        std::fs::rename(dir.path().join("draft"), &path).unwrap();
+    };
+    write(&entries);
+    let following = Following::in_format("table", &["watch", "--interval", "10ms"], &path);
+    following.prints("group g");
+    entries.push(later);
+    write(&entries);
+    following.prints("group h, Running is 1, should be 0");
+}
+
+#[test]
 fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");

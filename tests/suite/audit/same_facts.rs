@@ -92,6 +92,6 @@ fn the_retention_keeps_the_first_negative_count_of_an_open_fault() {
     let dir = tempdir().unwrap();
     let db = ledger_in(&dir);
     report(1, &["--db", &db, "--retention", "5min", &fixture("horizontal_hey")]);
-    assert_eq!(first_negative(&db, "horizontal_hey"), "1609|JobRegisterRequestType|10940918|NULL|pending\n");
+    assert_eq!(first_negative(&db, "horizontal_hey"), "1609|JobRegisterRequestType|10940918||pending\n");
     assert_eq!(audit_path(&db).unwrap().faults().next().unwrap().first_negative().unwrap().index().0, 1609);
 }

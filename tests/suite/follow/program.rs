@@ -38,9 +38,13 @@ impl Drop for Following {
 
 impl Following {
     pub fn with(command: &[&str], path: &Path) -> Self {
+        Self::in_format("ndjson", command, path)
+    }
+
+    pub fn in_format(format: &str, command: &[&str], path: &Path) -> Self {
         let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
             .args(command)
-            .args(["--format", "ndjson"])
+            .args(["--format", format])
             .arg(path)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -59,6 +63,11 @@ impl Following {
     /// Reads the messages up to one with these words.
     pub fn waits_for(&self, words: &str) {
         while !self.stderr.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no {words:?}")).contains(words) {}
+    }
+
+    /// Reads the output up to a line with these words.
+    pub fn prints(&self, words: &str) {
+        while !self.stdout.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no {words:?}")).contains(words) {}
     }
 
     pub fn next(&self) -> Value {
