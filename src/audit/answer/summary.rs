@@ -1,7 +1,7 @@
 //! Explains each count in the summary of one job, which `nomad job status` shows.
 //!
 //! Some counts are current numbers. The others are totals, which stay the same when Nomad deletes what they counted.
-//! [`SummaryTracker`] follows those deletions, so that a total can be split into what still exists and what is gone.
+//! `SummaryTracker` follows those deletions, so that a total can be split into what still exists and what is gone.
 
 use std::collections::HashMap;
 use std::sync::Arc;
