@@ -1,5 +1,6 @@
 //! Looks for the beginnings of faults in copies that end before the audited log begins.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use super::request::{AuditRequest, OtherCopies};
@@ -43,6 +44,8 @@ pub(super) fn find(
         results.children.extend(children);
         copies.push(OlderCopy { path: path.clone(), last, next_state, faults, is_used: false });
     }
+    // The latest copy leaves the smallest gap, and an earlier one is asked only for what that copy lacks.
+    copies.sort_by_key(|copy| Reverse(copy.last));
     Ok(copies)
 }
 

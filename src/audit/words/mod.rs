@@ -290,9 +290,10 @@ pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
 pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
     let mut seen = HashSet::new();
     let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
-    // A snapshot after a gap can show a negative count that has never ended.
-    let has_entry = |finding: &Finding| finding.detail.is_some() || !finding.at.is_state();
-    let repeats = Vec::from_iter(negatives.filter(|finding| has_entry(finding) && !seen.insert(finding.counter)));
+    // A snapshot after a gap can show a negative count that has never ended. A ledger lends it the first one's detail.
+    let mut details = HashSet::new();
+    let negatives = negatives.filter(|f| f.detail.as_ref().map_or(!f.at.is_state(), |detail| details.insert(detail)));
+    let repeats = Vec::from_iter(negatives.filter(|finding| !seen.insert(finding.counter)));
     let counters = list(BTreeSet::from_iter(repeats.iter().filter_map(|finding| finding.counter)), "and");
     match repeats[..] {
         [] => None,

@@ -93,13 +93,22 @@ pub(super) fn replace(
     Ok(())
 }
 
-/// Gives the rows that begin with a snapshot the earlier beginning that a run has found. They keep their IDs, and the
-/// findings that had ended before them are added.
+/// Gives the rows that begin with a snapshot the earlier beginning that a run has found. They keep their IDs.
 pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChildren) -> Result<()> {
-    if FAULTS.backdate(conn, &FoundRow::Fault(fault))? == 0 {
-        return Ok(());
+    if FAULTS.backdate(conn, &FoundRow::Fault(fault))? > 0 {
+        add_findings_up_to(conn, fault, Index(u64::MAX), children)?;
     }
-    for finding in &fault.findings {
+    Ok(())
+}
+
+/// Stores the findings of a fault that began by the entry `last`, as far as the ledger lacks them or their beginnings.
+pub(super) fn add_findings_up_to(
+    conn: &Connection,
+    fault: &Fault,
+    last: Index,
+    children: &NegativeChildren,
+) -> Result<()> {
+    for finding in fault.findings.iter().filter(|finding| finding.at.index <= last) {
         let row = FoundRow::Finding(finding, children);
         FINDINGS.backdate(conn, &row)?;
         FINDINGS.add_if_missing(conn, &row)?;

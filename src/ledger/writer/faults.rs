@@ -77,6 +77,8 @@ fn write_older_parts(run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> 
         for fault in &mut batch.audited.faults {
             if copy.extend(fault) {
                 findings::backdate(run.conn(), fault, batch.children)?;
+                // The ledger can have the beginning already, from a copy that ended sooner.
+                findings::add_findings_up_to(run.conn(), fault, copy.last, batch.children)?;
                 problem_rows::backdate(run.conn(), wrong_count::problem(fault))?;
             }
         }

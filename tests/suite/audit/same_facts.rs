@@ -1,5 +1,7 @@
 //! The text, the JSON, the ledger and the library give the same facts. `fixtures/README.md` describes the recordings.
 
+use std::fs;
+
 use raftscope::auditor::audit_path;
 use rusqlite::Connection;
 use serde_json::{Value, json};
@@ -51,10 +53,26 @@ fn the_library_names_a_first_negative_entry_only_if_it_is_known_to_be_the_first(
     assert!(audit_path(dir.path().join("missing")).is_err());
 }
 
+fn older_and_newer() -> [String; 2] {
+    ["older", "newer"].map(|copy| fixture(&format!("reports/cause-from-older-copy-not-stored/{copy}.tar.xz")))
+}
+
+#[test]
+fn the_latest_older_copy_adds_its_findings_in_any_order() {
+    let [older, newer] = older_and_newer();
+    let dir = tempdir().unwrap();
+    let db = ledger_in(&dir);
+    let oldest = dir.path().join("oldest.json").display().to_string();
+    fs::write(&oldest, run_to(0, &["logs", "--json", "--unsafe-show-secrets", "--until", "30", &older]).stdout)
+        .unwrap();
+    assert!(!text(1, &["audit", "--db", &db, &newer, &oldest]).contains("first went negative"));
+    assert_eq!(facts(&report(1, &["--db", &db, &newer, &oldest, &older])), facts(&report(1, &[&newer, &older])));
+    assert!(first_negative(&db, "etl").starts_with("31|"));
+}
+
 #[test]
 fn a_ledger_keeps_what_an_older_path_has_shown() {
-    let [older, newer] =
-        ["older", "newer"].map(|copy| fixture(&format!("reports/cause-from-older-copy-not-stored/{copy}.tar.xz")));
+    let [older, newer] = older_and_newer();
     let without_ledger = report(1, &[&newer, &older]);
     for earlier_run in [&[][..], &[&*newer], &[&newer, &older], &["--until", "20", &older]] {
         let dir = tempdir().unwrap();

@@ -98,7 +98,7 @@ impl StoredCounts<'_> {
             let expired = conn.value("SELECT value FROM meta WHERE key = 'expired_through'", [])?.map(index);
             if let Some(last) = expired.filter(|last| *last >= self.from) {
                 clauses.push(format!(
-                    "the ledger's retention has removed the entries up to {last}, with their counts, their findings and \
+                    "the ledger's retention has removed the entries up to {last}, with their counts, most findings and \
                      the faults that had healed by then"
                 ));
             }
