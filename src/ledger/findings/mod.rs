@@ -93,12 +93,14 @@ pub(super) fn replace(
     Ok(())
 }
 
-/// Gives the rows that begin with a snapshot the earlier beginning that a run has found. They keep their IDs.
-pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChildren) -> Result<()> {
-    if FAULTS.backdate(conn, &FoundRow::Fault(fault))? > 0 {
+/// Gives the rows that begin with a snapshot the earlier beginning that a run has found. They keep their IDs. Returns
+/// false, and changes nothing, if the ledger has no such row for the fault.
+pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChildren) -> Result<bool> {
+    let is_backdated = FAULTS.backdate(conn, &FoundRow::Fault(fault))? > 0;
+    if is_backdated {
         add_findings_up_to(conn, fault, Index(u64::MAX), children)?;
     }
-    Ok(())
+    Ok(is_backdated)
 }
 
 /// Stores the findings of a fault that began by the entry `last`, as far as the ledger lacks them or their beginnings.

@@ -75,12 +75,14 @@ impl FindingWriter {
 fn write_older_parts(run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> {
     for copy in batch.older.iter_mut() {
         for fault in &mut batch.audited.faults {
-            if copy.extend(fault) {
-                findings::backdate(run.conn(), fault, batch.children)?;
+            if !copy.extend(fault) {
+                continue;
+            }
+            if !findings::backdate(run.conn(), fault, batch.children)? {
                 // The ledger can have the beginning already, from a copy that ended sooner.
                 findings::add_findings_up_to(run.conn(), fault, copy.last, batch.children)?;
-                problem_rows::backdate(run.conn(), wrong_count::problem(fault))?;
             }
+            problem_rows::backdate(run.conn(), wrong_count::problem(fault))?;
         }
     }
     Ok(())
