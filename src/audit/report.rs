@@ -373,7 +373,12 @@ impl AuditReport {
     }
 
     fn verdict_under(&self, fail_on: FailOn) -> AuditVerdict {
-        fail_on.verdict(&self.faults, &self.findings, self.complete && !self.depends_on_guessed_version())
+        fail_on.verdict(&self.faults, &self.findings, self.is_conclusive())
+    }
+
+    /// Returns true if no fault can hide in missing evidence, or behind a guessed version.
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.complete && !self.depends_on_guessed_version()
     }
 
     /// Returns true if the log does not show its version, and another one would apply some entry differently.

@@ -28,7 +28,7 @@ impl AuditAnswer {
 
     /// Returns false if a fault could hide in evidence that is missing, or behind a guess of Nomad's version.
     pub fn is_complete(&self) -> bool {
-        self.report.complete && !self.report.depends_on_guessed_version()
+        self.report.is_conclusive()
     }
 }
 

@@ -48,11 +48,10 @@ impl ScopedVerdict<'_> {
     /// Returns true if nothing is wrong, and the evidence can hide nothing that an audit checks.
     pub fn is_all_clear(&self) -> bool {
         let report = self.report;
-        report.complete
+        report.is_conclusive()
             && report.nothing_checked.is_none()
             && report.wrong_now == 0
             && report.wrong_outside_filter.is_empty()
-            && !report.depends_on_guessed_version()
     }
 
     fn has_no_job(&self) -> bool {
