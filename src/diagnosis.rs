@@ -121,7 +121,9 @@ pub fn diagnose(
             let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
             let complete = span.entries.is_some() && span.is_sure() && unexamined.is_none();
             let mut doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
-            doubts.iter().for_each(|doubt| driver.warn(doubt.clone()));
+            for doubt in &doubts {
+                driver.warn(doubt.clone());
+            }
             // The caller warns of these entries, as it does of the gaps.
             doubts.extend(span.unreplayed.reasons());
             let mut report =

@@ -1,6 +1,6 @@
 //! Passes on only what has changed, and forgets what is settled, so that an audit can run indefinitely.
 //!
-//! The recorder's observer hears of the changes after each entry. A follower takes them after each read of the log.
+//! The audit calls the recorder's observer after each entry. A follower asks for the changes after each read of the log.
 
 use std::collections::BTreeMap;
 use std::mem::take;

@@ -1,4 +1,5 @@
-//! A fault costs no more when it is old, or one among many, and a recorder that is told only of changes stores the same.
+//! Checks that the cost of an entry does not grow with the age or the number of faults, and that frequent commits store
+//! the same rows as a single run.
 
 use std::collections::BTreeSet;
 use std::fs;
