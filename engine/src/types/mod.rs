@@ -1,8 +1,8 @@
 //! This module defines the small types that all other modules share.
 //!
-//! This file has raft's indexes and terms, and the names of jobs. `version` represents Nomad releases, `suggest` finds
-//! hints for mistyped words, and `text` shortens text for display. `table` lists the tables of Nomad's state, and
-//! `shapes` its structs.
+//! This file has raft's indexes and terms, and the names of jobs. `child_id` reads the ID of a launched job, `version`
+//! represents Nomad releases, `suggest` finds hints for mistyped words, and `text` shortens text for display. `table`
+//! lists the tables of Nomad's state, and `shapes` its structs.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,12 +12,15 @@ use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize, Serializer};
 
+mod child_id;
 pub(crate) mod shapes;
 pub mod suggest;
 pub(crate) mod table;
 pub mod text;
 mod version;
 
+#[doc(hidden)]
+pub use child_id::{ChildId, LaunchKind};
 pub use version::Version;
 
 /// A raft log index, counted from 1; 0 stands for "before the first entry".
@@ -84,9 +87,7 @@ impl JobKey {
     /// Returns the job that launched this one, if the ID has the form that Nomad gives to children.
     #[doc(hidden)]
     pub fn parent_by_name(&self) -> Option<JobKey> {
-        let (parent, child) = self.id.rsplit_once('/')?;
-        let is_launch = child.starts_with("periodic-") || child.starts_with("dispatch-");
-        is_launch.then(|| JobKey::new(self.namespace.clone(), parent))
+        Some(JobKey::new(self.namespace.clone(), ChildId::parse(&self.id)?.parent))
     }
 
     pub fn new(namespace: impl Into<Arc<str>>, id: impl Into<Arc<str>>) -> Self {
