@@ -267,6 +267,13 @@ impl Filter {
             || self.conditions.iter().any(|condition| condition.key.identifies_job())
     }
 
+    /// Returns true if the namespace, the ID and the parent of a job decide every condition.
+    #[doc(hidden)]
+    pub fn selects_only_by_name(&self) -> bool {
+        matches!(self.subject(), None | Some(Subject::Job(_)))
+            && self.conditions.iter().all(|condition| matches!(condition.key, Key::Namespace | Key::Job | Key::Parent))
+    }
+
     pub fn needs_type(&self) -> bool {
         self.conditions.iter().any(|condition| condition.key == Key::Type)
     }

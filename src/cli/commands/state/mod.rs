@@ -1,15 +1,15 @@
 //! The `state` command prints the whole server state right after an entry.
 //!
 //! In `state/`, `choice.rs` selects the rows. `columns.rs` prints them as tables or CSV, and `json.rs` prints them as
-//! JSON. `claims.rs` lists the claims on volumes.
+//! JSON. `claims.rs` lists the claims on volumes, and `counts.rs` prints what is known of an entry without a state.
 
 mod choice;
 mod claims;
 mod columns;
+mod counts;
 mod json;
 
 use clap::Args;
-use raftscope::audit::answer::reconstructed::ReconstructedRanges;
 use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
 use raftscope::fsm::state::State;
@@ -17,12 +17,12 @@ use raftscope::fsm::table::{Printed, TableName};
 use raftscope::jq::{Program, Reach};
 use raftscope::questions::diff::TableRows;
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::{Purpose, Replay, ReplayExtent, ReplayPlan, StartOptions};
 use raftscope::rows::TablePrinter;
-use raftscope::shell::{backup_options, quote};
 use raftscope::words::counted;
 
 pub use choice::RowChoice;
+use counts::KnownCounts;
 
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::job_operand::JobOperands;
@@ -112,10 +112,11 @@ impl StateCommand {
         if self.claims {
             return self.print_claims(&source, reporter);
         }
-        let replay = self.replay_to_state(&source, reporter);
-        let Some(replay) = replay.map_err(|error| self.suggest_timeline(error, &source, reporter))? else {
-            self.print_empty(&tables)?;
-            return Ok(Exit::Success);
+        let replay = match self.replay_to_state(&source, reporter) {
+            Ok(Some(replay)) => replay,
+            Ok(None) => return self.print_empty(&tables).map(|()| Exit::Success),
+            Err(Error::OutOfEvidence(reason)) => return self.print_counts(reason, &tables, &source, reporter),
+            Err(error) => return Err(error),
         };
         self.warn_of_hidden_tables(reporter);
         let has_tables = self.keep_known(&mut tables, replay.state(), reporter)?;
@@ -168,19 +169,39 @@ impl StateCommand {
         Ok(replay)
     }
 
-    /// Adds the `timeline` command to the error for an entry that has no state, but has reconstructed counts.
-    fn suggest_timeline(&self, error: Error, source: &EvidenceSource, reporter: &Reporter) -> Error {
-        if let Error::OutOfEvidence(text) = &error
-            && self.selection.range.until.is_some()
-            && let Ok(Some(replay)) = source.replay_counts(&self.selection, &reporter.muted())
-            && ReconstructedRanges::in_replay(&replay).contains(replay.range.1)
+    /// Prints the reconstructed counts of an entry without a state. It fails for that `reason` if they answer nothing.
+    fn print_counts(
+        &self,
+        reason: String,
+        tables: &[TableName],
+        source: &EvidenceSource,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        let Some(counts) = self.known_counts(tables, source, &reporter.muted()) else {
+            return Err(Error::OutOfEvidence(reason));
+        };
+        counts.print(&self.output, self.selection.max_rows())?;
+        // The output looks like a whole state, so even a quiet run warns.
+        reporter.immediate().warn(format!("{}: {reason}", counts.limits()));
+        Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+    }
+
+    fn known_counts(&self, tables: &[TableName], source: &EvidenceSource, reporter: &Reporter) -> Option<KnownCounts> {
+        let Selection { filter, range, .. } = &self.selection;
+        let jq = self.output.style.jq.as_ref();
+        let is_other = |table: &&TableName| **table != TableName::JobSummaries;
+        // Counts show neither another table, nor the entry that last changed a row.
+        if !tables.contains(&TableName::JobSummaries)
+            || jq.is_some_and(|jq| TableName::ALL.iter().filter(is_other).any(|table| jq.mentions(table.name())))
+            || range.since.is_some()
+            || !filter.selects_only_by_name()
         {
-            let job = self.selection.name_text().map(|job| format!("{} ", quote(job))).unwrap_or_default();
-            let path = quote(&source.path().to_string_lossy()).into_owned() + &backup_options(&replay.evidence);
-            let command = format!("raftscope timeline --until {} {job}{path}", replay.range.1);
-            return Error::OutOfEvidence(format!("{text}; for the counts of children, run `{command}`"));
+            return None;
         }
-        error
+        let plan = ReplayPlan { from_nothing: true, ..self.replay.plan(&self.selection, Purpose::History).ok()? };
+        let options = StartOptions { extent: ReplayExtent::Counts, ..StartOptions::default() };
+        let replay = source.start_replay(&self.selection, &plan, options, reporter).ok()??;
+        KnownCounts::find(&replay, filter)
     }
 
     fn warn_of_hidden_tables(&self, reporter: &Reporter) {
