@@ -17,8 +17,9 @@ use raftscope::history::why::EntrySender;
 use raftscope::jq::Program;
 use raftscope::questions::find::{Finder, FoundValue};
 use raftscope::render::{Cell, Field};
+use raftscope::replay::base::Base;
 use raftscope::replay::clock::EntryRef;
-use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
+use raftscope::replay::{Purpose, Rebased, Replay, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::types::{Index, Term, suggest};
 use serde::Serialize;
@@ -131,6 +132,8 @@ impl FindCommand {
             // The exit code says whether there is a hit, also with `--limit 0`.
             limit: self.selection.limit.unwrap_or(if self.changes { usize::MAX } else { 1 }).max(1),
             hits: Vec::new(),
+            last_state: Index(0),
+            gap_ends: Vec::new(),
             failed: None,
         };
         reporter.run(&mut replay, &mut [&mut search])?;
@@ -142,19 +145,32 @@ impl FindCommand {
             Some(error) => return Err(error),
             None => out.write_all(search.hits.iter().take(self.selection.max_rows()))?,
         }
-        if let Some(first) = search.hits.first() {
-            let base = replay.base.index();
-            let has_skipped_entries =
-                search.from < base && evidence.log.bounds().is_some_and(|(oldest, _)| oldest <= base);
-            if first.at.index == base && has_skipped_entries && !self.changes {
-                reporter.note(format!("the state at index {base} already matches; to search the entries before it, give an older backup with --backup FILE"));
-            }
+        if let Some(warning) = self.unsearched_entries(&search, &replay) {
+            reporter.warn(warning);
+        }
+        if !search.hits.is_empty() {
             return Ok(Exit::Success);
         }
         Ok(match self.replay.judge_tables(replay, has_tables, reporter) {
             Exit::Success => Exit::Findings,
             unsure => unsure,
         })
+    }
+
+    /// Returns a warning if the range has entries before the first match that could not be searched, because they are
+    /// missing or have no state.
+    fn unsearched_entries(&self, search: &Search<'_>, replay: &Replay) -> Option<String> {
+        let first_match = search.hits.first().map_or(Index(u64::MAX), |hit| hit.at.index);
+        let base = replay.base.index();
+        let has_older_entries = replay.evidence.log.bounds().is_some_and(|(oldest, _)| oldest <= base);
+        let before_base = (has_older_entries || matches!(replay.base, Base::Nothing(_))).then_some(base);
+        let mut last_unsearched = before_base.into_iter().chain(search.gap_ends.iter().copied());
+        let last = last_unsearched.rfind(|last| search.from < *last && (self.changes || *last <= first_match))?;
+        let earlier = if search.hits.is_empty() || self.changes { "one of them" } else { "an earlier entry" };
+        Some(format!(
+            "some entries up to index {last} have no state and were not searched, so {earlier} may match; to search \
+             them, give an older backup with --backup FILE"
+        ))
     }
 }
 
@@ -174,6 +190,9 @@ struct Search<'s> {
     changes: bool,
     limit: usize,
     hits: Vec<Hit>,
+    last_state: Index,
+    /// The snapshots from which the replay has continued after a hole.
+    gap_ends: Vec<Index>,
     failed: Option<Error>,
 }
 
@@ -210,6 +229,7 @@ impl Search<'_> {
 
     fn start(&mut self, state: &State, at: &EntryRef) {
         let EntryRef { index, term, .. } = *at;
+        self.last_state = index;
         if let Err(error) = self.finder.start(state) {
             self.failed = Some(error);
             return;
@@ -234,6 +254,9 @@ impl Subscriber for Search<'_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
+        if self.last_state < rebased.index {
+            self.gap_ends.push(rebased.index);
+        }
         self.base(rebased.state, rebased.index, rebased.term);
     }
 
@@ -241,6 +264,7 @@ impl Subscriber for Search<'_> {
         if self.is_done() {
             return;
         }
+        self.last_state = entry.record.index;
         self.senders.entry(&entry);
         let wanted = self.wants(entry);
         let outputs = self.finder.entry(&entry, wanted || self.changes);
