@@ -19,6 +19,7 @@ use raftscope::replay::rules::RulesName;
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::Index;
 
+use self::status::KnownChanges;
 use crate::cli::args::ask::{AskedName, NamespaceFlag};
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
@@ -360,19 +361,24 @@ impl<'p> Pass<'p> {
         if self.is_done() || !filter.may_match(record.index, record.term, carried::entry_type(record), self.last) {
             return;
         }
+        let reconstruction = self.reconstruction.clone();
+        let changes = match replayed {
+            Some(entry) => Some(KnownChanges::Replayed(entry)),
+            None => reconstruction.entry(record.index).map(KnownChanges::Reconstructed),
+        };
         let mut facts = None;
         if filter.needs_body() || self.attribution.is_some() {
-            facts = self.matching_facts(record, replayed);
+            facts = self.matching_facts(record, replayed, changes);
             if facts.is_none() {
                 if let Some(counts) = self.counts.as_ref().and_then(ParentCounts::after_reset) {
-                    let row = self.decoder.row(record, types, None, replayed, None);
+                    let row = self.decoder.row(record, types, None, changes, None);
                     self.write(row.into_context(counts));
                 }
                 return;
             }
         }
         let counts = self.counts.as_ref().zip(facts.as_mut()).map(|(counts, facts)| counts.for_row(&mut facts.jobs));
-        let mut row = self.decoder.row(record, types, facts, replayed, salvaged);
+        let mut row = self.decoder.row(record, types, facts, changes, salvaged);
         row.counts = counts.unwrap_or_default();
         if self.terminal_width.is_some() {
             row.omit_parent();
@@ -387,7 +393,12 @@ impl<'p> Pass<'p> {
     }
 
     /// Returns the facts to show for an entry, or `None` if the filter rejects it.
-    fn matching_facts<'a>(&mut self, record: &Record<'a>, replayed: Option<&Replayed<'_>>) -> Option<Facts<'a>> {
+    fn matching_facts<'a>(
+        &mut self,
+        record: &Record<'a>,
+        replayed: Option<&Replayed<'_>>,
+        changes: Option<KnownChanges<'_>>,
+    ) -> Option<Facts<'a>> {
         let filter = &self.command.selection.filter;
         let AttributedEntry { mut facts, named_jobs, is_complete, error } = match &mut self.attribution {
             Some(attribution) => attribution.attribute(record, replayed),
@@ -419,11 +430,11 @@ impl<'p> Pass<'p> {
             facts.jobs.truncate(named_jobs);
         }
         // The table labels an entry with its first job.
-        if let Some(entry) = replayed {
+        if let Some(changes) = changes {
             if self.counts.is_some() {
-                status::lead_with_counted(&mut facts.jobs, entry);
+                changes.lead_with_counted(&mut facts.jobs);
             }
-            status::lead_with_subtracted(&mut facts.jobs, entry);
+            changes.lead_with_subtracted(&mut facts.jobs);
         }
         facts.jobs.sort_by_key(|job| !filter.asks_for(job));
         Some(facts)

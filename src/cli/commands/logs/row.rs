@@ -11,12 +11,12 @@ use raftscope::evidence::{Log, LogType, Record};
 use raftscope::filter::{Facts, JobFact, carried};
 use raftscope::questions::info::is_enterprise_entry;
 use raftscope::render::JsonRow;
-use raftscope::replay::Replayed;
 use raftscope::replay::clock::EntryTime;
 use raftscope::types::{Index, Term};
 use serde::Serialize;
 
 use super::counts::RowCounts;
+use super::status::KnownChanges;
 
 #[derive(Debug)]
 pub(super) struct LogRow {
@@ -134,7 +134,7 @@ impl RowDecoder {
         record: &Record<'_>,
         types: &MessageTypes,
         facts: Option<Facts<'_>>,
-        replayed: Option<&Replayed<'_>>,
+        changes: Option<KnownChanges<'_>>,
         salvaged: Option<SalvageMark>,
     ) -> LogRow {
         let command = record.data.first().filter(|_| record.kind == LogType::Command);
@@ -154,7 +154,7 @@ impl RowDecoder {
         };
         let facts = self.for_table.then(|| facts.unwrap_or_else(|| carried::facts(record).0));
         let jobs = facts.as_ref().map(|facts| facts.jobs.as_slice()).unwrap_or_default();
-        let change = jobs.first().zip(replayed).and_then(|(job, entry)| super::status::change(job, entry));
+        let change = jobs.first().zip(changes).and_then(|(job, changes)| changes.status_change(job));
         let status = change.or_else(|| status_of_first(jobs).map(|status| format!("\"{status}\"")));
         LogRow {
             log_type: record.kind,
@@ -216,7 +216,8 @@ fn status_of_first<'j>(jobs: &'j [JobFact<'_>]) -> Option<&'j str> {
 fn named(jobs: &[JobFact<'_>]) -> String {
     let mut names: Vec<String> = Vec::new();
     for job in jobs {
-        let name = match (job.namespace.as_deref(), job.job.as_deref()) {
+        let unknown_child = job.parent.as_ref().map(|parent| format!("{parent}/(unknown child)"));
+        let name = match (job.namespace.as_deref(), job.job.as_deref().or(unknown_child.as_deref())) {
             (None | Some("" | "default"), Some(id)) => id.to_owned(),
             (Some(namespace), Some(id)) => format!("{namespace}/{id}"),
             (Some(namespace), None) => format!("{namespace}/"),
