@@ -78,7 +78,7 @@ impl Audit<'_> {
             self.pending.restarts = restarts;
         }
         for (entry, known) in take(&mut self.pending.unproven) {
-            if self.commit_signs.judge(entry.index, self.proven, self.last) != known {
+            if self.commit_signs.judge(entry.index, self.proven, self.last_read()) != known {
                 changed.insert(entry.job.as_ref());
             } else if entry.index >= self.forgotten.before {
                 self.pending.unproven.insert(entry, known);

@@ -13,6 +13,9 @@ use crate::replay::counts::{Bounds, ChildCounts};
 use crate::types::{Index, JobKey};
 use crate::words::names::named_enum;
 
+/// The value of `until_entry` if nothing shows whether the count was right after that entry.
+const UNKNOWN_RESULT: &str = "unknown";
+
 /// Declares a named enum whose default is its first variant. A variant's comment is its description in SARIF.
 macro_rules! finding_enum {
     ($(#[$about:meta])* $Enum:ident { $($(#[doc = $description:literal])? $Variant:ident = $name:literal,)* }) => {
@@ -363,6 +366,18 @@ impl Finding {
         self.until = Some(Until::Index(at.index));
         self.until_entry = Some(at.entry.clone());
         self.ended = Some(FaultEnd::Entry(at.into()));
+    }
+
+    /// Ends the finding at an entry that replaced its count with an unknown one. `last` is the last entry after which
+    /// the symptom was certain.
+    pub(crate) fn close_with_unknown_result(&mut self, last: Index, index: Index) {
+        self.until = Some(Until::Index(index));
+        self.until_entry = Some(UNKNOWN_RESULT.into());
+        self.ended = Some(FaultEnd::Between { between: (last, index) });
+    }
+
+    pub(crate) fn has_unknown_result(&self) -> bool {
+        self.until_entry.as_deref() == Some(UNKNOWN_RESULT)
     }
 
     /// Notes a later entry that moved the count further away.

@@ -4,7 +4,7 @@
 //!
 //! | stage | module | what it does |
 //! | --- | --- | --- |
-//! | follow | `subscriber` | An [`Audit`] subscribes to a replay, and passes each entry to the detectors. |
+//! | follow | `subscriber`, `stateless` | An [`Audit`] passes each replayed or reconstructed entry to the detectors. |
 //! | detect | `detect` | A detector opens a [`finding`] when something becomes wrong, and names its [`mechanism`]. |
 //! | keep | `list`, [`fault`] | The findings about one job and one period form a fault, which is kept up to date. |
 //! | sum up | `results`, `changes` | A caller gets all faults, or only those that have changed. |
@@ -26,6 +26,7 @@ pub mod report;
 pub mod restarts;
 pub mod restore;
 mod results;
+mod stateless;
 mod subscriber;
 pub mod words;
 
@@ -62,7 +63,7 @@ pub struct Audit<'b> {
     children: ChildrenDetector,
     reconstruction: Arc<Reconstruction>,
     /// True if the replay starts from nothing. Its children counts are then wrong, and only reconstructed ones count.
-    lacks_state: bool,
+    lacks_base: bool,
     detectors: Vec<Box<dyn Detector>>,
     findings: FindingList<'b>,
     types: MessageTypes,
@@ -70,7 +71,10 @@ pub struct Audit<'b> {
     first_term: Option<Term>,
     /// The first entry of `term`.
     term_start: Index,
+    /// The last entry that was replayed, or the last snapshot.
     last: Index,
+    /// The last entry without a state whose counts were audited.
+    last_counted: Index,
     /// Of the last entry that has one; at first that of the state that the replay starts from.
     pub time: Option<EntryTime>,
     /// The last entry that is known to be committed.
@@ -104,7 +108,7 @@ impl<'b> Audit<'b> {
         let base = replay.evidence.snapshots.iter().find(|snapshot| snapshot.info().index == replay.base.index());
         let mut audit = Audit {
             reconstruction: replay.reconstruction(),
-            lacks_state: matches!(replay.base, Base::Nothing(_)),
+            lacks_base: matches!(replay.base, Base::Nothing(_)),
             time: base.and_then(|snapshot| clock::taken_at(snapshot.info())),
             proven: replay.proven,
             restore_times: restore::times(replay),
@@ -131,6 +135,7 @@ impl<'b> Audit<'b> {
 
     /// `None` for entries that the replay has not reached.
     pub fn committed(&self, at: &EntryRef) -> Option<Committed> {
-        (at.index <= self.last).then(|| self.commit_signs.judge(at.index, self.proven, self.last))
+        let last = self.last_read();
+        (at.index <= last).then(|| self.commit_signs.judge(at.index, self.proven, last))
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::fault::kept::KeptFault;
 use super::fault::negative::NegativeChildren;
-use super::fault::{Fault, FinalJobs, JobsWithoutBase, WrongCount};
+use super::fault::{Fault, FinalJobs, JobsWithoutState, WrongCount};
 use super::finding::{Finding, FindingKind};
 use super::{Audit, fault, finding, restarts};
 use crate::coverage::topics::{CHILD_COUNTS, GROUP_COUNTS};
@@ -108,7 +108,7 @@ impl Audit<'_> {
             finding.committed = self.committed(&finding.at);
         }
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
-        let jobs: &dyn FinalJobs = if self.lacks_state { &JobsWithoutBase(state) } else { state };
+        let jobs: &dyn FinalJobs = if self.has_current_state() { state } else { &JobsWithoutState(state) };
         let (mut faults, others) = fault::join(findings, jobs);
         self.forecast.advise(&mut faults, state);
         (faults, others)

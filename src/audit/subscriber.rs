@@ -16,6 +16,14 @@ use crate::words::counted;
 
 impl Subscriber for Audit<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.findings.senders.base(state);
+        if self.lacks_base {
+            self.count_remaining();
+            // The replay is yet to come to the elections among those entries.
+            self.findings.leader_change = None;
+        } else {
+            self.count_up_to(index, state);
+        }
         self.term = term;
         if index > Index(0) {
             self.first_term = Some(term);
@@ -55,7 +63,7 @@ impl Subscriber for Audit<'_> {
             entry: entry_name(record, &self.types),
             time: self.time,
         };
-        if !self.lacks_state {
+        if !self.lacks_base {
             self.children.replayed(&entry, &at, &mut self.findings);
         }
         for detector in &mut self.detectors {
@@ -68,20 +76,23 @@ impl Subscriber for Audit<'_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        let stretch = self.reconstruction.leading_to(rebased.index);
+        let reconstruction = self.reconstruction.clone();
+        let stretch = reconstruction.between(self.last, rebased.index).last();
         // A count that is wrong in this snapshot can be younger than the last entry before a gap.
-        let time = if self.last < rebased.index { stretch.and_then(|stretch| stretch.end.time) } else { self.time };
+        let time = match stretch {
+            Some(stretch) if stretch.end.index == rebased.index => stretch.end.time,
+            _ if self.last < rebased.index => None,
+            _ => self.time,
+        };
         let at = EntryRef { time, ..EntryRef::snapshot(rebased.index, rebased.term) };
-        let gap = self.last.next()..=stretch.map_or(at.index, |stretch| stretch.start.index);
-        if !gap.is_empty() {
-            self.children.cross_gap(gap, rebased.state, &mut self.findings);
-        }
-        // The reconstructed entries show whether a wrong count of children lasts up to the snapshot.
+        self.findings.senders.base(rebased.state);
+        self.count_up_to(at.index, rebased.state);
+        // The accounts of the parents show whether a wrong count of children lasts up to the snapshot.
         let goes_on = |finding: &Finding| stretch.is_some() && finding.children_counter().is_some();
         if stretch.is_none() {
             self.children = ChildrenDetector::default();
         }
-        self.lacks_state = false;
+        self.lacks_base = false;
         let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         self.audited.rebased.push(at.index);
         let between = (self.last, at.index);
@@ -120,7 +131,7 @@ impl Subscriber for Audit<'_> {
         self.undated_restore = Some(at.index);
         self.detectors = detectors();
         self.children = ChildrenDetector::default();
-        self.lacks_state = false;
+        self.lacks_base = false;
         self.start(restored.state, &at);
         if let Some((collector, _)) = &mut self.restarts {
             collector.restore(restored);
@@ -131,6 +142,9 @@ impl Subscriber for Audit<'_> {
         self.audited.undecodable += u64::from(damage.kind == DamageKind::UndecodableEntry);
         for detector in &mut self.detectors {
             detector.damage(damage, &mut self.findings);
+        }
+        if self.reconstruction.ends_replay(damage) {
+            self.count_remaining();
         }
     }
 }
@@ -155,27 +169,13 @@ impl Audit<'_> {
         self.findings.senders.base(state);
         self.commit_signs.skip_to(at.index);
         self.forecast.forget_jobs();
-        self.count_children_up_to(state, at);
+        if !self.lacks_base {
+            self.children.snapshot(state, at, &mut self.findings);
+        }
         for detector in &mut self.detectors {
             detector.base(state, at, &mut self.findings);
         }
         self.pass_on_changes(state);
-    }
-
-    fn count_children_up_to(&mut self, state: &State, at: &EntryRef) {
-        if self.lacks_state {
-            for stretch in &self.reconstruction.stretches {
-                self.children.reconstructed(stretch, state, &mut self.findings);
-            }
-            // The replay is yet to come to the elections among those entries.
-            self.findings.leader_change = None;
-            return;
-        }
-        if let Some(stretch) = self.reconstruction.leading_to(at.index) {
-            self.children.reconstructed(stretch, state, &mut self.findings);
-            self.findings.senders.base(state);
-        }
-        self.children.snapshot(state, at, &mut self.findings);
     }
 
     /// The description of a fault also depends on whether its job is a parent, and on whether the remedy is safe.

@@ -70,7 +70,10 @@ pub fn audit(
     driver: impl ReplayDriver,
 ) -> Result<AuditAnswer, Error> {
     let answer = match source {
-        AuditSource::Ledger(counts) => counts.audit(&request.plan, request.explains_summary, driver)?,
+        AuditSource::Ledger(counts) => {
+            counts.check_last_state()?;
+            counts.audit(&request.plan, request.explains_summary, driver)?
+        }
         AuditSource::Replay(replay) => {
             replay.check_last_state()?;
             let whole = audit_all_jobs(replay, request, &mut [], driver)?;

@@ -93,7 +93,8 @@ impl<'a> Auditor<'a> {
 
     /// Ends an audit whose caller asks about one entry.
     pub fn counts_broken_by(self, entry: Index, state: &State) -> Vec<BrokenCount> {
-        BrokenCount::by_entry(entry, self.audit.finish(state).all_findings())
+        let results = self.audit.into_results(state);
+        BrokenCount::by_entry(entry, results.audited.all_findings(), &results.children)
     }
 }
 

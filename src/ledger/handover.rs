@@ -33,7 +33,7 @@ struct ParentHandover {
 }
 
 impl CountHandover {
-    pub fn new(known: Index, base: Index, state: &State, stretch: Option<&CountedStretch>) -> Self {
+    pub fn new(known: Index, base: Index, state: &State, stretches: &[CountedStretch]) -> Self {
         let mut handover = CountHandover { known, base, parents: BTreeMap::new() };
         for job in state.jobs().filter(|job| job.is_parent()) {
             // A parent has no counts just before its creation, even if the entry that removed it is lost.
@@ -41,7 +41,7 @@ impl CountHandover {
             let inherited_error = Balance::in_state(&job.key, state).error;
             handover.parents.insert(job.key.clone(), ParentHandover { at, inherited_error });
         }
-        if let Some(stretch) = stretch {
+        for stretch in stretches {
             handover.add_stretch(stretch);
         }
         handover

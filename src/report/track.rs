@@ -14,11 +14,12 @@ use crate::entry::message_type::{MessageTypes, short};
 use crate::evidence::window::TermSpan;
 use crate::fsm::row::{Alloc, Children, Eval, Job};
 use crate::fsm::state::State;
+use crate::replay::base::Base;
 use crate::replay::clock::{EntryRef, EntryTime, entry_name};
-use crate::replay::counts::CountEvent;
+use crate::replay::counts::Balance;
 use crate::replay::reconstruct::{CountedStretch, Reconstruction};
-use crate::replay::{Rebased, Replayed, Subscriber};
-use crate::types::{Index, JobKey, Term};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::types::{ChildId, Index, JobKey, Term};
 
 /// The three counters of a chart from an index on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +31,28 @@ pub struct CountChange {
     pub child: Option<Arc<str>>,
     /// `None` if the parent or its counters are gone, and where they are unknown.
     pub counts: Option<[i64; 3]>,
+}
+
+/// The name of the entry in a change from which the counts are unknown.
+const UNKNOWN: &str = "unknown";
+
+impl CountChange {
+    fn unknown_from(index: Index) -> Self {
+        CountChange { index, entry: UNKNOWN.into(), child: None, counts: None }
+    }
+
+    fn reconstructed(index: Index, entry: &str, child: Option<Arc<str>>, balance: &Balance) -> Self {
+        let counts = balance.known_counts().map(Children::as_array);
+        if counts.is_none() && balance.has_counters != Some(false) {
+            return CountChange::unknown_from(index);
+        }
+        CountChange { index, entry: entry.into(), child, counts }
+    }
+
+    /// Returns true if the counts are unknown, as opposed to gone.
+    pub(super) fn is_unknown(&self) -> bool {
+        self.counts.is_none() && *self.entry == *UNKNOWN
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,6 +70,10 @@ pub struct Tracks {
     /// Without it, every change is kept.
     thinning: Option<Thinning>,
     reconstruction: Arc<Reconstruction>,
+    /// True if the replay starts from nothing. The counts of parents then come only from the reconstruction.
+    lacks_base: bool,
+    /// The first index since the last state, while the entries have none.
+    stateless_from: Option<Index>,
     pub parents: BTreeMap<JobKey, Vec<CountChange>>,
     /// Jobs that are not dead, allocations that run, and evaluations that wait.
     pub cluster: Vec<CountChange>,
@@ -75,14 +102,15 @@ fn waits(eval: &Arc<Eval>) -> bool {
 
 /// The job, or the parent that launched it.
 fn family(job: &JobKey) -> JobKey {
-    let end = ["/periodic-", "/dispatch-"].iter().filter_map(|mark| job.id.find(mark)).min();
-    let parent = end.and_then(|end| job.id.get(..end));
-    parent.map_or_else(|| job.clone(), |parent| JobKey::new(job.namespace.clone(), parent))
+    match ChildId::root(&job.id) {
+        root if root == &*job.id => job.clone(),
+        root => JobKey::new(job.namespace.clone(), root),
+    }
 }
 
 /// `parent` is `None` for the track of the whole cluster.
 fn note(track: &mut Vec<CountChange>, change: CountChange, parent: Option<&JobKey>, thinning: &mut Option<Thinning>) {
-    if track.last().map(|last| last.counts) != Some(change.counts) {
+    if track.last().is_none_or(|last| last.counts != change.counts || last.is_unknown() != change.is_unknown()) {
         track.push(change);
         if let Some(thinning) = thinning {
             thinning.limit(parent, track);
@@ -101,9 +129,29 @@ impl Tracks {
         Tracks { since, ..self }
     }
 
-    /// Also draws the counts before the base, and after a gap.
-    pub(super) fn with_reconstruction(self, reconstruction: Arc<Reconstruction>) -> Self {
-        Tracks { reconstruction, ..self }
+    /// Also draws the counts before the base, and after a gap. Call [`Tracks::add_last_stretches`] after the replay.
+    pub(super) fn with_reconstruction(self, replay: &Replay) -> Self {
+        Tracks { reconstruction: replay.reconstruction(), lacks_base: matches!(replay.base, Base::Nothing(_)), ..self }
+    }
+
+    /// Adds the reconstructed counts that no state follows.
+    pub(super) fn add_last_stretches(&mut self) {
+        let reconstruction = self.reconstruction.clone();
+        let (Some(first), Some(last)) = (reconstruction.stretches.first(), reconstruction.stretches.last()) else {
+            return;
+        };
+        let reached = self.reached.unwrap_or_default();
+        if self.lacks_base {
+            self.stateless_from = Some(first.start.index);
+            for stretch in reconstruction.between(Index(0), reached) {
+                self.add_counts(stretch, last.end.index);
+            }
+        }
+        if reached < last.end.index {
+            self.interrupt(reached.next());
+            self.add_stretches(reconstruction.after(reached), last.end.index);
+            self.reached = Some(last.end.index);
+        }
     }
 
     /// Thins long tracks as they grow, but keeps the changes at the findings of `report`. Call [`Tracks::since`] first,
@@ -132,27 +180,38 @@ impl Tracks {
         match self.parents.get_mut(key) {
             Some(track) => note(track, change, Some(key), &mut self.thinning),
             None if change.counts.is_some() && state.job(key).is_some_and(|job| job.is_parent()) => {
-                self.parents.insert(key.clone(), vec![change]);
+                self.add_change(key, change);
             }
             None => {}
         }
     }
 
+    /// A parent that first appears after entries without a state can have had any counts in them.
+    fn add_change(&mut self, parent: &JobKey, change: CountChange) {
+        let earlier = self.stateless_from.filter(|first| *first < change.index).map(CountChange::unknown_from);
+        let track = self.parents.entry(parent.clone()).or_insert_with(|| Vec::from_iter(earlier));
+        note(track, change, Some(parent), &mut self.thinning);
+    }
+
     /// No count is known from an index on.
     fn interrupt(&mut self, index: Index) {
-        let change = CountChange { index, entry: "missing".into(), child: None, counts: None };
+        self.stateless_from.get_or_insert(index);
+        let change = CountChange::unknown_from(index);
         for (key, track) in &mut self.parents {
             note(track, change.clone(), Some(key), &mut self.thinning);
         }
         note(&mut self.cluster, change, None, &mut self.thinning);
     }
 
-    fn add_stretch(&mut self, stretch: &CountedStretch) {
-        for (parent, balance) in &stretch.opening {
-            let counts = balance.known_counts().map(Children::as_array);
-            let change = CountChange { index: stretch.start.index, entry: "reconstructed".into(), child: None, counts };
-            note(self.parents.entry(parent.clone()).or_default(), change, Some(parent), &mut self.thinning);
+    /// `end` is the index of the next snapshot, or the last one of the charts.
+    fn add_stretches(&mut self, stretches: &[CountedStretch], end: Index) {
+        for stretch in stretches {
+            self.add_terms_and_times(stretch);
+            self.add_counts(stretch, end);
         }
+    }
+
+    fn add_terms_and_times(&mut self, stretch: &CountedStretch) {
         let mut term = stretch.start.term;
         if term > Term(0) {
             self.extend_terms(stretch.start.index, term);
@@ -164,17 +223,27 @@ impl Tracks {
             term = election.term;
             self.extend_terms(election.index, term);
         }
+        self.extend_terms(stretch.end.index, stretch.end.term);
         for (&index, entry) in &stretch.entries {
             self.note_time(index, entry.at.time);
+        }
+        self.reconciles.extend(stretch.reconciles.iter().map(|reconcile| reconcile.index));
+    }
+
+    fn add_counts(&mut self, stretch: &CountedStretch, end: Index) {
+        for (parent, balance) in &stretch.opening {
+            self.add_change(parent, CountChange::reconstructed(stretch.start.index, "reconstructed", None, balance));
+        }
+        for (&index, entry) in &stretch.entries {
             for (parent, step) in &entry.parents {
-                if step.events.iter().any(|event| matches!(event, CountEvent::Reconciled { .. })) {
-                    self.reconciles.push(index);
-                }
                 let child =
                     step.moves.iter().max_by_key(|moved| moved.is_below_zero()).map(|moved| moved.child.id.clone());
-                let counts = step.after.known_counts().map(Children::as_array);
-                let change = CountChange { index, entry: short(&entry.at.entry).into(), child, counts };
-                note(self.parents.entry(parent.clone()).or_default(), change, Some(parent), &mut self.thinning);
+                self.add_change(parent, CountChange::reconstructed(index, short(&entry.at.entry), child, &step.after));
+            }
+        }
+        if stretch.end.index < end {
+            for parent in stretch.opening.keys() {
+                self.add_change(parent, CountChange::unknown_from(stretch.end.index.next()));
             }
         }
     }
@@ -192,8 +261,13 @@ impl Tracks {
 
     /// Takes the counters from a snapshot, after those that were reconstructed for the entries before it.
     fn restart(&mut self, state: &State, at: EntryRef) {
-        if let Some(stretch) = self.reconstruction.clone().leading_to(at.index).filter(|own| !own.opening.is_empty()) {
-            self.add_stretch(stretch);
+        let reconstruction = self.reconstruction.clone();
+        let stretches = reconstruction.between(self.reached.unwrap_or_default(), at.index);
+        if let [first, ..] = stretches
+            && stretches.iter().any(|stretch| !stretch.opening.is_empty())
+        {
+            self.interrupt(first.start.index);
+            self.add_stretches(stretches, at.index);
         }
         let EntryRef { index, term, entry, .. } = at;
         // Where there is no state to start from, the term is unknown too.
@@ -206,6 +280,7 @@ impl Tracks {
         for (key, summary) in state.summaries() {
             self.note_parent(key, change(summary.children.map(|children| children.as_array())), state);
         }
+        self.stateless_from = None;
         let jobs = state.jobs().filter(|job| is_live(job)).count();
         let allocs = state.allocs().filter(|alloc| runs(alloc)).count();
         let evals = state.evals().filter(|eval| waits(eval)).count();
@@ -263,7 +338,8 @@ impl Subscriber for Tracks {
         }
         let net = entry.net;
         let change = |child, counts| CountChange { index, entry: name.clone(), child, counts };
-        for row in &net.summaries {
+        let summaries = if self.lacks_base { &[] } else { &*net.summaries };
+        for row in summaries {
             let moves = entry.step.moves.iter().filter(|count| &count.parent == row.key);
             let child = moves.max_by_key(|count| count.is_below_zero()).map(|count| count.child.id.clone());
             let counts = row.after.and_then(|summary| summary.children).map(|children| children.as_array());

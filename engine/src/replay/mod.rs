@@ -110,7 +110,7 @@ pub enum ReplayExtent {
     /// To the oldest state.
     #[default]
     States,
-    /// To the entries that lead to the oldest state, whose counts can be reconstructed.
+    /// To the oldest entry, for the counts that can be reconstructed. Unlike `Entries`, this needs a state somewhere.
     Counts,
     /// To the oldest entry.
     Entries,
@@ -245,13 +245,12 @@ impl ReplaySource {
                 Base::Nothing(first.prev())
             }
         };
+        let first_entry = holdings.bounds.map_or(last, |(first, _)| first);
         let least = match (oldest, plan.purpose) {
-            _ if extent == ReplayExtent::Entries => {
-                holdings.bounds.map_or(last, |(first, _)| first).min(oldest.index())
-            }
+            _ if extent == ReplayExtent::Entries => first_entry.min(oldest.index()),
             (Base::Nothing(index), _) => index.next(),
             (_, Purpose::State) => holdings.reachable().first().map_or(oldest.index(), |run| run.0),
-            _ if extent == ReplayExtent::Counts => holdings.run_start(oldest.index()).unwrap_or(oldest.index()),
+            _ if extent == ReplayExtent::Counts => first_entry.min(oldest.index()),
             _ => oldest.index(),
         };
         if let Some(end) = end.filter(|end| *end < least && holdings.run_start(*end).is_some()) {
@@ -333,11 +332,14 @@ fn first_pass<'p>(
     notes: impl Notes,
 ) -> Result<(Holdings, LogSurvey<'p>), EvidenceError> {
     let mut survey = LogSurvey::new(&plan.types);
-    if plan.rules != RulesName::Auto && preview.is_none() {
+    // A history includes the counts after every hole, so it must know them all.
+    if plan.rules != RulesName::Auto && preview.is_none() && plan.purpose == Purpose::State {
         return Ok((start::holdings(evidence, notes)?, survey));
     }
     let mut observe = |scanned: &Scanned<'_>| {
-        survey.add(scanned);
+        if plan.rules == RulesName::Auto {
+            survey.add(scanned);
+        }
         if let (Some(preview), Scanned::Entry(record)) = (&mut preview, scanned) {
             preview(record);
         }

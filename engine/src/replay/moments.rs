@@ -14,7 +14,8 @@ impl Holdings {
     /// The first entry of the unbroken run that includes `index`, or `None` if the log lacks that entry.
     pub(super) fn run_start(&self, index: Index) -> Option<Index> {
         let (first, _) = self.bounds.filter(|(first, last)| (*first..=*last).contains(&index))?;
-        match self.holes.iter().rfind(|hole| hole.first <= index) {
+        let (earlier, _) = self.holes.split_at(self.holes.partition_point(|hole| hole.first <= index));
+        match earlier.last() {
             Some(hole) => (hole.last < index).then(|| hole.last.next()),
             None => Some(first),
         }

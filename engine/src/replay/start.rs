@@ -42,17 +42,17 @@ pub(super) fn holdings_with(
     }
     held.snapshots.sort();
     held.snapshots.dedup();
-    // Without snapshots there is only one place to start from, and the replay finds the hole itself.
-    let needs_holes = !held.snapshots.is_empty();
+    // Without snapshots there is only one place to start from, and the replay finds the first hole itself.
+    let has_snapshots = !held.snapshots.is_empty();
     if let Some((first, last)) = held.bounds
-        && (needs_holes || observe.is_some())
+        && (has_snapshots || observe.is_some())
     {
-        let end = if needs_holes { Index(u64::MAX) } else { last };
+        let end = if has_snapshots { Index(u64::MAX) } else { last };
         evidence.log.scan(first..=end, &mut |scanned| {
             match &scanned {
                 Scanned::Entry(record) if record.index > last => return ControlFlow::Continue(()),
-                Scanned::Damaged(damage) if needs_holes => held.holes.extend(Hole::of(damage)),
-                _ => {}
+                Scanned::Entry(_) => {}
+                Scanned::Damaged(damage) => held.holes.extend(Hole::of(damage)),
             }
             if let Some(observe) = &mut observe {
                 observe(&scanned);

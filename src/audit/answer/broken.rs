@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::audit::fault::job_of;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::finding::{Counter, Finding, FindingKind, Rule};
 use crate::audit::words::{first_count, job_name};
 use crate::types::{Index, JobKey};
@@ -32,12 +33,20 @@ enum EntryEffect {
     /// The count went wrong at a later entry, as it does when a purged parent is registered again.
     LedTo,
     Worsened,
+    /// The entry took the count below zero, through a child that the evidence does not identify.
+    WentNegative,
 }
 
 impl BrokenCount {
-    pub fn by_entry<'f>(entry: Index, findings: impl IntoIterator<Item = &'f Finding>) -> Vec<Self> {
-        let drifts = findings.into_iter().filter(|finding| finding.kind != FindingKind::Negative);
-        let mut counts = Vec::from_iter(drifts.filter_map(|finding| BrokenCount::new(entry, finding)));
+    pub fn by_entry<'f>(
+        entry: Index,
+        findings: impl IntoIterator<Item = &'f Finding>,
+        children: &NegativeChildren,
+    ) -> Vec<Self> {
+        // The explanation of an entry has the counts after the move of each known child.
+        let lacks_child = |finding: &Finding| finding.detail.is_some() && children.of(finding).is_empty();
+        let news = findings.into_iter().filter(|finding| finding.kind != FindingKind::Negative || lacks_child(finding));
+        let mut counts = Vec::from_iter(news.filter_map(|finding| BrokenCount::new(entry, finding)));
         counts.sort_by_key(|count| (count.since, count.counter == Counter::Dead.name()));
         counts
     }
@@ -45,7 +54,9 @@ impl BrokenCount {
     fn new(entry: Index, finding: &Finding) -> Option<Self> {
         let job = job_of(finding)?;
         let mut later_causes = finding.worsened.iter().filter(|(cause, _)| cause.rule != Rule::Base);
-        let effect = if finding.at.index == entry && !finding.at.is_state() {
+        let effect = if finding.kind == FindingKind::Negative {
+            (finding.at.index == entry).then_some(EntryEffect::WentNegative)?
+        } else if finding.at.index == entry && !finding.at.is_state() {
             EntryEffect::Broke
         } else if finding.cause.as_ref().is_some_and(|cause| cause.at.index == entry && cause.rule != Rule::Base) {
             EntryEffect::LedTo
@@ -75,6 +86,9 @@ impl fmt::Display for BrokenCount {
             EntryEffect::Broke => write!(f, "this entry broke a count of {owner}: {counter} is {first_count}"),
             EntryEffect::LedTo => {
                 write!(f, "this entry led to a wrong count of {owner} at entry {since}: {counter} is {first_count}")
+            }
+            EntryEffect::WentNegative => {
+                write!(f, "this entry took a count of {owner} below zero: {counter} is {first_count}")
             }
             EntryEffect::Worsened => write!(f, "this entry added to the error in {counter} of {owner}"),
         }

@@ -88,7 +88,9 @@ pub(crate) struct FaultJson<'a> {
     parent: &'a str,
     wrong_now: bool,
     since: &'a DatedEntry,
-    until: &'a Option<FaultEnd>,
+    until: Option<&'a FaultEnd>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unknown_from: Option<Index>,
     counters: &'a BTreeMap<&'static str, WrongCount>,
     groups: &'a BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
     causes: &'a [FaultCause],
@@ -106,12 +108,14 @@ impl<'a> FaultJson<'a> {
     }
 
     pub fn without_findings(fault: &'a Fault) -> Self {
+        let unknown_from = fault.unknown_from();
         FaultJson {
             namespace: &fault.namespace,
             parent: &fault.parent,
             wrong_now: fault.wrong_now,
             since: &fault.since,
-            until: &fault.until,
+            until: if unknown_from.is_some() { None } else { fault.until.as_ref() },
+            unknown_from,
             counters: &fault.counters,
             groups: &fault.groups,
             causes: &fault.causes,

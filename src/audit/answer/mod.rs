@@ -10,6 +10,7 @@ pub mod reconstructed;
 pub mod scope;
 pub(crate) mod selection;
 pub mod summary;
+pub(crate) mod tally;
 
 use std::path::Path;
 

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
+use crate::audit::words::list;
 use crate::replay::Replay;
 use crate::types::Index;
-use crate::words::joined;
 
 /// The value of the key `reconstructed` in the JSON of `audit`.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -37,8 +37,8 @@ impl ReconstructedRanges {
 
     /// Returns the end of the range that has this entry.
     pub(crate) fn next_state(&self, index: Index) -> Option<Index> {
-        let range = self.0.iter().find(|range| (range.first_index..=range.last_index).contains(&index))?;
-        Some(range.last_index)
+        let range = self.0.get(self.0.partition_point(|range| range.last_index < index))?;
+        (range.first_index <= index).then_some(range.last_index)
     }
 
     pub fn contains(&self, index: Index) -> bool {
@@ -52,7 +52,7 @@ impl ReconstructedRanges {
         (!ranges.is_empty()).then(|| {
             format!(
                 "for entries {}, only the counts of children were reconstructed, and only where the evidence proves them",
-                joined(&ranges)
+                list(&ranges, "and")
             )
         })
     }

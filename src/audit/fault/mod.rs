@@ -133,6 +133,11 @@ pub(super) trait FinalJobs {
 
     /// Returns the value of the finding's counter.
     fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64>;
+
+    /// Returns false if the value of the finding's counter is unknown, even if the job exists.
+    fn knows_counter(&self, _finding: &Finding) -> bool {
+        true
+    }
 }
 
 impl FinalJobs for State {
@@ -146,16 +151,21 @@ impl FinalJobs for State {
     }
 }
 
-/// The last state of a replay that started from nothing. It lacks older parents, and its children counts are wrong.
-pub(super) struct JobsWithoutBase<'s>(pub &'s State);
+/// The last state of a replay that started from nothing, or that a hole has ended. It lacks some parents, and its children
+/// counts are not the cluster's.
+pub(super) struct JobsWithoutState<'s>(pub &'s State);
 
-impl FinalJobs for JobsWithoutBase<'_> {
+impl FinalJobs for JobsWithoutState<'_> {
     fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool {
         finding.group.is_none() || self.0.shows_counter(job, finding)
     }
 
     fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64> {
-        finding.group.as_ref().and(self.0.counter(job, finding))
+        self.0.counter(job, finding)
+    }
+
+    fn knows_counter(&self, finding: &Finding) -> bool {
+        finding.group.is_some()
     }
 }
 
@@ -195,24 +205,32 @@ pub(super) fn join(findings: Vec<Finding>, state: &dyn FinalJobs) -> (Vec<Fault>
     (stretches.into_iter().filter_map(|(key, findings)| Fault::new(key, findings, state)).collect(), others)
 }
 
+/// Returns the finding whose end is that of its fault. Of several that end at the same entry, one with an unknown result
+/// keeps the fault from ending there. Otherwise, one exact end makes the fault's end exact.
+fn last_to_end(findings: &[Finding]) -> Option<&Finding> {
+    let is_exact = |finding: &Finding| matches!(finding.ended, Some(FaultEnd::Entry(_)));
+    findings.iter().max_by_key(|finding| (finding.end(), finding.has_unknown_result(), is_exact(finding)))
+}
+
 impl Fault {
     /// `None` without findings.
     fn new(key: JobKey, findings: Vec<Finding>, state: &dyn FinalJobs) -> Option<Self> {
         let first = findings.first()?;
         let wrong_now = findings.iter().any(|finding| finding.until == Some(Until::Never));
-        let ended = findings.iter().filter_map(|finding| finding.ended.as_ref()).max_by_key(|end| end.index());
+        let ended = last_to_end(&findings).and_then(|finding| finding.ended.as_ref());
         let (mut counters, mut groups) = (BTreeMap::new(), BTreeMap::<_, BTreeMap<_, _>>::new());
         // Of several findings about a counter, the last to end has its value.
         let mut by_end: Vec<&Finding> = findings.iter().collect();
         by_end.sort_by_key(|finding| (finding.end().unwrap_or(Index(u64::MAX)), finding.count.is_some()));
         for finding in by_end {
             let Some(counter) = finding.counter else { continue };
-            let Some(mut count) = finding.count else {
+            let has_healed_early = wrong_now && finding.until != Some(Until::Never);
+            let is_known = !has_healed_early || state.knows_counter(finding);
+            let (Some(mut count), true) = (finding.count, is_known) else {
                 counters.remove(counter);
                 continue;
             };
-            if wrong_now && finding.until != Some(Until::Never) {
-                // This counter healed before the others.
+            if has_healed_early {
                 let stored = state.counter(&key, finding).unwrap_or_default();
                 (count.now, count.should_be) = (stored, stored);
             }
@@ -261,6 +279,20 @@ impl Fault {
     pub fn is_harmless(&self) -> bool {
         let is_current = |finding: &&Finding| !self.wrong_now || finding.until == Some(Until::Never);
         !self.findings.is_empty() && self.findings.iter().filter(is_current).all(Finding::is_harmless)
+    }
+
+    /// Returns the reconcile or the restore that replaced the wrong counts, if nothing shows that the new ones are right.
+    /// Such a fault is not known to be wrong now, and is not known to have healed either.
+    #[doc(hidden)]
+    pub fn unknown_from(&self) -> Option<Index> {
+        let last = last_to_end(&self.findings)?;
+        if self.wrong_now || !last.has_unknown_result() { None } else { last.end() }
+    }
+
+    /// Returns the words for a fault that is not known to be wrong now.
+    #[doc(hidden)]
+    pub fn ending(&self) -> &'static str {
+        if self.unknown_from().is_some() { "may have healed" } else { "healed" }
     }
 
     /// Returns true if `should_be` of this counter is only a lower bound.

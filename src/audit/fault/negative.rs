@@ -101,8 +101,17 @@ pub(crate) fn clause(finding: &Finding, children: &[SubtractedChild]) -> Option<
     if let more @ 1.. = children.len().saturating_sub(NAMED_CHILDREN) {
         parts.push(format!("it also subtracted {}", counted(more, "other")));
     }
+    Some(format!("{}: {}", step_below_zero(finding)?, parts.join("; ")))
+}
+
+/// Says that the entry of a finding took its counter below zero, through a child that the evidence does not identify.
+pub(crate) fn clause_without_child(finding: &Finding) -> Option<String> {
+    Some(format!("{}; the log does not show which child it subtracted", step_below_zero(finding)?))
+}
+
+fn step_below_zero(finding: &Finding) -> Option<String> {
     let EntryRef { index, term, .. } = finding.at;
-    Some(format!("entry {index} (term {term}) took {} to {}: {}", finding.counter?, finding.value?, parts.join("; ")))
+    Some(format!("entry {index} (term {term}) took {} to {}", finding.counter?, finding.value?))
 }
 
 /// Returns the ID of a child without that of its parent in front.

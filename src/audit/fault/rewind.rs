@@ -126,8 +126,14 @@ impl CountHistory {
         steps.last_mut()
     }
 
-    /// Returns the faults and the other findings. `end` is `None` if the audit ends where the ledger does.
-    pub fn rewind(&self, mut findings: Vec<Finding>, end: Option<Index>) -> (Vec<Fault>, Vec<Finding>) {
+    /// Returns the faults and the other findings. `last_state` is the last index with all counts, and `end` is `None` if
+    /// the audit ends where the ledger does.
+    pub fn rewind(
+        &self,
+        mut findings: Vec<Finding>,
+        last_state: Index,
+        end: Option<Index>,
+    ) -> (Vec<Fault>, Vec<Finding>) {
         findings.retain(|finding| end.is_none_or(|end| is_found_by(finding, end)));
         for finding in &mut findings {
             let is_cut =
@@ -139,7 +145,7 @@ impl CountHistory {
             }
             if let Some(job) = fault::job_of(finding) {
                 let first_state = self.reconstructed.next_state(finding.at.index).unwrap_or(finding.at.index);
-                let has_state = end.is_none_or(|end| first_state <= end);
+                let has_state = first_state <= end.unwrap_or(last_state);
                 let steps = self.steps.get(&job).map_or(&[][..], Vec::as_slice);
                 recount(
                     finding,
@@ -150,17 +156,24 @@ impl CountHistory {
             }
         }
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
-        fault::join(findings, self)
+        fault::join(findings, &FinalCounts { history: self, last_state })
     }
 }
 
-impl FinalJobs for CountHistory {
+struct FinalCounts<'h> {
+    history: &'h CountHistory,
+    last_state: Index,
+}
+
+impl FinalJobs for FinalCounts<'_> {
     fn shows_counter(&self, job: &JobKey, finding: &Finding) -> bool {
-        self.counter(job, finding).is_some() && (finding.group.is_some() || !self.plain_jobs.contains(job))
+        // The last state says nothing of a job that is younger.
+        let may_exist = finding.at.index > self.last_state || self.counter(job, finding).is_some();
+        may_exist && (finding.group.is_some() || !self.history.plain_jobs.contains(job))
     }
 
     fn counter(&self, job: &JobKey, finding: &Finding) -> Option<i64> {
-        self.steps.get(job)?.last()?.stored(finding)
+        self.history.steps.get(job)?.last()?.stored(finding)
     }
 }
 

@@ -175,7 +175,12 @@ fn last_error(fault: &Fault, counter: Counter) -> Option<String> {
     let is_drift = |f: &&Finding| f.kind == FindingKind::Drift && f.children_counter() == Some(counter);
     let drift = fault.findings.iter().rfind(is_drift).filter(|drift| !fault.wrong_now || drift.end().is_none())?;
     let error = if fault.wrong_now { drift.final_value } else { drift.value };
-    Some(error.map_or("wrong by an unknown amount".to_owned(), error_in_words))
+    let words = error.map_or("wrong by an unknown amount".to_owned(), error_in_words);
+    let own = fault.findings.iter().filter(|finding| finding.children_counter() == Some(counter));
+    Some(match own.filter_map(|finding| finding.min_value).min() {
+        Some(lowest) if error.is_none() => format!("{words} (its lowest known value was {lowest})"),
+        _ => words,
+    })
 }
 
 /// Returns a clause such as `the error of Running changed from 1 too low to 3 too low`.
@@ -252,9 +257,18 @@ pub(crate) fn period(fault: &Fault) -> Prose {
     words
 }
 
+/// Returns a clause for a fault that is not known to have healed, although its counts were replaced.
+pub(crate) fn unknown_result(fault: &Fault) -> Option<String> {
+    let index = fault.unknown_from()?;
+    Some(format!("the counts were replaced at entry {index}, and only a snapshot could show whether they were right"))
+}
+
 /// An entry and its time; for a healed fault both ends.
 fn stretch(fault: &Fault) -> Prose {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
+    if let Some(clause) = unknown_result(fault) {
+        return dated_count(&fault.since).then(format!("; {clause}"));
+    }
     let until = match &fault.until {
         Some(FaultEnd::Entry(until)) if fault.since.at.is_state() => {
             return dated_count(&fault.since).then(" to ").then(dated_count(until));

@@ -35,6 +35,9 @@ impl ScopedVerdict<'_> {
             caveats.push(self.totals());
         } else {
             caveats.extend(self.queued());
+            if !self.report.complete {
+                caveats.extend(self.unreplayed_entries().map(|clause| format!("{clause}.")));
+            }
         }
         caveats.extend(self.missing_evidence());
         caveats
@@ -43,6 +46,11 @@ impl ScopedVerdict<'_> {
     /// Returns a clause for each thing that the evidence shows only in part.
     pub fn omissions(&self) -> Vec<String> {
         self.scope.reconstructed.clause().into_iter().chain(self.scope.omissions.iter().cloned()).collect()
+    }
+
+    /// Returns a clause such as `2,545 entries were only counted, and 1 is missing`.
+    pub fn unreplayed_entries(&self) -> Option<String> {
+        self.scope.entries?.clause()
     }
 
     /// Returns true if nothing is wrong, and the evidence can hide nothing that an audit checks.
@@ -68,6 +76,9 @@ impl ScopedVerdict<'_> {
             jobs => format!("{} jobs are", number(jobs)),
         };
         let when = match report.evidence.stopped_at {
+            Some(_) if self.scope.entries.is_some_and(|entries| entries.ends_without_state) => {
+                "now, unless a missing entry made a repair".to_owned()
+            }
             Some(last) => format!("after entry {last}, where the replay ended"),
             None => "now".to_owned(),
         };
@@ -78,15 +89,18 @@ impl ScopedVerdict<'_> {
     fn answer_without_faults(&self) -> &'static str {
         let ScopedVerdict { report, scope } = self;
         let evidence = &report.evidence;
+        // An entry that was only counted can break a count unseen.
+        let has_counted_entries = scope.entries.is_some_and(|entries| entries.counted > 0);
         let starts_from_nothing =
             evidence.base.kind == "empty" && evidence.first_index.is_some_and(|first| first.0 > 1);
+        let has_replayed_all = !has_counted_entries && !starts_from_nothing;
         if !report.wrong_outside_filter.is_empty() {
             "No wrong count matches the filter."
         } else if self.has_no_job() && scope.checked.as_ref().is_some_and(|checked| checked.is_filtered) {
             "No job was checked, because no matching job exists now."
         } else if self.has_no_job() {
             "No job was checked, because none exists now."
-        } else if !report.complete && evidence.partial_source().is_none() && !starts_from_nothing {
+        } else if !report.complete && evidence.partial_source().is_none() && has_replayed_all {
             "No count is wrong in the entries that could be read."
         } else if !self.is_all_clear() {
             "No wrong count was found."
@@ -111,15 +125,27 @@ impl ScopedVerdict<'_> {
                 self.known(),
                 self.outside_filter(),
                 self.refusals(),
-                (report.healed > 0).then(|| format!("{} healed.", counted(number(report.healed), "earlier fault"))),
+                self.earlier_faults(),
                 self.restores(),
                 // The open faults come first, and their remedy has this advice.
                 upgrade_advice(report).filter(|(fault, _)| !fault.wrong_now).map(|(_, advice)| advice),
                 Some(self.evidence()),
+                self.unreplayed_entries().map(|clause| format!("{clause}.")),
                 self.queued(),
             ],
         };
         Vec::from_iter(sentences.into_iter().flatten()).join(" ")
+    }
+
+    fn earlier_faults(&self) -> Option<String> {
+        let unknown = self.report.faults.iter().filter(|fault| fault.unknown_from().is_some()).count();
+        let faults = |count| counted(number(count), "earlier fault");
+        match (self.report.healed.saturating_sub(unknown), unknown) {
+            (0, 0) => None,
+            (healed, 0) => Some(format!("{} healed.", faults(healed))),
+            (0, unknown) => Some(format!("{} may have healed.", faults(unknown))),
+            (healed, unknown) => Some(format!("{} healed, and {} more may have.", faults(healed), number(unknown))),
+        }
     }
 
     fn known(&self) -> Option<String> {
@@ -158,10 +184,11 @@ impl ScopedVerdict<'_> {
     fn evidence(&self) -> String {
         let evidence = &self.report.evidence;
         let index = evidence.base.index;
+        let replayed = self.scope.entries.map_or(evidence.entries, |entries| entries.replayed);
         let read = match evidence.partial_source() {
             // The lists of a running cluster do not show which release its servers run.
             Some(PartialSource::Live) => return format!("The cluster was checked at entry {index}."),
-            _ if evidence.entries > 0 || evidence.base.kind != "snapshot" => entries(evidence.entries),
+            _ if replayed > 0 || evidence.base.kind != "snapshot" => entries(replayed),
             Some(source) => format!("The {source} at entry {index}"),
             None => format!("The snapshot at entry {index}"),
         };

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::collections::HashSet;
-use std::ops::RangeInclusive;
 
 use clap::Args;
 use raftscope::audit::answer::reconstructed::ReconstructedRanges;
@@ -148,28 +147,35 @@ impl TimelineCommand {
         let mut found = FoundRows {
             rows: Vec::new(),
             wanted: &self.selection,
+            last_state: Index(0),
             from: replay.since().unwrap_or_default(),
             to: replay.range.1,
             last: replay.last(),
             log: &*evidence.log,
             reconstruction: &reconstruction,
             lacks_state: matches!(replay.base, Base::Nothing(_)),
+            counted_parents: reconstruction.stretches.iter().flat_map(|stretch| stretch.opening.keys()).collect(),
         };
         reporter.run(&mut replay, &mut [&mut found])?;
-        // The range can end before the snapshot that follows a gap.
-        found.add_reconstructed(replay.reached.index.next()..=replay.range.1);
+        found.add_reconstructed_up_to(replay.range.1);
         if let Some(clause) = ReconstructedRanges::in_replay(&replay).clause() {
             reporter.note(clause);
         }
-        if found.rows.is_empty() {
-            replay.check_last_state()?;
+        if let Err(no_state) = replay.check_last_state() {
+            return self.print_without_state(&found.rows, no_state, reporter);
         }
         self.print(&found.rows)?;
-        if let Err(no_state) = replay.check_last_state() {
-            reporter.warn(no_state.to_string());
-            return Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete });
-        }
         Ok(self.replay.judge(replay, reporter))
+    }
+
+    /// Prints the rows of a range that ends before the oldest state. It fails if none of them was reconstructed.
+    fn print_without_state(&self, rows: &[ListedRow], no_state: Error, reporter: &Reporter) -> Result<Exit, Error> {
+        if rows.is_empty() {
+            return Err(no_state);
+        }
+        self.print(rows)?;
+        reporter.warn(no_state.to_string());
+        Ok(if self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
     fn run_on_ledger(&self, file: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
@@ -190,8 +196,12 @@ impl TimelineCommand {
         for omission in counts.omissions()?.into_iter().chain(counts.reconstructed.clause()) {
             reporter.note(omission);
         }
+        let has_state = counts.check_last_state();
         // A pager must not keep the transaction open, because a writer can be waiting for it.
         drop(counts);
+        if let Err(no_state) = has_state {
+            return self.print_without_state(&rows, no_state, reporter);
+        }
         self.print(&rows)?;
         let exit = if damage.is_empty() || self.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete };
         if let Some(last) = damage.iter().map(|finding| finding.at.index).max() {
@@ -221,6 +231,8 @@ impl TimelineCommand {
 struct FoundRows<'p> {
     rows: Vec<ListedRow>,
     wanted: &'p Selection,
+    /// The last entry that was replayed, or the last snapshot.
+    last_state: Index,
     from: Index,
     to: Index,
     last: Index,
@@ -228,6 +240,7 @@ struct FoundRows<'p> {
     reconstruction: &'p Reconstruction,
     /// True if the replay starts from nothing. The rows of parents then come only from the reconstruction.
     lacks_state: bool,
+    counted_parents: HashSet<&'p JobKey>,
 }
 
 impl FoundRows<'_> {
@@ -266,11 +279,15 @@ impl FoundRows<'_> {
         Facts { jobs: Vec::new(), sender: filter.sender_of_entry(record), ..carried::facts(record).0 }
     }
 
-    fn add_reconstructed(&mut self, range: RangeInclusive<Index>) {
+    /// Adds the rows of the entries between the last state and `last`.
+    fn add_reconstructed_up_to(&mut self, last: Index) {
         let FoundRows { log, reconstruction, .. } = *self;
-        for entry in reconstruction.entries().filter(|entry| range.contains(&entry.at.index)) {
+        let first = std::mem::replace(&mut self.last_state, last).next();
+        let stretches = reconstruction.after(first.prev()).iter();
+        let entries = stretches.flat_map(|stretch| stretch.entries.range(first..));
+        for (&index, entry) in entries.take_while(|(index, _)| **index <= last) {
             // The reconstruction has just read this entry.
-            let _ = log.entries(entry.at.index..=entry.at.index, &mut |record| self.add_counted(entry, &record));
+            let _ = log.entries(index..=index, &mut |record| self.add_counted(entry, &record));
         }
     }
 
@@ -288,12 +305,6 @@ impl FoundRows<'_> {
         }
     }
 
-    fn add_stretch_before(&mut self, snapshot: Index) {
-        if let Some(stretch) = self.reconstruction.leading_to(snapshot) {
-            self.add_reconstructed(stretch.range());
-        }
-    }
-
     /// Rows of a snapshot; a job's parent is looked up in the first of the states that has the job.
     fn snapshot(&mut self, jobs: BTreeMap<JobKey, Option<JobView>>, states: &[&State], index: Index, term: Term) {
         let facts = Facts::of(index, term, EntryType::Snapshot);
@@ -307,14 +318,14 @@ impl FoundRows<'_> {
 
 impl Subscriber for FoundRows<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        self.add_stretch_before(index);
+        self.add_reconstructed_up_to(index);
         if (self.from..=self.to).contains(&index) && index > Index(0) {
             self.snapshot(all_jobs(state), &[state], index, term);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.add_stretch_before(rebased.index);
+        self.add_reconstructed_up_to(rebased.index);
         if rebased.index >= self.from {
             let jobs = differing_jobs(rebased.before, rebased.state);
             self.snapshot(jobs, &[rebased.state, rebased.before], rebased.index, rebased.term);
@@ -323,13 +334,13 @@ impl Subscriber for FoundRows<'_> {
 
     fn entry(&mut self, entry: Replayed<'_>) {
         let record = entry.record;
+        self.last_state = record.index;
         if !self.wants(record) {
             return;
         }
         let mut changed = changed_jobs(&entry);
         if self.lacks_state {
-            let stretches = &self.reconstruction.stretches;
-            changed.retain(|(job, _)| stretches.iter().all(|stretch| !stretch.opening.contains_key(job)));
+            changed.retain(|(job, _)| !self.counted_parents.contains(job));
             if let Some(counted) = self.reconstruction.entry(record.index) {
                 self.add_counted(counted, record);
             }

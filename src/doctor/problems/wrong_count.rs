@@ -14,6 +14,7 @@ use crate::doctor::checks::support::finding::FindingClues;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
+use crate::words::capitalized;
 
 pub fn problem(fault: &Fault) -> Problem {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first, fault)?)));
@@ -33,6 +34,7 @@ pub fn problem(fault: &Fault) -> Problem {
     let later_causes = fault.causes.iter().skip(1).filter_map(|cause| entry_clause(&cause.first, fault));
     sentences.extend(later_causes.map(|clause| format!("In addition, {clause}.")));
     sentences.extend(words::first_negatives(fault));
+    sentences.extend(words::unknown_result(fault).map(|clause| format!("{}.", capitalized(&clause))));
     let repair = repair(fault);
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     let job = RowKey::new(fault.namespace.to_string(), fault.parent.to_string());

@@ -29,8 +29,8 @@ impl FindingWriter {
     /// Takes the run's first state, which the ledger does not have yet.
     pub fn prepare_handover(&mut self, run: &Run<'_>, state: &State) -> Sqlite<()> {
         let base = run.ranges.base;
-        self.handover =
-            CountHandover::new(state_before(run.conn(), base)?, base, state, run.copy.reconstruction.leading_to(base));
+        let known = state_before(run.conn(), base)?;
+        self.handover = CountHandover::new(known, base, state, run.copy.reconstruction.between(known, base));
         Ok(())
     }
 

@@ -79,6 +79,16 @@ pub(super) fn write(conn: &Connection, stretch: &CountedStretch, known: Index) -
     Ok(())
 }
 
+/// Ends the known counts of a stretch at the hole that follows it.
+pub(super) fn end_counts(conn: &Connection, stretch: &CountedStretch) -> Sqlite<()> {
+    for (parent, balance) in stretch.balances_after(stretch.end.index) {
+        if balance.known_counts().is_some() {
+            insert_count(conn, stretch.end.index.next(), parent, None, None)?;
+        }
+    }
+    Ok(())
+}
+
 /// A row without numbers ends the one before it, so `v_children` has nothing for the counts that are unknown.
 fn insert_counts(conn: &Connection, entry: &CountedEntry) -> Sqlite<()> {
     let at = entry.at.index;

@@ -53,10 +53,13 @@ pub(super) struct StateWriter {
 impl StateWriter {
     /// Writes a state that the ledger's rows do not lead to, and the counts that were reconstructed before it.
     pub fn write_after_gap(&mut self, run: &mut Run<'_>, (at, term): Position, state: &State) -> Sqlite<()> {
-        if let Some(stretch) = run.copy.reconstruction.leading_to(at) {
-            let known = state_before(run.conn(), at)?;
+        let known = state_before(run.conn(), at)?;
+        for stretch in run.copy.reconstruction.between(known, at) {
             self.first_uncommitted.get_or_insert(known.next());
             reconstructed::write(run.conn(), stretch, known)?;
+            if stretch.end.index < at {
+                reconstructed::end_counts(run.conn(), stretch)?;
+            }
         }
         self.write_state(run, "gap", (at, term), state, None)
     }

@@ -56,13 +56,14 @@ impl ReportRequest<'_> {
         driver: impl ReplayDriver,
     ) -> Result<ReportPage, Error> {
         let mut tracks = Tracks::new(self.types.clone())
-            .with_reconstruction(replay.reconstruction())
+            .with_reconstruction(replay)
             .since(replay.since().unwrap_or_default())
             .thinned_for(&report);
         let redactor = if options.shows_secrets { Redactor::showing() } else { Redactor::hiding() };
         let linked = entries::linked(&report, mortem, replay.base.index());
         let entries = entries::explain(linked, replay, &mut tracks, self.types, redactor, driver)?;
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
+        tracks.add_last_stretches();
         let left_out = Vec::from_iter(tracks.finish_thinning());
         options.charts.check(&tracks)?;
         let scope = AuditScope::after_replay(replay, &report, self.filter);

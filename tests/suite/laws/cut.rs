@@ -112,8 +112,8 @@ impl WholeLog {
         let state = &self.states[snapshot];
         let range = Index(first as u64)..=Index(snapshot as u64);
         let entries = StatelessEntries { log: &*self.replay.evidence.log, range, snapshot: Some(state), anchor: None };
-        let stretches = Vec::from_iter(entries.reconstruct(Fsm::new(self.replay.chosen.rules.clone())));
-        let reconstruction = Arc::new(Reconstruction { stretches });
+        let stretches = entries.reconstruct(&Fsm::new(self.replay.chosen.rules.clone()));
+        let reconstruction = Arc::new(Reconstruction::from(stretches));
         let mut audit = Audit::new(MessageTypes::new()).with_reconstruction(reconstruction.clone());
         audit.base(state, Index(snapshot as u64), Term(1));
         let mut said = statements(&audit.into_results(state));

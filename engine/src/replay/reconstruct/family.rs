@@ -10,7 +10,7 @@ use super::{CountAnchor, CountedEntry, CountedStretch};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Bounds, ChildCounts};
-use crate::types::{Index, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 
 /// The children of one parent.
 #[derive(Default)]
@@ -77,6 +77,9 @@ pub(super) fn count(
         if let Some(anchor) = anchor {
             trail.add_anchor(anchor.index, anchor.jobs.get(key));
         }
+        if scanned.begins_history() {
+            trail.add_anchor(scanned.span.first, None);
+        }
         // A reconcile takes the counters away from a job that is not a parent, and no later entry shows that.
         if trail.is_only_parent() {
             families.entry(key.clone()).or_default();
@@ -132,8 +135,11 @@ fn add_replayed_child(trail: JobTrail, families: &mut BTreeMap<JobKey, ParentFam
 }
 
 fn possible_parents(key: &JobKey, trail: &JobTrail) -> BTreeSet<JobKey> {
-    let by_name = key.id.rsplit_once('/').map(|(parent, _)| JobKey::new(key.namespace.clone(), parent));
-    let mut parents = BTreeSet::from_iter(by_name);
+    // A job that somebody registered with a ParentID need not have the ID of a launch.
+    let before_slash = key.id.rsplit_once('/').map(|(parent, _)| parent);
+    let launchers = ChildId::readings(&key.id).filter(|id| id.launch_second.is_some()).map(|id| id.parent);
+    let mut parents =
+        BTreeSet::from_iter(launchers.chain(before_slash).map(|id| JobKey::new(key.namespace.clone(), id)));
     parents.extend(trail.moves.iter().map(|replayed| replayed.parent.clone()));
     for claim in &trail.claims {
         if let JobClaim::Parent(Some(parent)) = &claim.value {
@@ -152,6 +158,7 @@ fn empty_stretch(scanned: &ScannedEntries) -> CountedStretch {
         opening: BTreeMap::new(),
         entries: BTreeMap::new(),
         elections: elections.map(|first| EntryRef { entry: "".into(), ..first.clone() }).collect(),
+        reconciles: scanned.reconciles.iter().map(|index| scanned.name(*index)).collect(),
         token_requests: scanned.token_requests.clone(),
     }
 }

@@ -1,7 +1,8 @@
 //! Reconstructs the children counts of the entries that have no state to be applied to.
 //!
 //! A server keeps many more entries than its oldest snapshot needs. The whole state cannot be recovered for them, but a
-//! parent's counts often can, because Nomad only adds to them and subtracts from them. There are three steps:
+//! parent's counts often can, because Nomad only adds to them and subtracts from them. `gaps` finds those
+//! entries. Each unbroken run of them is then counted by itself, in three steps:
 //!
 //! 1. `scan` reads the entries once. It notes in a `trail` which entries may have changed each job, and runs the
 //!    state machine on the rows that it has.
@@ -13,6 +14,7 @@
 //! `docs/internals/counts.md` lists what this assumes about the entries that a leader writes.
 
 mod family;
+mod gaps;
 mod job;
 mod periods;
 mod scan;
@@ -20,12 +22,13 @@ mod solve;
 mod stretch;
 mod trail;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use self::gaps::{StatelessRange, stateless_ranges};
 use super::base::Base;
-use super::{Replay, start};
+use super::{Replay, committed, start};
 use crate::evidence::Log;
 use crate::fsm::Fsm;
 use crate::fsm::id::Word;
@@ -54,23 +57,27 @@ pub struct AnchoredJob {
 pub struct StatelessEntries<'e> {
     pub log: &'e dyn Log,
     pub range: RangeInclusive<Index>,
-    /// The state after the last entry.
+    /// The state at the end of the range.
     pub snapshot: Option<&'e State>,
     pub anchor: Option<&'e CountAnchor>,
 }
 
 impl StatelessEntries<'_> {
-    /// Counts the last unbroken run of the entries, with the rules of an empty state machine. Returns `None` if the
-    /// last entry cannot be read.
-    pub fn reconstruct(&self, fsm: Fsm) -> Option<CountedStretch> {
-        let scanned = scan::scan(self, fsm)?;
-        let anchor = self.anchor.filter(|anchor| scanned.span.contains(anchor.index));
-        Some(family::count(scanned, self.snapshot, anchor))
+    /// Counts each unbroken run of the entries, with the rules of an empty state machine. The snapshot proves nothing
+    /// of a run that ends before it.
+    pub fn reconstruct(&self, fsm: &Fsm) -> Vec<CountedStretch> {
+        let mut stretches = Vec::new();
+        scan::each_run(self, fsm, &mut |scanned| {
+            let snapshot = if scanned.span.last == *self.range.end() { self.snapshot } else { None };
+            let anchor = self.anchor.filter(|anchor| scanned.span.contains(anchor.index));
+            stretches.push(family::count(scanned, snapshot, anchor));
+        });
+        stretches
     }
 }
 
 impl Replay {
-    /// Returns the counts of the entries before the base, and of those between a gap and the next snapshot.
+    /// Returns the counts of the entries before the base, and of those between a hole and the next snapshot or the end.
     #[doc(hidden)]
     pub fn reconstruction(&self) -> Arc<Reconstruction> {
         self.reconstruction_with(None)
@@ -79,7 +86,7 @@ impl Replay {
     /// The counts are reconstructed only once, so the anchor is used only if nobody has asked for them before.
     #[doc(hidden)]
     pub fn reconstruction_with(&self, anchor: Option<&CountAnchor>) -> Arc<Reconstruction> {
-        self.reconstruction.get_or_init(|| Arc::new(Reconstruction { stretches: self.stretches(anchor) })).clone()
+        self.reconstruction.get_or_init(|| Arc::new(self.reconstruct(anchor))).clone()
     }
 
     /// Returns the first entry of the log that has no state to be applied to.
@@ -93,70 +100,84 @@ impl Replay {
         Some(hole.last.next())
     }
 
-    fn stretches(&self, anchor: Option<&CountAnchor>) -> Vec<CountedStretch> {
+    fn reconstruct(&self, anchor: Option<&CountAnchor>) -> Reconstruction {
+        let last = self.range.1;
+        let mut reconstruction = Reconstruction::default();
+        for range in stateless_ranges(&self.holdings, self.base, last) {
+            let mut stretches = self.count_range(&range, anchor);
+            let (first, end) = range.entries.into_inner();
+            if first > self.base.index() && (end > last || !range.has_snapshot) {
+                reconstruction.without_later_state = Some(first);
+                stretches.retain_mut(|stretch| stretch.keep_up_to(last));
+            }
+            reconstruction.stretches.extend(stretches);
+        }
+        reconstruction
+    }
+
+    fn count_range(&self, range: &StatelessRange, anchor: Option<&CountAnchor>) -> Vec<CountedStretch> {
         let log = &*self.evidence.log;
-        let Some((first, last)) = log.bounds() else { return Vec::new() };
-        if let Base::Nothing(_) = self.base {
-            let entries = StatelessEntries { log, range: first..=last.min(self.range.1), snapshot: None, anchor };
-            return Vec::from_iter(self.reconstruct(&entries));
+        let mut entries = StatelessEntries { log, range: range.entries.clone(), snapshot: None, anchor };
+        if !range.has_snapshot {
+            return self.count_entries(&entries);
         }
-        // A row that a damaged snapshot lacks would pass for a row that was deleted.
-        if self.snapshots.damage().next().is_some() {
-            return Vec::new();
+        let snapshot = *range.entries.end();
+        if self.holdings.run_start(snapshot).is_none() {
+            entries.range = *range.entries.start()..=self.last_entry_to_trust(range);
+            return self.count_entries(&entries);
         }
-        let mut stretches = Vec::new();
-        for snapshot in self.snapshots_without_replay() {
-            let hole = self.holdings.holes.iter().rfind(|hole| hole.first <= snapshot);
-            let range = hole.map_or(first, |hole| hole.last.next())..=snapshot;
-            if !range.is_empty() && snapshot <= last {
-                stretches.extend(self.reconstruct_up_to_snapshot(range, anchor));
+        let loaded;
+        entries.snapshot = if self.snapshots.damage().next().is_some() {
+            // A row that a damaged snapshot lacks would pass for a row that was deleted.
+            None
+        } else if self.reached.index == snapshot {
+            Some(self.state())
+        } else {
+            loaded = self.again(Some(snapshot)).ok();
+            loaded.as_ref().map(|(fsm, _)| fsm.state())
+        };
+        let mut stretches = self.count_entries(&entries);
+        // Entries that end in another term than the snapshot did not lead to it.
+        let term = Base::Snapshot(snapshot).term(&self.evidence);
+        stretches.pop_if(|stretch| stretch.end.index == snapshot && stretch.end.term != term);
+        stretches
+    }
+
+    /// If the log lacks the entry of a snapshot, a new leader may have sent that snapshot, and replaced the last entries
+    /// before it.
+    fn last_entry_to_trust(&self, range: &StatelessRange) -> Index {
+        let mut unproven = committed::unproven_before_gaps(&self.evidence).into_iter();
+        let replaced = unproven.rfind(|unproven| range.entries.contains(unproven.end()));
+        replaced.map_or(*range.entries.end(), |replaced| replaced.start().prev())
+    }
+
+    fn count_entries(&self, entries: &StatelessEntries<'_>) -> Vec<CountedStretch> {
+        let first = *entries.range.start();
+        let state = State::new(self.chosen.rules_at(first).node_pools);
+        let mut stretches = entries.reconstruct(&start::with_state(&self.chosen, Base::Empty, state, first));
+        for stretch in &mut stretches {
+            if self.fits_other_rule_better(entries, stretch) {
+                stretch.forget_counts();
             }
         }
         stretches
     }
 
-    /// Returns the base, and each snapshot from which the replay continues after a hole.
-    fn snapshots_without_replay(&self) -> BTreeSet<Index> {
-        let base = self.base.index();
-        let holes = self.holdings.holes.iter().filter(|hole| hole.last > base);
-        let later = holes.filter_map(|hole| self.holdings.snapshots.iter().find(|snapshot| **snapshot >= hole.last));
-        later.copied().chain([base]).collect()
-    }
-
-    fn reconstruct_up_to_snapshot(
-        &self,
-        range: RangeInclusive<Index>,
-        anchor: Option<&CountAnchor>,
-    ) -> Option<CountedStretch> {
-        let snapshot = *range.end();
-        let loaded;
-        let state = if self.reached.index == snapshot {
-            self.state()
-        } else {
-            loaded = self.again(Some(snapshot)).ok()?.0;
-            loaded.state()
-        };
-        let stretch =
-            self.reconstruct(&StatelessEntries { log: &*self.evidence.log, range, snapshot: Some(state), anchor })?;
-        // Entries that end in another term than the snapshot did not lead to it.
-        (stretch.end.term == Base::Snapshot(snapshot).term(&self.evidence)).then_some(stretch)
-    }
-
     /// The version is inferred from the entries that have a state. Nomad 1.0.4 changed how a new child is counted and
-    /// nothing else that these entries show, so their counts stay unknown if the other rule would explain them better.
-    fn reconstruct(&self, entries: &StatelessEntries<'_>) -> Option<CountedStretch> {
-        let first = *entries.range.start();
+    /// nothing else that a stretch shows, so its counts stay unknown if the other rule would explain them better.
+    fn fits_other_rule_better(&self, entries: &StatelessEntries<'_>, stretch: &CountedStretch) -> bool {
+        if stretch.opening_error() == 0 {
+            return false;
+        }
+        let first = stretch.start.index.next();
         let rules = self.chosen.rules_at(first);
-        let fsm = start::with_state(&self.chosen, Base::Empty, State::new(rules.node_pools), first);
-        let stretch = entries.reconstruct(fsm)?;
         let versions = self.chosen.stretches.iter().rfind(|versions| versions.first_index <= first);
         let mut fitting = versions.iter().flat_map(|versions| &versions.fitting).copied().map(Rules::for_version);
-        if let Some(rival) = fitting.rfind(|rival| rival.new_job_status_kept != rules.new_job_status_kept)
-            && stretch.opening_error() > 0
-            && entries.reconstruct(Fsm::new(rival))?.opening_error() < stretch.opening_error()
-        {
-            return None;
-        }
-        Some(stretch)
+        let Some(rival) = fitting.rfind(|rival| rival.new_job_status_kept != rules.new_job_status_kept) else {
+            return false;
+        };
+        let again = StatelessEntries { range: first..=*entries.range.end(), ..entries.clone() };
+        let recounted = again.reconstruct(&Fsm::new(rival));
+        recounted.first().is_none_or(|recounted| recounted.opening_error() < stretch.opening_error())
     }
 }

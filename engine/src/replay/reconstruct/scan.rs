@@ -24,7 +24,7 @@ use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource, entry_name};
 use crate::replay::counts::{CountEvent, count_events};
 use crate::replay::{Replayed, Subscriber, apply};
-use crate::types::{Index, JobKey, Term, Version};
+use crate::types::{ChildId, Index, JobKey, LaunchKind, Term, Version};
 
 /// A leader registers a child at most this long after the time in its ID.
 const LONGEST_LAUNCH_SECONDS: i64 = 10;
@@ -56,15 +56,10 @@ pub(super) struct ClientReport {
 }
 
 impl ScannedEntries {
-    fn starting_with(first: &Record<'_>, version: Version) -> Self {
-        // A new leader begins with a noop, which does not show the term before it.
-        let term = if first.kind == LogType::Noop { Term(0) } else { first.term };
-        // As for a snapshot, the time is one at which the state still held, and not that of its last entry.
-        let time = EntryTime::of_record(first).map(|at| EntryTime { time_from: Some(TimeSource::Snapshot), ..at });
-        let start = EntryRef { time, ..EntryRef::snapshot(first.index.prev(), term) };
+    fn new(version: Version) -> Self {
         ScannedEntries {
-            span: StateSpan::at(start.index),
-            names: vec![start],
+            span: StateSpan::at(Index(0)),
+            names: Vec::new(),
             trails: HashMap::default(),
             reports: HashMap::default(),
             unattributed: Vec::new(),
@@ -72,6 +67,21 @@ impl ScannedEntries {
             token_requests: Vec::new(),
             version,
         }
+    }
+
+    fn start_with(&mut self, first: &Record<'_>, version: Version) {
+        // A new leader begins with a noop, which does not show the term before it.
+        let term = if first.kind == LogType::Noop { Term(0) } else { first.term };
+        // As for a snapshot, the time is one at which the state still held, and not that of its last entry.
+        let time = EntryTime::of_record(first).map(|at| EntryTime { time_from: Some(TimeSource::Snapshot), ..at });
+        self.span = StateSpan::at(first.index.prev());
+        self.names.push(EntryRef { time, ..EntryRef::snapshot(self.span.first, term) });
+        self.version = version;
+    }
+
+    /// Returns true if the first entry is the cluster's first, so that no job is older.
+    pub fn begins_history(&self) -> bool {
+        self.span.first == Index(0)
     }
 
     pub fn may_touch_any_job(&self, index: Index) -> bool {
@@ -87,23 +97,24 @@ impl ScannedEntries {
     }
 }
 
-/// An entry that cannot be read may have done anything, so the scan starts again after it.
-pub(super) fn scan(entries: &StatelessEntries<'_>, empty: Fsm) -> Option<ScannedEntries> {
-    let mut scanner = None;
-    let read = entries.log.scan(entries.range.clone(), &mut |scanned| {
+/// Scans each unbroken run of the entries. An entry that cannot be read may have done anything, so it ends a run as a
+/// hole does.
+pub(super) fn each_run(entries: &StatelessEntries<'_>, empty: &Fsm, take: &mut dyn FnMut(ScannedEntries)) {
+    let mut scanner = Scanner::new(empty, entries.snapshot);
+    // The replay reports a log that cannot be read. The entries before the error still count.
+    let _ = entries.log.scan(entries.range.clone(), &mut |scanned| {
         let is_readable = match scanned {
-            Scanned::Entry(record) => {
-                scanner.get_or_insert_with(|| Scanner::new(&record, &empty, entries.snapshot)).read(&record)
-            }
+            Scanned::Entry(record) => scanner.read(&record),
             Scanned::Damaged(damage) => damage.first.is_none(),
         };
-        if !is_readable {
-            scanner = None;
+        if !is_readable && scanner.has_entries() {
+            take(scanner.start_again(empty));
         }
         ControlFlow::Continue(())
     });
-    let scanned = scanner?.finish();
-    (read.is_ok() && scanned.span.last == *entries.range.end()).then_some(scanned)
+    if scanner.has_entries() {
+        take(scanner.finish());
+    }
 }
 
 struct Scanner<'s> {
@@ -124,14 +135,16 @@ struct Scanner<'s> {
     touched: BTreeSet<JobKey>,
     /// True if Nomad may have refused the current entry because of a row that the state machine lacks.
     may_be_refused: bool,
+    /// True once a filter has deleted evaluations, which leaves the statuses of their jobs as they were.
+    has_stale_statuses: bool,
 }
 
 impl<'s> Scanner<'s> {
-    fn new(first: &Record<'_>, empty: &Fsm, snapshot: Option<&'s State>) -> Self {
+    fn new(empty: &Fsm, snapshot: Option<&'s State>) -> Self {
         let mut fsm = Fsm::new(empty.rules().clone());
         fsm.upgrades.clone_from(&empty.upgrades);
         Scanner {
-            scanned: ScannedEntries::starting_with(first, empty.rules().version),
+            scanned: ScannedEntries::new(empty.rules().version),
             snapshot,
             fsm,
             types: MessageTypes::new(),
@@ -142,24 +155,41 @@ impl<'s> Scanner<'s> {
             unowned: HashMap::default(),
             touched: BTreeSet::new(),
             may_be_refused: false,
+            has_stale_statuses: false,
         }
+    }
+
+    fn has_entries(&self) -> bool {
+        !self.scanned.names.is_empty()
+    }
+
+    /// Returns the run that has just ended, and prepares for the next.
+    fn start_again(&mut self, empty: &Fsm) -> ScannedEntries {
+        let next = Scanner { has_stale_statuses: self.has_stale_statuses, ..Scanner::new(empty, self.snapshot) };
+        std::mem::replace(self, next).finish()
     }
 
     fn index(&self) -> Index {
         self.scanned.span.last
     }
 
-    /// Returns false if the entry cannot be decoded.
+    /// Returns false, and leaves the entry out, if it cannot be decoded.
     fn read(&mut self, record: &Record<'_>) -> bool {
         let Record { index, term, .. } = *record;
+        self.fsm.upgrade_to(index);
+        let decoded = self.fsm.rules().decode(record);
+        if record.kind == LogType::Command && !matches!(decoded, Some(Ok(_))) {
+            return false;
+        }
+        if !self.has_entries() {
+            self.scanned.start_with(record, self.fsm.rules().version);
+        }
         let time = EntryTime::of_record(record).or(self.scanned.name(self.index()).time);
         self.first_second = self.first_second.or(time.map(|at| at.time.as_second()));
         self.scanned.span.last = index;
         self.scanned.names.push(EntryRef { index, term, entry: entry_name(record, &self.types), time });
 
-        self.fsm.upgrade_to(index);
-        let decoded = self.fsm.rules().decode(record);
-        let Some(Ok(message)) = &decoded else { return record.kind != LogType::Command };
+        let Some(Ok(message)) = &decoded else { return true };
         self.fsm.blind = false;
         self.may_be_refused = false;
         self.note_touches(message, record);
@@ -176,14 +206,28 @@ impl<'s> Scanner<'s> {
                     self.decided_jobs.insert(job);
                 }
             }
+            if self.fsm.state().doubt_about(index).is_some() {
+                self.doubt_waiting_jobs();
+            }
         }
         true
+    }
+
+    /// The state machine may have kept an evaluation that a filter deleted, and so the status that depends on it.
+    fn doubt_waiting_jobs(&mut self) {
+        for eval in self.fsm.state().evals().filter(|eval| !eval.is_terminal()) {
+            self.scanned.trail(&eval.job).is_doubtful = true;
+        }
     }
 
     fn finish(mut self) -> ScannedEntries {
         for (alloc, indexes) in std::mem::take(&mut self.unowned) {
             match self.owners.get(&alloc) {
-                Some(job) => indexes.iter().for_each(|index| self.scanned.trail(job).touch(*index, JobTouch::Schedule)),
+                Some(job) => {
+                    for index in indexes {
+                        self.scanned.trail(job).touch(index, JobTouch::Schedule);
+                    }
+                }
                 None => self.scanned.unattributed.extend(indexes),
             }
         }
@@ -263,14 +307,15 @@ impl<'s> Scanner<'s> {
 
     fn register_child(&mut self, child: &JobKey, parent: JobKey) {
         let StateSpan { first: start, last: index } = self.scanned.span;
-        let launch = launch_second(child, &parent);
+        let id = ChildId::with_parent(&child.id, &parent.id);
+        let launch = id.and_then(|id| id.launch_second);
         let launcher = [JobClaim::Exists(true), JobClaim::IsParent(true), JobClaim::Status(Word::RUNNING)];
         self.presuppose(&parent, if launch.is_some() { &launcher } else { &[] });
         let trail = self.scanned.trail(child);
         if !self.decided_jobs.contains(&parent) {
             // A periodic parent refuses a part of the entry unless the child has the ID of a periodic launch. A parent
             // that was itself dispatched can only be periodic.
-            let is_misnamed = parent.parent_by_name().is_some() && !child.id.contains("/periodic-");
+            let is_misnamed = parent.parent_by_name().is_some() && id.is_none_or(|id| id.kind != LaunchKind::Periodic);
             trail.is_doubtful |= launch.is_none() || is_misnamed;
             trail.presupposed_parents.insert(index, parent);
         }
@@ -328,11 +373,13 @@ impl<'s> Scanner<'s> {
         }
     }
 
-    /// The garbage collector deletes only rows that have ended, which changes no status. An operator can delete others.
+    /// The garbage collector deletes only rows that have ended, and computes the statuses of their jobs again. That
+    /// changes none, unless a filter has left one stale. An operator can also delete rows that have not ended.
     fn delete_evals(&mut self, request: &EvalDelete<'_>) {
         self.fsm.blind = true;
         self.deleted_allocs.extend(request.allocs.iter().map(|id| Id::new(id)));
-        if request.user_initiated {
+        self.has_stale_statuses |= !request.filter.is_empty();
+        if request.user_initiated || self.has_stale_statuses {
             self.scanned.unattributed.push(self.scanned.span.last);
         }
     }
@@ -435,12 +482,4 @@ impl Subscriber for ScannedEntries {
 
 fn job_key(namespace: &str, id: &str) -> JobKey {
     JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
-}
-
-/// Returns the time in an ID such as `etl/dispatch-1798566584-c0c9ab41`. The child cannot be older than that.
-fn launch_second(child: &JobKey, parent: &JobKey) -> Option<i64> {
-    if child.parent_by_name()? != *parent {
-        return None;
-    }
-    child.id.rsplit('/').next()?.split('-').nth(1)?.parse().ok()
 }

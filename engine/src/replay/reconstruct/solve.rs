@@ -92,10 +92,17 @@ impl ParentEvidence<'_> {
         indexes
     }
 
-    /// Without a snapshot, the parent can have any number of older children that no entry names.
+    /// Without a snapshot, a job can have any number of older children that no entry names.
+    fn unnamed_children(&self) -> ChildCounts {
+        if self.snapshot.is_some() || self.scanned.begins_history() {
+            ChildCounts::ZERO
+        } else {
+            ChildCounts::NOT_NEGATIVE
+        }
+    }
+
     fn census(&self, index: Index) -> ChildCounts {
-        let unnamed = if self.snapshot.is_some() { ChildCounts::ZERO } else { ChildCounts::NOT_NEGATIVE };
-        self.family.census(index) + unnamed
+        self.family.census(index) + self.unnamed_children()
     }
 
     /// Counts the children that may be running or not.
@@ -134,16 +141,13 @@ impl ParentEvidence<'_> {
     }
 
     fn reconcile(&self, index: Index) -> CountEvent {
-        let mut foreign_children = ChildCounts::ZERO;
+        let mut foreign_children = self.unnamed_children();
         let mut foreign_namespace = None;
         for (other, family) in self.families.iter().filter(|(other, _)| other.id == self.key.id && *other != self.key) {
             foreign_children = foreign_children + family.census(index);
             if !family.census(index).can_be_zero() {
                 foreign_namespace.get_or_insert(other.namespace.clone());
             }
-        }
-        if self.snapshot.is_none() {
-            foreign_children = foreign_children + ChildCounts::NOT_NEGATIVE;
         }
         CountEvent::Reconciled { foreign_children, foreign_namespace }
     }

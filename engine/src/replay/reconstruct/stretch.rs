@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use crate::evidence::Damage;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
+use crate::replay::base::Hole;
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, ChildCounts, CountEvent, KnownStatus};
 use crate::replay::job_view::JobView;
@@ -14,15 +16,40 @@ use crate::types::{Index, JobKey};
 pub struct Reconstruction {
     /// The stretches are in order of index. A whole log has none.
     pub stretches: Vec<CountedStretch>,
+    /// The first of the entries without a state that no snapshot follows within the replay's range.
+    pub(super) without_later_state: Option<Index>,
+}
+
+impl From<Vec<CountedStretch>> for Reconstruction {
+    fn from(stretches: Vec<CountedStretch>) -> Self {
+        Reconstruction { stretches, without_later_state: None }
+    }
 }
 
 impl Reconstruction {
-    pub fn leading_to(&self, snapshot: Index) -> Option<&CountedStretch> {
-        self.stretches.iter().find(|stretch| stretch.end.index == snapshot)
+    /// Returns the stretches that end after the state at `earlier`, and no later than the state at `later`.
+    pub fn between(&self, earlier: Index, later: Index) -> &[CountedStretch] {
+        let count_up_to = |index| self.stretches.partition_point(|stretch| stretch.end.index <= index);
+        self.stretches.get(count_up_to(earlier)..count_up_to(later)).unwrap_or_default()
+    }
+
+    /// Returns the stretches that end after the state at `earlier`.
+    pub fn after(&self, earlier: Index) -> &[CountedStretch] {
+        self.between(earlier, Index(u64::MAX))
+    }
+
+    /// Returns true if this damage ends the replay, because no snapshot follows it.
+    pub fn ends_replay(&self, damage: &Damage) -> bool {
+        Hole::of(damage).zip(self.without_later_state).is_some_and(|(hole, first)| hole.last >= first)
+    }
+
+    /// Returns the stretch that has this entry.
+    pub fn stretch_with(&self, index: Index) -> Option<&CountedStretch> {
+        self.after(index.prev()).first().filter(|stretch| stretch.start.index < index)
     }
 
     pub fn covers(&self, index: Index) -> bool {
-        self.stretches.iter().any(|stretch| stretch.range().contains(&index))
+        self.stretch_with(index).is_some()
     }
 
     pub fn entries(&self) -> impl Iterator<Item = &CountedEntry> {
@@ -30,7 +57,7 @@ impl Reconstruction {
     }
 
     pub fn entry(&self, index: Index) -> Option<&CountedEntry> {
-        self.stretches.iter().find_map(|stretch| stretch.entries.get(&index))
+        self.stretch_with(index)?.entries.get(&index)
     }
 }
 
@@ -47,6 +74,8 @@ pub struct CountedStretch {
     pub entries: BTreeMap<Index, CountedEntry>,
     /// The first entry of each new leader.
     pub elections: Vec<EntryRef>,
+    /// The entries that reconciled the summaries of all jobs, including those that no entry of the stretch names.
+    pub reconciles: Vec<EntryRef>,
     /// The entries that wrote ACL tokens. They identify the senders that the snapshot no longer has.
     pub token_requests: Vec<Index>,
 }
@@ -66,6 +95,22 @@ impl CountedStretch {
             balances.extend(entry.parents.iter().map(|(parent, step)| (parent, step.after)));
         }
         balances
+    }
+
+    /// Drops the entries after `last`. Returns false if none is left.
+    pub(super) fn keep_up_to(&mut self, last: Index) -> bool {
+        if last < self.end.index {
+            self.entries.retain(|index, _| *index <= last);
+            self.elections.retain(|election| election.index <= last);
+            self.reconciles.retain(|reconcile| reconcile.index <= last);
+            self.end = EntryRef::snapshot(last, self.elections.last().unwrap_or(&self.start).term);
+        }
+        self.start.index < last
+    }
+
+    pub(super) fn forget_counts(&mut self) {
+        self.opening.clear();
+        self.entries.clear();
     }
 
     /// Adds up by how much Pending and Running are known to be wrong before the first entry.

@@ -78,6 +78,8 @@ pub(in crate::audit) enum SymptomChange {
     Ended,
     /// The symptom is gone now, and was last known to be there after this earlier entry.
     EndedAfter(Index),
+    /// The count that was wrong after this earlier entry has been replaced, and nothing shows whether the new one is right.
+    ReplacedAfter(Index),
 }
 
 impl ParentAccount {
@@ -108,6 +110,22 @@ impl ParentAccount {
     pub fn lose_track(&mut self, last: Index) {
         let first_missing = SentEntry { at: EntryRef { index: last.next(), ..EntryRef::default() }, sender: None };
         self.record(&first_missing, &[CountEvent::Observed(Balance::UNKNOWN)]);
+        for history in [&mut self.pending, &mut self.running, &mut self.dead] {
+            history.known_shift = 0;
+        }
+    }
+
+    /// Notes that an entry has replaced the counts. That matters only where no snapshot limits the error, because
+    /// nothing will ever show whether the earlier symptoms have ended.
+    pub fn replace_counts(&mut self, index: Index) -> Vec<CounterVerdict> {
+        let mut verdicts = Vec::new();
+        let histories = [&mut self.pending, &mut self.running, &mut self.dead];
+        for (&counter, history) in Counter::ALL.iter().zip(histories) {
+            if !self.balance.error[counter].is_limited() {
+                verdicts.push(history.start_again(counter, index));
+            }
+        }
+        verdicts
     }
 
     /// Applies the events of one entry.
@@ -160,12 +178,6 @@ struct BalanceChange<'e> {
 }
 
 impl BalanceChange<'_> {
-    /// Returns true if the counters no longer depend on what they were before.
-    fn is_reset(&self) -> bool {
-        let resets = |event| matches!(event, &CountEvent::ParentRemoved { .. } | &CountEvent::Reconciled { .. });
-        self.events.iter().any(resets)
-    }
-
     /// Returns the direction in which the error moved. The moves of children can show it even if the error is unknown.
     fn direction(&self, counter: Counter) -> Option<Ordering> {
         let difference = self.after.error[counter] - self.before.error[counter];
@@ -220,12 +232,8 @@ impl CounterHistory {
         let cause = change.cause(counter);
         let direction = change.direction(counter);
 
-        let mut is_wrong = is_wrong(counter, error);
-        let mut is_negative = change.after.stored[counter].is_negative();
-        if change.is_reset() {
-            is_wrong.get_or_insert(false);
-            is_negative.get_or_insert(false);
-        }
+        let is_wrong = is_wrong(counter, error);
+        let is_negative = change.after.stored[counter].is_negative();
         if is_wrong.is_some() {
             self.known_shift = 0;
         }
@@ -248,6 +256,19 @@ impl CounterHistory {
             is_worse,
             became_too_low: self.is_too_low && !was_too_low,
         })
+    }
+
+    /// Forgets all that was known of a counter that an entry has replaced.
+    fn start_again(&mut self, counter: Counter, index: Index) -> CounterVerdict {
+        let drift = self.drift.replace(index);
+        let negative = self.negative.replace(index);
+        *self = CounterHistory {
+            drift: self.drift,
+            negative: self.negative,
+            may_have_been_negative: true,
+            ..CounterHistory::default()
+        };
+        CounterVerdict { counter, drift, negative, cause: CountCause::Unknown, is_worse: false, became_too_low: false }
     }
 
     /// Judges a cause while the error is unknown. A count cannot be right on both sides of a miscount, but the miscount
@@ -280,7 +301,7 @@ impl CounterHistory {
 pub(in crate::audit) fn is_wrong(counter: Counter, error: Bounds) -> Option<bool> {
     match counter {
         // Without a snapshot, nothing shows when Nomad has collected the last child that Dead lacks.
-        Counter::Dead if !error.is_limited() => None,
+        Counter::Dead if error.min < 0 && !error.is_limited() => None,
         // Dead also counts the children that Nomad has removed, so it can only be too low (docs/nomad/fsm.md 2.7).
         Counter::Dead => error.is_negative(),
         Counter::Pending | Counter::Running => error.sign().map(Ordering::is_ne),
@@ -319,6 +340,13 @@ impl CountSymptom {
             (true, false, None) => SymptomChange::Ended,
             (true, false, Some(last)) => SymptomChange::EndedAfter(last),
         }
+    }
+
+    /// The symptom is no longer taken to be there, although its absence is not certain.
+    fn replace(&mut self, index: Index) -> SymptomChange {
+        let last = self.certain_until.unwrap_or(index.prev());
+        let earlier = std::mem::replace(self, CountSymptom { is_present: false, certain_until: Some(last) });
+        if earlier.is_present { SymptomChange::ReplacedAfter(last) } else { SymptomChange::Absent }
     }
 
     fn presume(&mut self, index: Index) -> SymptomChange {
@@ -376,6 +404,13 @@ mod tests {
             child_moves(KnownStatus::Is(Word::RUNNING), Word::DEAD),
         ]);
         assert_eq!(verdicts[3].negative, SymptomChange::BeganOrEarlier);
+    }
+
+    #[test]
+    fn a_reconcile_with_an_unknown_result_ends_no_fault() {
+        let foreign_children = ChildCounts::each(Bounds { min: 0, max: 1 });
+        let verdicts = after_purge(&[CountEvent::Reconciled { foreign_children, foreign_namespace: None }]);
+        assert_eq!(verdicts[1].drift, SymptomChange::Continues);
     }
 
     #[test]

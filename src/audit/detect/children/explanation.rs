@@ -24,14 +24,15 @@ pub(super) enum CountSource<'s> {
         state: &'s State,
         reason: BaseReason,
     },
-    /// The balance before the first reconstructed entry. `state` is that of the snapshot after the last one.
+    /// The balance before the first reconstructed entry. `next_state` is that of the next snapshot.
     ReconstructedStart {
-        state: &'s State,
+        next_state: Option<&'s State>,
         has_earlier_entries: bool,
     },
     ReconstructedEntry {
-        state: &'s State,
-        snapshot: &'s EntryRef,
+        next_state: Option<&'s State>,
+        /// The state after the last entry of the stretch.
+        end: &'s EntryRef,
     },
 }
 
@@ -177,20 +178,20 @@ impl CauseContext<'_> {
         match self.source {
             CountSource::Replay => self.with_sender(cause::unexplained(at)),
             CountSource::Snapshot { reason: reason @ BaseReason::ReplayDisagrees, .. } => cause::base(at, reason),
-            CountSource::Snapshot { state, reason } => self.with_clues(cause::base(at, reason), state),
-            CountSource::ReconstructedStart { state, has_earlier_entries } => {
+            CountSource::Snapshot { state, reason } => self.with_clues(cause::base(at, reason), Some(state)),
+            CountSource::ReconstructedStart { next_state, has_earlier_entries } => {
                 let place = if has_earlier_entries { "is no later than that" } else { "is not in this log" };
                 let detail = format!("{} The entry that caused it {place}; {OLDER_EVIDENCE}.", self.earlier_error());
-                self.with_clues(cause::of(Rule::Base, at, None, detail), state)
+                self.with_clues(cause::of(Rule::Base, at, None, detail), next_state)
             }
-            CountSource::ReconstructedEntry { state, snapshot } => {
+            CountSource::ReconstructedEntry { next_state, end } => {
                 let detail = format!(
                     "{} The entries up to there do not prove which of them caused it, if any; a backup from before \
                      them, given with --backup, can show that.",
                     self.earlier_error()
                 );
-                // The cause has the index of the snapshot, so that it cannot be taken for the entry at hand.
-                self.with_clues(cause::of(Rule::Base, snapshot, None, detail), state)
+                // The cause has the index of a state, so that it cannot be taken for the entry at hand.
+                self.with_clues(cause::of(Rule::Base, end, None, detail), next_state)
             }
         }
     }
@@ -209,7 +210,8 @@ impl CauseContext<'_> {
         format!("{} after entry {}.", joined(&parts), self.entry.at.index)
     }
 
-    fn with_clues(&self, mut cause: Cause, state: &State) -> Cause {
+    fn with_clues(&self, mut cause: Cause, state: Option<&State>) -> Cause {
+        let Some(state) = state else { return cause };
         for clue in clues::find(self.parent, self.error, self.entry.at.index, state) {
             cause.detail += &format!(" {}", likely_reason(&clue));
         }

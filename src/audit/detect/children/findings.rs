@@ -8,6 +8,7 @@ use crate::audit::fault::negative;
 use crate::audit::fault::{FaultEnd, WrongCount};
 use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
 use crate::audit::list::{FindingId, FindingList};
+use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, CountEvent};
 use crate::types::JobKey;
 
@@ -43,11 +44,15 @@ impl AuditedParent {
             }
             if let Some(mut negative) = self.begin(FindingKind::Negative, counter, verdict.negative, happened) {
                 negative.cause = self.too_low_by.get(&counter).cloned();
-                let mut children = Vec::new();
+                let mut children = Some(Vec::new());
                 if before.stored[counter].min >= 0 && negative.value.is_some() {
-                    children = negative::subtracted_children(counter, happened.events).unwrap_or_default();
+                    children = negative::subtracted_children(counter, happened.events);
                 }
-                negative.detail = negative::clause(&negative, &children);
+                negative.detail = match &children {
+                    Some(children) => negative::clause(&negative, children),
+                    None => negative::clause_without_child(&negative),
+                };
+                let children = children.unwrap_or_default();
                 self.open.insert((counter, FindingKind::Negative), findings.open_with_children(negative, children));
             }
             if verdict.drift == SymptomChange::Continues && verdict.is_worse {
@@ -58,6 +63,19 @@ impl AuditedParent {
             }
             self.update(FindingKind::Drift, counter, verdict.drift, happened.entry, findings);
             self.update(FindingKind::Negative, counter, verdict.negative, happened.entry, findings);
+        }
+    }
+
+    pub fn has_open_finding(&self) -> bool {
+        !self.open.is_empty()
+    }
+
+    /// Ends the findings whose counts an entry has replaced with numbers that no evidence shows.
+    pub fn replace_counts(&mut self, at: &EntryRef, findings: &mut FindingList<'_>) {
+        let entry = SentEntry { at: at.clone(), sender: None };
+        for verdict in self.account.replace_counts(at.index) {
+            self.update(FindingKind::Drift, verdict.counter, verdict.drift, &entry, findings);
+            self.update(FindingKind::Negative, verdict.counter, verdict.negative, &entry, findings);
         }
     }
 
@@ -105,6 +123,7 @@ impl AuditedParent {
         let Some(finding) = self.open.get(&(counter, kind)).and_then(|id| findings.change(id)) else { return };
         match change {
             SymptomChange::Ended => finding.close(&entry.at),
+            SymptomChange::ReplacedAfter(last) => finding.close_with_unknown_result(last, entry.at.index),
             SymptomChange::EndedAfter(last) => {
                 finding.close(&entry.at.or_earlier());
                 finding.ended = Some(FaultEnd::Between { between: (last, entry.at.index) });
@@ -116,7 +135,7 @@ impl AuditedParent {
             }
         }
         if kind == FindingKind::Drift {
-            finding.final_value = Some(0);
+            finding.final_value = if finding.has_unknown_result() { None } else { Some(0) };
         }
         self.open.remove(&(counter, kind));
     }

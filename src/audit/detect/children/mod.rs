@@ -30,10 +30,14 @@ use crate::types::{Index, JobKey};
 #[derive(Default)]
 pub(crate) struct ChildrenDetector {
     parents: HashMap<JobKey, AuditedParent>,
+    /// The parents that were counted wrong before a gap, and that nothing has shown since. They are kept apart, so that
+    /// a further gap costs nothing for them.
+    unseen: HashMap<JobKey, AuditedParent>,
 }
 
 impl ChildrenDetector {
     pub fn snapshot(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList<'_>) {
+        self.parents.extend(self.unseen.drain());
         let mut parents: BTreeSet<JobKey> = self.parents.keys().cloned().collect();
         parents.extend(state.jobs().filter_map(|job| job.parent()));
         let counting = state.summaries().filter(|(_, row)| row.children.unwrap_or_default() != Children::default());
@@ -63,12 +67,18 @@ impl ChildrenDetector {
         }
     }
 
-    /// `state` is that of the snapshot after the stretch.
-    pub fn reconstructed(&mut self, stretch: &CountedStretch, state: &State, findings: &mut FindingList<'_>) {
-        self.start_stretch(stretch, state, findings);
-        let source = CountSource::ReconstructedEntry { state, snapshot: &stretch.end };
+    /// `next_state` is that of the next snapshot, if there is one.
+    pub fn reconstructed(
+        &mut self,
+        stretch: &CountedStretch,
+        next_state: Option<&State>,
+        findings: &mut FindingList<'_>,
+    ) {
+        self.start_stretch(stretch, next_state, findings);
+        let source = CountSource::ReconstructedEntry { next_state, end: &stretch.end };
         let mut elections = stretch.elections.iter().peekable();
         let mut token_requests = stretch.token_requests.iter().peekable();
+        let mut reconciles = stretch.reconciles.iter().peekable();
         for (&index, counted) in &stretch.entries {
             while let Some(election) = elections.next_if(|election| election.index <= index) {
                 findings.leader_change = Some(election.clone());
@@ -76,23 +86,33 @@ impl ChildrenDetector {
             while let Some(request) = token_requests.next_if(|request| **request <= index) {
                 findings.senders.of_unreplayed(*request);
             }
+            while let Some(reconcile) = reconciles.next_if(|reconcile| reconcile.index < index) {
+                self.replace_counts(reconcile, findings);
+            }
             for (parent, ParentStep { events, .. }) in &counted.parents {
                 let sender = if can_be_cause(events) { findings.senders.of_unreplayed(index).cloned() } else { None };
                 let entry = &SentEntry { at: counted.at.clone(), sender };
                 self.record(&ParentEvents { parent, entry, events, source }, findings);
             }
         }
+        for reconcile in reconciles {
+            self.replace_counts(reconcile, findings);
+        }
+        for request in token_requests {
+            findings.senders.of_unreplayed(*request);
+        }
         if let Some(election) = elections.next_back() {
             findings.leader_change = Some(election.clone());
         }
     }
 
-    fn start_stretch(&mut self, stretch: &CountedStretch, state: &State, findings: &mut FindingList<'_>) {
+    fn start_stretch(&mut self, stretch: &CountedStretch, next_state: Option<&State>, findings: &mut FindingList<'_>) {
         let entry = &SentEntry { at: stretch.start.clone(), sender: None };
         let has_earlier_entries = findings.has_unreplayed_entry_up_to(stretch.start.index);
-        let source = CountSource::ReconstructedStart { state, has_earlier_entries };
+        let source = CountSource::ReconstructedStart { next_state, has_earlier_entries };
         for (parent, balance) in &stretch.opening {
-            let account = &mut self.parents.entry(parent.clone()).or_default().account;
+            let audited = self.parents.remove(parent).or_else(|| self.unseen.remove(parent)).unwrap_or_default();
+            let account = &mut self.parents.entry(parent.clone()).or_insert(audited).account;
             account.lose_track(stretch.start.index.prev());
             account.excuse_dead_children(balance.actual.dead.max);
             if balance.has_counters == Some(false) {
@@ -102,10 +122,21 @@ impl ChildrenDetector {
         }
     }
 
-    /// Notes that the entries of `gap` are missing. The later `state` can still show that they removed a parent.
-    pub fn cross_gap(&mut self, gap: RangeInclusive<Index>, state: &State, findings: &mut FindingList<'_>) {
-        for (parent, audited) in &mut self.parents {
+    /// Notes that the entries of `gap` are missing. A later state can still show that they removed a parent.
+    pub fn cross_gap(
+        &mut self,
+        gap: RangeInclusive<Index>,
+        next_state: Option<&State>,
+        findings: &mut FindingList<'_>,
+    ) {
+        for (parent, mut audited) in std::mem::take(&mut self.parents) {
             audited.account.lose_track(gap.start().prev());
+            if audited.has_open_finding() {
+                self.unseen.insert(parent, audited);
+            }
+        }
+        let Some(state) = next_state else { return };
+        for (parent, audited) in &mut self.unseen {
             if let Some(job) = state.job(parent).filter(|job| gap.contains(&job.indexes.create)) {
                 let absent = job.indexes.create.prev();
                 let entry = &SentEntry { at: EntryRef { index: absent, ..EntryRef::default() }, sender: None };
@@ -114,6 +145,14 @@ impl ChildrenDetector {
                 audited.account.lose_track(absent);
             }
         }
+    }
+
+    /// Notes that a reconcile or a restore has replaced the counts of every parent, including those that it does not name.
+    pub fn replace_counts(&mut self, at: &EntryRef, findings: &mut FindingList<'_>) {
+        for audited in self.parents.values_mut().chain(self.unseen.values_mut()) {
+            audited.replace_counts(at, findings);
+        }
+        self.unseen.retain(|_, audited| audited.has_open_finding());
     }
 
     fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {

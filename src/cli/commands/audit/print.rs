@@ -66,15 +66,16 @@ impl AuditCommand {
     /// Says on stderr what the audit has left out, as far as the format has no place for that.
     pub(super) fn warn_of_omissions(&self, verdict: ScopedVerdict<'_>, reporter: &Reporter) {
         let format = self.output.style.format;
+        // With --allow-incomplete, the exit code no longer says that evidence is missing, so even a quiet run warns.
+        let is_excused = self.replay.allow_incomplete && verdict.missing_evidence().is_some();
+        let warner = if is_excused { &reporter.immediate() } else { reporter };
         if !matches!(format, Format::Table | Format::Json) {
             for caveat in verdict.caveats() {
-                reporter.warn(caveat);
+                warner.warn(caveat);
             }
-        } else if self.replay.allow_incomplete
-            && verdict.scope.coverage.is_none()
-            && verdict.missing_evidence().is_some()
-        {
-            reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
+        } else if is_excused && (verdict.scope.coverage.is_none() || reporter.is_quiet()) {
+            let tally = verdict.unreplayed_entries().map(|tally| format!("; {tally}")).unwrap_or_default();
+            warner.warn(format!("the evidence is incomplete: a fault could hide where it cannot be read{tally}"));
         }
         if format != Format::Table {
             for omission in verdict.omissions() {

@@ -33,7 +33,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
         text += &repeated_negatives(answer, style);
     }
     for fault in report.faults.iter().filter(|fault| !fault.wrong_now && !all) {
-        let summary = format!("healed: {}", words::summary(fault));
+        let summary = format!("{}: {}", fault.ending(), words::summary(fault));
         text += &hanging(&visible(&summary), style.width.map(|width| width.min(LONGEST))).join("\n");
         text.push('\n');
     }
@@ -102,10 +102,11 @@ pub fn faults<'f>(
 ) -> String {
     let mut text = String::new();
     for (fault, words) in words::of_all_with(faults, negatives) {
+        let ending = format!("{}:", fault.ending());
         let (sign, tone) = match (fault.wrong_now, fault.is_harmless()) {
             (true, false) => ("✗", Tone::Bad),
             (true, true) => ("!", Tone::Doubtful),
-            (false, _) => ("healed:", Tone::Dim),
+            (false, _) => (ending.as_str(), Tone::Dim),
         };
         let mut first = String::new();
         let mark = if is_new(fault) { "new: " } else { "" };

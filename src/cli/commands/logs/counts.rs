@@ -58,6 +58,8 @@ pub(super) struct ParentCounts<'f> {
     /// The index of the entry or the snapshot that first showed a negative count of each parent.
     negative_since: BTreeMap<JobKey, Index>,
     reconstruction: Arc<Reconstruction>,
+    /// The end of the last stretch that was searched for negative counts.
+    last_searched: Index,
     /// The reconstructed entry that first took a count of each parent below zero.
     reconstructed_firsts: BTreeMap<JobKey, Index>,
     first_listed: Index,
@@ -97,6 +99,7 @@ impl<'f> ParentCounts<'f> {
             seen: BTreeSet::new(),
             negative_since: BTreeMap::new(),
             reconstruction: Arc::default(),
+            last_searched: Index(0),
             reconstructed_firsts: BTreeMap::new(),
             first_listed: Index(0),
             has_state: false,
@@ -115,6 +118,7 @@ impl<'f> ParentCounts<'f> {
         self.has_state = !matches!(replay.base, Base::Nothing(_));
         self.is_whole = replay.base.index() == Index(0);
         self.reconstruction = replay.reconstruction();
+        self.last_searched = Index(0);
         self.read_state(replay.state(), replay.base.index());
     }
 
@@ -129,7 +133,20 @@ impl<'f> ParentCounts<'f> {
         self.read_state(state, index);
     }
 
-    /// Finds the first negative counts before a snapshot. An entry is marked only if the counts have been known since
+    /// Prepares for the entries after the hole that has ended the replay.
+    pub fn continue_without_state(&mut self) {
+        self.is_whole = false;
+        self.read_stretches_up_to(Index(u64::MAX));
+    }
+
+    fn read_stretches_up_to(&mut self, last: Index) {
+        let earlier = std::mem::replace(&mut self.last_searched, last);
+        for stretch in self.reconstruction.clone().between(earlier, last) {
+            self.read_stretch(stretch);
+        }
+    }
+
+    /// Finds the first negative counts among entries without a state. An entry is marked only if the counts have been known since
     /// they were last right.
     fn read_stretch(&mut self, stretch: &CountedStretch) {
         let mut followed = BTreeSet::new();
@@ -155,9 +172,7 @@ impl<'f> ParentCounts<'f> {
     }
 
     fn read_state(&mut self, state: &State, index: Index) {
-        if let Some(stretch) = self.reconstruction.clone().leading_to(index) {
-            self.read_stretch(stretch);
-        }
+        self.read_stretches_up_to(index);
         let mut counts = Vec::new();
         for (parent, summary) in state.summaries() {
             if !selects_parent(self.filter, parent) {
@@ -369,6 +384,6 @@ pub(super) fn note_limits(replay: &Replay, first_printed: Option<Index>, reporte
         reporter.note(format!("entry {first} cannot be replayed, so later counts may be wrong"));
     }
     if reached.stopped_by.is_some() {
-        reporter.note(format!("the counts are unknown after index {}, because entries are missing", reached.index));
+        reporter.note(format!("most counts are unknown after index {}, because entries are missing", reached.index));
     }
 }

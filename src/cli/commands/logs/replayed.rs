@@ -175,11 +175,13 @@ impl<'l, 'p> Listing<'l, 'p> {
 
     /// Lists the entries up to `to` that the replay did not reach.
     pub fn finish(&mut self, replay: &Replay, to: Index) -> Result<(), Error> {
-        if self.next <= to
-            && !self.pass.is_done()
-            && let Some(attribution) = &mut self.pass.attribution
-        {
-            attribution.continue_without_state(replay)?;
+        if self.next <= to && !self.pass.is_done() {
+            if let Some(attribution) = &mut self.pass.attribution {
+                attribution.continue_without_state(replay)?;
+            }
+            if let (Some(counts), Some(_)) = (&mut self.pass.counts, &replay.reached.stopped_by) {
+                counts.continue_without_state();
+            }
         }
         self.catch_up(to)
     }

@@ -14,6 +14,7 @@ use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::scope::{AuditScope, CheckedJobs, FinalSummary};
 use crate::audit::answer::selection::{AuditedEvidence, WholeAudit};
+use crate::audit::answer::tally::EntryTally;
 use crate::audit::fault::rewind::CountHistory;
 use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
@@ -21,7 +22,7 @@ use crate::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn, LEDG
 use crate::error::Error;
 use crate::filter::{Filter, JobFact};
 use crate::ledger::reader::gaps::StateGaps;
-use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::sql::{CachedQueries, index, indexes, int};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, LedgerFile, LedgerGap};
 use crate::replay::clock::EntryRef;
@@ -40,7 +41,8 @@ impl LedgerFile {
     /// A ledger does not have the counters that an entry only made worse.
     #[doc(hidden)]
     pub fn counts_broken_by(&self, entry: Index) -> Result<Vec<BrokenCount>, LedgerError> {
-        Ok(BrokenCount::by_entry(entry, &self.query(findings::read)?))
+        let children = self.query(|conn| findings::negatives(conn, entry))?;
+        Ok(BrokenCount::by_entry(entry, &self.query(findings::read)?, &children))
     }
 
     fn evidence_summary(&self, conn: &Connection) -> Sqlite<EvidenceSummary> {
@@ -105,8 +107,23 @@ impl StoredCounts<'_> {
                 .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
         }
         let checked = Some(ledger.query(|_| self.checked_jobs(&report, plan.filter))?);
-        let scope = AuditScope { checked, coverage: None, reconstructed: self.reconstructed.clone(), omissions };
+        let entries = Some(ledger.query(|conn| self.entry_tally(conn, &report))?);
+        let reconstructed = self.reconstructed.clone();
+        let scope = AuditScope { checked, coverage: None, entries, reconstructed, omissions };
         Ok(AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..AuditAnswer::new(report) })
+    }
+
+    /// The audit that wrote an entry without a state has counted it.
+    fn entry_tally(&self, conn: &Connection, report: &AuditReport) -> Sqlite<EntryTally> {
+        let unreplayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome = 'unknown'";
+        let count_after = |first| conn.value::<i64>(unreplayed, indexes([first, self.to]));
+        let gaps = self.ledger.gaps.iter().filter(|gap| gap.first_index <= self.to);
+        Ok(EntryTally {
+            replayed: report.evidence.entries,
+            counted: count_after(Index(0))?.unwrap_or_default().unsigned_abs(),
+            missing: gaps.map(|gap| gap.last_index.min(self.to).0 - gap.first_index.0 + 1).sum(),
+            ends_without_state: count_after(self.reached)?.is_some_and(|entries| entries > 0),
+        })
     }
 
     fn checked_jobs(&self, report: &AuditReport, filter: &Filter) -> Sqlite<CheckedJobs> {
@@ -147,10 +164,10 @@ impl StoredCounts<'_> {
                 Ok(ControlFlow::Continue(()))
             })?;
         }
-        let (mut faults, mut findings) = history.rewind(found, end.map(|end| end.index));
+        let (mut faults, mut findings) = history.rewind(found, self.reached, end.map(|end| end.index));
         let stored = FaultRows::read(conn)?;
         for fault in &mut faults {
-            stored.complete(fault, end, &self.reconstructed);
+            stored.complete(fault, end, self);
             if let Some(next) = entry_after_older_copy(conn, fault)? {
                 fault.lose_track_after(next.prev());
             }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
 
-use crate::audit::answer::reconstructed::ReconstructedRanges;
+use super::StoredCounts;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause, WrongCount, counter_named};
 use crate::ledger::sql::{CachedQueries, index, indexes, json_in};
 use crate::types::{Index, JobKey};
@@ -46,7 +46,7 @@ impl FaultRows {
     }
 
     /// Adds what is stored about a fault that was joined from its findings.
-    pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>, reconstructed: &ReconstructedRanges) {
+    pub fn complete(&self, fault: &mut Fault, end: Option<&EarlyEnd>, counts: &StoredCounts<'_>) {
         let start = fault.since.at.index;
         let rows = self.0.get(&fault.key()).map_or(&[][..], Vec::as_slice);
         let Some(row) = rows.iter().take(rows.partition_point(|row| row.since.at.index <= start)).next_back() else {
@@ -76,7 +76,8 @@ impl FaultRows {
             fault.groups = row.groups.iter().map(|(group, counts)| (group.clone(), known_counters(counts))).collect();
         }
         // The children of reconstructed entries cannot be counted again.
-        if reconstructed.contains(start.next()) || row.until.is_some_and(|until| reconstructed.contains(until)) {
+        let lacks_state = |index| counts.reconstructed.contains(index) || index > counts.reached;
+        if counts.reconstructed.contains(start.next()) || lacks_state(row.until.unwrap_or(counts.to)) {
             fault.counters = known_counters(&row.counters);
         }
     }

@@ -85,7 +85,7 @@ fn finding_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Finding> {
     };
     if let Some(until) = row.get("until_idx")? {
         finding.until = Some(Until::Index(index(until)));
-        finding.ended = Some(end_at(conn, finding.at.index, until, finding.until_entry.clone())?);
+        finding.ended = Some(end_of(conn, &finding, until)?);
     }
     if let Some(election) = row.get("leader_idx")? {
         finding.leader_change = Some(dated(conn, election, row.get("leader_term")?, None)?);
@@ -124,9 +124,10 @@ fn cause_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Option<Cause>> {
     Ok(Some(cause.with_mechanism(Mechanism::named(rule).unwrap_or(Rule::Unexplained.into()))))
 }
 
-fn end_at(conn: &Connection, since: Index, until: i64, entry: Option<Arc<str>>) -> Sqlite<FaultEnd> {
-    if entry.as_deref() == Some("snapshot") {
-        let known = state_before(conn, index(until))?.max(since);
+fn end_of(conn: &Connection, finding: &Finding, until: i64) -> Sqlite<FaultEnd> {
+    let entry = finding.until_entry.clone();
+    if entry.as_deref() == Some("snapshot") || finding.has_unknown_result() {
+        let known = state_before(conn, index(until))?.max(finding.at.index);
         if known < index(until) {
             return Ok(FaultEnd::Between { between: (known, index(until)) });
         }

@@ -40,15 +40,14 @@ pub struct StoredCounts<'l> {
 }
 
 impl LedgerFile {
-    /// Returns `None` for an empty range, which a note explains.
+    /// The range can begin and end among the reconstructed entries before the oldest state. Returns `None` for an empty
+    /// range, which a note explains.
     #[doc(hidden)]
     pub fn counts(&self, range: &Range, notes: impl Notes) -> Result<Option<StoredCounts<'_>>, Error> {
         let transaction = self.query(|_| self.conn.unchecked_transaction())?;
         let Some(base) = self.query(|conn| conn.value("SELECT min(idx) FROM snapshot", []))?.map(index) else {
             return Err(Error::OutOfEvidence(format!("{}: this ledger has no state, and so no counts", self.name)));
         };
-        // The range can begin among the reconstructed entries, but it needs a state to end with.
-        self.span_from(base.max(Index(1)), &Range { since: None, ..*range }, ())?;
         let early = self.query(|conn| reconstructed_ranges(conn, base))?;
         let oldest = early.0.first().map_or(base, |range| range.first_index);
         let span = self.span_from(oldest.max(Index(1)), range, notes)?;
@@ -91,6 +90,18 @@ impl LedgerFile {
 }
 
 impl StoredCounts<'_> {
+    /// Fails if the range ends before the ledger's oldest state.
+    pub fn check_last_state(&self) -> Result<(), Error> {
+        if self.to < self.base {
+            return Err(Error::OutOfEvidence(format!(
+                "{}: the ledger has no state for entry {}; before index {}, it has only reconstructed counts of \
+                 children",
+                self.ledger.name, self.to, self.base
+            )));
+        }
+        Ok(())
+    }
+
     /// Returns a clause for each thing that the retention or an older schema hides in the range.
     pub fn omissions(&self) -> Result<Vec<String>, LedgerError> {
         self.ledger.query(|conn| {

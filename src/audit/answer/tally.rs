@@ -1,0 +1,61 @@
+//! Says how many entries an audit has replayed, how many it has only counted, and how many it lacks.
+
+use serde::Serialize;
+
+use crate::audit::words::number;
+use crate::replay::Replay;
+use crate::replay::base::Base;
+use crate::types::Index;
+
+/// The value of the key `entries` in the JSON of `audit`.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct EntryTally {
+    /// The entries that were applied to a state.
+    pub replayed: u64,
+    /// The entries without a state, of which only the counts of children were examined.
+    pub counted: u64,
+    /// The entries that are missing or unusable. A snapshot stands in for those before the log begins.
+    pub missing: u64,
+    /// True if counted entries follow the last state.
+    #[serde(skip)]
+    pub ends_without_state: bool,
+}
+
+impl EntryTally {
+    /// The replay must have reached the end of its range, and have applied `applied` entries on the way.
+    pub fn of_replay(replay: &Replay, applied: u64) -> Self {
+        let reconstruction = replay.reconstruction();
+        let stretches = &reconstruction.stretches;
+        let counted = stretches.iter().map(|stretch| stretch.end.index.0 - stretch.start.index.0).sum();
+        let before_log = replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.prev());
+        let (start, replayed) = match replay.base {
+            Base::Nothing(_) => (Index(0), 0),
+            base => (stretches.first().map_or(before_log, |first| first.start.index).min(base.index()), applied),
+        };
+        let end = replay.range.1;
+        // A restore takes indexes at which no entry ever was.
+        let holes = replay.holdings.holes.iter().filter(|hole| start < hole.first && hole.last <= end);
+        let restores = holes.filter(|hole| !hole.is_damage && replay.evidence.restore_explains_gap(hole.last));
+        let restored: u64 = restores.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
+        EntryTally {
+            replayed,
+            counted,
+            missing: end.0.saturating_sub(start.0).saturating_sub(replayed + counted + restored),
+            ends_without_state: !reconstruction.after(replay.reached.index).is_empty(),
+        }
+    }
+
+    /// Returns a clause about the entries that were not replayed, if there are any.
+    pub fn clause(&self) -> Option<String> {
+        let counted = match self.counted {
+            1 => "1 entry was only counted".to_owned(),
+            entries => format!("{} entries were only counted", number(entries as usize)),
+        };
+        match self.missing {
+            0 if self.counted == 0 => None,
+            0 => Some(counted),
+            1 => Some(format!("{counted}, and 1 is missing")),
+            entries => Some(format!("{counted}, and {} are missing", number(entries as usize))),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Audits the entries that the replay cannot apply, from their reconstructed counts.
+//!
+//! Each parent's account continues across the holes between them. What it knew becomes unknown at a hole, and a symptom
+//! stays as it was until later evidence decides.
+
+use super::Audit;
+use crate::fsm::state::State;
+use crate::replay::clock::EntryRef;
+use crate::replay::reconstruct::CountedStretch;
+use crate::types::Index;
+
+impl Audit<'_> {
+    /// Returns the last entry that was replayed or counted.
+    pub(super) fn last_read(&self) -> Index {
+        self.last.max(self.last_counted)
+    }
+
+    /// Returns false if the replay's state is not the cluster's at the last entry that was read.
+    pub(super) fn has_current_state(&self) -> bool {
+        !self.lacks_base && self.last_counted <= self.last
+    }
+
+    /// Counts the entries since the last one that was read, up to the state at `snapshot`.
+    pub(super) fn count_up_to(&mut self, snapshot: Index, state: &State) {
+        let reconstruction = self.reconstruction.clone();
+        for stretch in reconstruction.between(self.last_read(), snapshot) {
+            self.count_stretch(stretch, Some(state));
+        }
+        self.cross_gap(snapshot, Some(state));
+    }
+
+    /// Counts all entries after the last one that was read, because no state follows them.
+    pub(super) fn count_remaining(&mut self) {
+        let reconstruction = self.reconstruction.clone();
+        for stretch in reconstruction.after(self.last_read()) {
+            self.count_stretch(stretch, None);
+        }
+    }
+
+    fn count_stretch(&mut self, stretch: &CountedStretch, next_state: Option<&State>) {
+        self.cross_gap(stretch.start.index, next_state);
+        self.commit_signs.skip_to(stretch.start.index);
+        if stretch.start.term > self.term {
+            // The election is among the missing entries.
+            self.findings.leader_change = None;
+        }
+        self.children.reconstructed(stretch, next_state, &mut self.findings);
+        self.term = self.term.max(stretch.end.term);
+        self.last_counted = stretch.end.index;
+    }
+
+    /// Notes that the entries after the last one that was read are missing, up to `last_missing`.
+    fn cross_gap(&mut self, last_missing: Index, next_state: Option<&State>) {
+        let first_missing = self.last_read().next();
+        if first_missing > last_missing {
+            return;
+        }
+        self.children.cross_gap(first_missing..=last_missing, next_state, &mut self.findings);
+        if self.restore_times.contains_key(&last_missing) {
+            self.children.replace_counts(&EntryRef { index: last_missing, ..EntryRef::default() }, &mut self.findings);
+        }
+    }
+}
