@@ -167,6 +167,7 @@ pub fn figure(log: &LogView, number: usize, chart: &Chart, view: ChartView) -> M
                 svg.area width="100%" height=(height) role="img" aria-label=(label) {
                     title { (label) }
                     (bands(log, &view, bottom))
+                    (unknown_counts(log, chart, &view, bottom))
                     @for lane in &lanes { (steps(log, number, chart, lane, &view)) (intervals(lane, &chart.findings, &view)) }
                     (rules(log, &pins, &view, bottom))
                     (labels("pins", &pins, &view, TERMS + 14))
@@ -208,20 +209,21 @@ fn bands(log: &LogView, view: &ChartView, bottom: u32) -> Markup {
                 visibility=[(!fits).then_some("hidden")] { (text) }
             @if fits { ({ free = left / 100.0 * NOMINAL + width(&text); "" }) }
         }
-        @for (lost, next) in gaps(log) {
-            @let (left, right) = (view.at(lost).clamp(0.0, 100.0), view.at(next).clamp(0.0, 100.0));
-            rect.gap data-i=(lost) data-j=(next) x=(percent(left)) y="0" width=(percent(right - left)) height=(bottom)
-                visibility=[(right <= left).then_some("hidden")] { title { "no counts from entry " (lost) " to " (next) } }
-        }
     }
 }
 
-/// The first missing entry of each gap, and the snapshot after it.
-fn gaps(log: &LogView) -> impl Iterator<Item = (Index, Index)> {
-    log.cluster.changes.windows(2).filter_map(|pair| match pair {
-        [lost, next] if lost.counts.is_none() => Some((lost.index, next.index)),
-        _ => None,
-    })
+/// Shades the entries after which the counts are unknown, so that they cannot pass for zero.
+fn unknown_counts(log: &LogView, chart: &Chart, view: &ChartView, bottom: u32) -> Markup {
+    let ends = chart.changes.iter().skip(1).map(|next| next.index).chain([log.range.1.next()]);
+    html! {
+        @for (change, end) in chart.changes.iter().zip(ends).filter(|(change, end)| change.is_unknown() && change.index < *end) {
+            @let (left, right) = (view.at(change.index).clamp(0.0, 100.0), view.at(end).clamp(0.0, 100.0));
+            rect.gap data-i=(change.index) data-j=(end) x=(percent(left)) y="0" width=(percent(right - left)) height=(bottom)
+                visibility=[(right <= left).then_some("hidden")] {
+                title { "the counts are unknown from entry " (change.index) " to " (end.prev()) }
+            }
+        }
+    }
 }
 
 fn term_label(log: &LogView, span: &TermSpan) -> String {

@@ -9,6 +9,7 @@ use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
 use crate::audit::words::prose::Prose;
 use crate::audit::words::{self, FaultWords, job_name};
+use crate::report::track::CountChange;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, IndexSpan};
 
@@ -65,7 +66,7 @@ fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Ma
     html! {
         @if !open.is_empty() { (table(open, log, explained)) }
         @if !folded.is_empty() {
-            details { summary { (folded.len()) " jobs were counted wrong and healed" } (table(folded, log, explained)) }
+            details { summary { (folded.len()) " jobs were counted wrong earlier" } (table(folded, log, explained)) }
         }
     }
 }
@@ -93,7 +94,7 @@ fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet
                 td data-label="Since" { (sentence(&words::period(fault), explained)) }
                 td data-label="Why" { (reason(fault)) }
                 td data-label="State" {
-                    @if !fault.wrong_now { span.good { "✓ healed" } }
+                    @if !fault.wrong_now { (ending(fault)) }
                     @else if fault.is_harmless() { "harmless" }
                     @else { strong.bad { "✗ wrong now" } }
                     @if *more > 0 { div.quiet { (more) " more below" } }
@@ -101,6 +102,10 @@ fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet
             } } }
         }
     }
+}
+
+fn ending(fault: &Fault) -> Markup {
+    html! { @if fault.unknown_from().is_some() { span.quiet { (fault.ending()) } } @else { span.good { "✓ " (fault.ending()) } } }
 }
 
 struct ShownCount {
@@ -141,11 +146,12 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
         details.job open[is_open] {
             summary id=(format!("job-{number}")) {
                 h3 { (visible(&chart.name())) }
-                span.quiet { @match chart.changes.last().map(|change| change.counts) {
-                    Some(Some(counts)) => @for (i, (name, count)) in chart.lanes().iter().zip(counts).enumerate() {
-                        @if i > 0 { ", " } (name) " " (signed(count))
+                span.quiet { @match chart.changes.last() {
+                    Some(CountChange { counts: Some(counts), .. }) => @for (i, (name, count)) in chart.lanes().iter().zip(counts).enumerate() {
+                        @if i > 0 { ", " } (name) " " (signed(*count))
                     },
-                    Some(None) => "no longer exists",
+                    Some(change) if change.is_unknown() => "its last counts are unknown",
+                    Some(_) => "no longer exists",
                     None => "",
                 } }
             }
@@ -154,7 +160,7 @@ fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_
                     div {
                         @let caption = if log.types.is_empty() { "The state," } else { "The whole log," };
                         (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption }))
-                        @if !faults.is_empty() { (legend()) }
+                        (legend(!faults.is_empty(), chart))
                         @if let Some(range) = near {
                             (chart::figure(log, number, chart, chart::ChartView { range, caption: "Close-up," }))
                         }
@@ -196,7 +202,7 @@ fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) 
         @if fault.wrong_now {
             article.card.error[!fault.is_harmless()] { h4 { (visible(title)) } (text) }
         } @else {
-            details.card open[is_only] { summary { span.good { "✓ healed" } " " (visible(title)) } (text) }
+            details.card open[is_only] { summary { (ending(fault)) " " (visible(title)) } (text) }
         }
     }
 }
@@ -214,14 +220,18 @@ fn findings(mut findings: Vec<&Finding>, explained: &EntrySet) -> Markup {
     }
 }
 
-fn legend() -> Markup {
+fn legend(has_faults: bool, chart: &Chart) -> Markup {
+    let has_unknown_counts = chart.changes.iter().any(CountChange::is_unknown);
     html! {
-        p.legend {
-            span { span.key.negative {} " below zero" }
-            span { span.key.drift {} " differs from the children that exist" }
-            span { span.key.leader {} " leader election" }
-            span { span.key.at {} " a count goes wrong" }
-        }
+        @if has_faults || has_unknown_counts { p.legend {
+            @if has_faults {
+                span { span.key.negative {} " below zero" }
+                span { span.key.drift {} " differs from the children that exist" }
+                span { span.key.leader {} " leader election" }
+                span { span.key.at {} " a count goes wrong" }
+            }
+            @if has_unknown_counts { span { span.key.unknown {} " the counts are unknown" } }
+        } }
     }
 }
 
