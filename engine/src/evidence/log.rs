@@ -144,6 +144,12 @@ pub trait Log: Send + Sync {
         false
     }
 
+    /// Returns false if the range is known to have no empty entry, without reading it.
+    #[doc(hidden)]
+    fn may_have_noop_in(&self, _range: RangeInclusive<Index>) -> bool {
+        true
+    }
+
     /// The text of the file `node-id` in the log's data directory. A log that is altered or followed has none.
     #[doc(hidden)]
     fn node_id(&self) -> Option<&str> {

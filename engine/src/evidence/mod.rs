@@ -49,6 +49,7 @@ mod loose;
 pub(crate) mod mirror;
 pub mod msgpack;
 mod node_id;
+mod noops;
 mod omitted;
 pub mod parcel;
 mod pinned;

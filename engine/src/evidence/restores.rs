@@ -101,9 +101,13 @@ impl Evidence {
 
     /// `None` if `index` has an entry, or if a gap or another term comes first.
     fn empty_entry_after(&self, index: Index) -> Option<EmptyEntry> {
+        let range = index..=Index(index.0.saturating_add(MOST_WAITING));
+        if !self.log.may_have_noop_in(range.clone()) {
+            return None;
+        }
         let (mut expected, mut first_term, mut found) = (index.next(), None, None);
         // A log that cannot be read proves no restore, and the next scan reports the error.
-        let _ = self.log.scan(index..=Index(index.0.saturating_add(MOST_WAITING)), &mut |scanned| {
+        let _ = self.log.scan(range, &mut |scanned| {
             let Scanned::Entry(record) = scanned else { return ControlFlow::Continue(()) };
             if record.index != expected || *first_term.get_or_insert(record.term) != record.term {
                 return ControlFlow::Break(());

@@ -27,7 +27,7 @@ use crate::entry::body::restart;
 use crate::entry::message_type::{MessageTypes, number_of};
 use crate::error::Error;
 use crate::evidence::snapshot::Integrity;
-use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, NoLog, Record, Scanned};
+use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, LogType, NoLog, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::state::{State, StateMismatch};
 use crate::types::{Index, Position};
@@ -207,11 +207,11 @@ impl ReplaySource {
         mut notes: impl Notes,
     ) -> Result<Option<Replay>, Error> {
         let StartOptions { extent, infers_lazily, preview } = options;
-        let ReplaySource { evidence, proven, altered } = self;
-        let path = &evidence.window.path;
+        let ReplaySource { mut evidence, proven, altered } = self;
         let mut snapshots = start::decode_ahead(&evidence, plan);
         let proven = proven.max(committed::by_snapshots(&evidence));
-        let (holdings, survey) = first_pass(&evidence, plan, preview, &mut notes)?;
+        let (holdings, survey) = first_pass(&mut evidence, plan, preview, &mut notes)?;
+        let path = &evidence.window.path;
         let Some(last) = holdings.last() else {
             if let Some(Integrity::Bad(why)) = evidence.snapshots.last().map(|snapshot| snapshot.verify()) {
                 let detail = format!("there is no log, and no snapshot that can be used: {why}");
@@ -326,7 +326,7 @@ impl ReplaySource {
 
 /// Reads the log for its holes, for the signs of its version and for the caller's `preview`, as far as those are needed.
 fn first_pass<'p>(
-    evidence: &Evidence,
+    evidence: &mut Evidence,
     plan: &'p ReplayPlan,
     mut preview: Option<EntryPreview<'_>>,
     notes: impl Notes,
@@ -336,15 +336,23 @@ fn first_pass<'p>(
     if plan.rules != RulesName::Auto && preview.is_none() && plan.purpose == Purpose::State {
         return Ok((start::holdings(evidence, notes)?, survey));
     }
+    let mut noops = Vec::new();
     let mut observe = |scanned: &Scanned<'_>| {
         if plan.rules == RulesName::Auto {
             survey.add(scanned);
         }
-        if let (Some(preview), Scanned::Entry(record)) = (&mut preview, scanned) {
+        let Scanned::Entry(record) = scanned else { return };
+        if record.kind == LogType::Noop {
+            noops.push(record.index);
+        }
+        if let Some(preview) = &mut preview {
             preview(record);
         }
     };
     let holdings = start::holdings_with(evidence, Some(&mut observe), notes)?;
+    if !holdings.holes.is_empty() {
+        evidence.remember_noops(noops);
+    }
     Ok((holdings, survey))
 }
 

@@ -42,6 +42,10 @@ impl Bounds {
         self.max.saturating_sub(self.min) < i64::MAX / 2
     }
 
+    pub fn nearest_to_zero(self) -> i64 {
+        self.min.max(0).min(self.max)
+    }
+
     pub fn can_be_zero(self) -> bool {
         self.min <= 0 && 0 <= self.max
     }

@@ -110,9 +110,6 @@ impl ParentAccount {
     pub fn lose_track(&mut self, last: Index) {
         let first_missing = SentEntry { at: EntryRef { index: last.next(), ..EntryRef::default() }, sender: None };
         self.record(&first_missing, &[CountEvent::Observed(Balance::UNKNOWN)]);
-        for history in [&mut self.pending, &mut self.running, &mut self.dead] {
-            history.known_shift = 0;
-        }
     }
 
     /// Notes that an entry has replaced the counts. That matters only where no snapshot limits the error, because
@@ -217,7 +214,7 @@ struct CounterHistory {
     drift: CountSymptom,
     negative: CountSymptom,
     is_too_low: bool,
-    /// The sum of the known miscounts since the error became unknown.
+    /// The least error that was last certain, plus the known miscounts since then.
     known_shift: i64,
     /// True if the counter may have been negative unseen, at some time since it was last right.
     may_have_been_negative: bool,
@@ -235,7 +232,7 @@ impl CounterHistory {
         let is_wrong = is_wrong(counter, error);
         let is_negative = change.after.stored[counter].is_negative();
         if is_wrong.is_some() {
-            self.known_shift = 0;
+            self.known_shift = error.nearest_to_zero();
         }
         let is_proven_by_cause = is_wrong.is_none() && self.is_proven_by(cause.as_ref(), counter, change);
         let drift = if is_proven_by_cause { self.drift.presume(index) } else { self.drift.update(index, is_wrong) };
@@ -272,7 +269,7 @@ impl CounterHistory {
     }
 
     /// Judges a cause while the error is unknown. A count cannot be right on both sides of a miscount, but the miscount
-    /// can have cancelled an earlier one.
+    /// can have cancelled an earlier one, even from before a hole.
     fn is_proven_by(&mut self, cause: Option<&CountCause>, counter: Counter, change: &BalanceChange<'_>) -> bool {
         let (Some(CountCause::Child { miscount, .. }), Some(direction)) = (cause, change.direction(counter)) else {
             return false;
