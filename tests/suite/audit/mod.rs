@@ -6,6 +6,7 @@ mod count_story;
 mod findings;
 #[cfg(unix)]
 mod following;
+mod holes;
 mod investigation;
 #[cfg(target_os = "linux")]
 mod lost_output;

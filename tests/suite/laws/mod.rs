@@ -30,5 +30,6 @@ mod halves;
 mod narrowing;
 #[cfg(all(target_os = "linux", feature = "live", feature = "parquet"))]
 mod options;
+mod parts;
 mod sentences;
 mod support;

@@ -12,6 +12,7 @@ pub mod dice;
 pub mod findings;
 pub mod memo;
 pub mod memory;
+pub mod parts;
 pub mod readable;
 pub mod recorded_entry;
 #[cfg(unix)]

@@ -1,0 +1,200 @@
+//! A hole in a log hides only what was in it, and every command says what it could not see.
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::production::{report, text};
+use crate::support::commands::{fixture, run_to};
+use crate::support::parts::RecordedLog;
+use crate::support::run::raftscope;
+
+fn path(folder: &TempDir) -> &str {
+    folder.path().to_str().unwrap()
+}
+
+/// Entry 61 purges `etl`, 62 registers it again, and 63 takes Running to -1. The log has the entries 26 to 70.
+fn purge() -> RecordedLog {
+    RecordedLog::open("compacted/purge/raft.tar.xz")
+}
+
+/// Returns the index and the children of each negative count of a parent.
+fn negatives(audit: &Value, parent: &str) -> Value {
+    let faults = audit["faults"].as_array().unwrap().iter().filter(|fault| fault["parent"] == parent);
+    let findings = faults.flat_map(|fault| fault["findings"].as_array().unwrap());
+    let negatives = findings.filter(|finding| finding["kind"] == "negative");
+    negatives.map(|finding| json!([finding["index"], finding["children"][0]["job"]])).collect()
+}
+
+fn counts_at(log: &str, job: &str, index: u64) -> Value {
+    let rows = raftscope(["timeline", "--json", "--filter", &format!("job={job}"), log]).json();
+    rows.as_array().unwrap().iter().find(|row| row["index"] == index).map_or(Value::Null, |row| row["children"].clone())
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_fault_after_a_hole_is_found_without_a_snapshot() {
+    let log = RecordedLog::open("horizontal_hey").part(|index| index != 500, &[]);
+    let audit = report(1, &[path(&log)]);
+    assert_eq!(audit["faults"][0]["causes"][0]["index"], 1609);
+    assert_eq!(audit["entries"], json!({"replayed": 499, "counted": 2545, "missing": 1}));
+}
+
+#[test]
+fn a_fault_before_a_hole_keeps_its_cause_and_its_child() {
+    let whole = report(1, &[&fixture("compacted/purge/raft.tar.xz")]);
+    for snapshots in [&[69, 70][..], &[]] {
+        let log = purge().part(|index| index != 67, snapshots);
+        let audit = report(1, &["--allow-incomplete", path(&log)]);
+        assert_eq!(audit["faults"][0]["causes"][0]["index"], 61);
+        assert_eq!(negatives(&audit, "etl"), negatives(&whole, "etl"));
+    }
+}
+
+#[test]
+fn an_entry_that_cannot_be_decoded_is_a_hole() {
+    let mut recorded = purge();
+    recorded.entries.iter_mut().find(|entry| entry.index == 67).unwrap().data = vec![4, 0xc1];
+    let audit = report(1, &[path(&recorded.part(|_| true, &[69, 70]))]);
+    assert_eq!(audit["faults"][0]["causes"][0]["index"], 61);
+    assert_eq!(audit["entries"], json!({"replayed": 1, "counted": 43, "missing": 1}));
+}
+
+#[test]
+fn a_quiet_audit_warns_of_what_it_was_allowed_to_miss() {
+    let log = RecordedLog::open("compacted/eight-parents/whole.tar.xz").part(|index| index <= 20 && index != 10, &[]);
+    let tally = "10 entries were only counted, and 1 is missing";
+    let answer = text(3, &["audit", path(&log)]);
+    assert!(
+        answer.starts_with("Problems in the log") && answer.contains("No wrong count was found. 9 entries"),
+        "{answer}"
+    );
+    assert!(answer.contains(tally), "{answer}");
+    for format in ["table", "json", "csv"] {
+        let quiet = run_to(0, &["audit", "--quiet", "--allow-incomplete", "--format", format, path(&log)]);
+        assert!(quiet.stderr.contains(tally), "{format}: {}", quiet.stderr);
+    }
+}
+
+#[test]
+fn a_ledger_keeps_the_faults_on_both_sides_of_a_hole() {
+    let recorded = RecordedLog::open("compacted/eight-parents/whole.tar.xz");
+    let log = recorded.part(|index| index != 70, &[]);
+    let ledger = log.path().join("ledger.db");
+    let ledger = ledger.to_str().unwrap();
+    let outline = |audit: Value| -> Value {
+        let faults = audit["faults"].as_array().unwrap().iter();
+        faults.map(|f| json!([f["parent"], f["since"]["index"], f["wrong_now"], f["causes"][0]["index"]])).collect()
+    };
+    let of_log = outline(report(1, &["--db", ledger, path(&log)]));
+    assert!(of_log.as_array().unwrap().iter().any(|fault| fault[3].as_u64() > Some(70)), "{of_log}");
+    assert_eq!(outline(report(1, &[ledger])), of_log);
+    let whole = recorded.path.to_str().unwrap();
+    assert_eq!(outline(report(1, &["--db", ledger, whole])), outline(report(1, &[ledger])));
+}
+
+#[test]
+fn a_reconcile_with_an_unknown_result_is_no_repair() {
+    // Nomad's API gave a wrong count after the reconciles at 28 and 44.
+    let name = "compacted/reconcile-taken-for-a-repair.tar.xz";
+    let audit = report(1, &["default/etl", &fixture(name)]);
+    assert_eq!(json!([audit["healed"], audit["faults"][0]["causes"][0]["index"]]), json!([0, 25]));
+
+    let lone = RecordedLog::open(name).part(|_| true, &[]);
+    let fault = &report(0, &["--allow-incomplete", path(&lone)])["faults"][0];
+    assert_eq!(json!([fault["wrong_now"], fault["until"], fault["unknown_from"]]), json!([false, null, 28]));
+    assert!(text(0, &["audit", "--allow-incomplete", path(&lone)]).contains("1 earlier fault may have healed."));
+}
+
+#[test]
+fn children_with_a_prefix_are_counted() {
+    let audit = report(1, &[&fixture("compacted/child-with-id-prefix.tar.xz")]);
+    assert_eq!(negatives(&audit, "export"), json!([[30, "export/dispatch-eu-1798921311-dfe09fc0"]]));
+    // Nomad's API gave these counts after entry 38.
+    let counts = counts_at(&fixture("compacted/slash-in-id-prefix.tar.xz"), "build", 38);
+    assert!([Value::Null, json!({"Pending": 0, "Running": 0, "Dead": 2})].contains(&counts), "{counts}");
+}
+
+#[test]
+fn a_child_whose_evaluation_a_filter_deleted_is_not_taken_for_dead() {
+    let counts = counts_at(&fixture("compacted/evals-deleted-by-filter.tar.xz"), "etl", 28);
+    assert!([Value::Null, json!({"Pending": 3, "Running": 0, "Dead": 1})].contains(&counts), "{counts}");
+}
+
+#[test]
+fn a_negative_count_is_named_even_if_its_child_is_unknown() {
+    let log = fixture("compacted/negative-by-a-collected-child.tar.xz");
+    assert!(text(1, &["doctor", &log]).contains("Entry 32 (term 2) took Running to -1; the log does not show which"));
+    assert!(text(0, &["why", "32", &log]).contains("took a count of import below zero: Running is -1"));
+    assert!(
+        text(0, &["logs", "--filter", "parent=import", &log]).contains("32 AllocClientUpdate import/(unknown child)")
+    );
+}
+
+#[test]
+fn state_prints_the_reconstructed_counts_and_nothing_else() {
+    let log = fixture("compacted/purge/raft.tar.xz");
+    let row = json!({"JobID": "etl", "Namespace": "default", "Children": {"Pending": 0, "Running": -1, "Dead": 1}});
+    let printed = run_to(3, &["state", "--last-index", "63", "etl", &log]);
+    assert_eq!(printed.json(), json!({"JobSummaries": [row]}));
+    let quiet =
+        run_to(0, &["state", "--quiet", "--allow-incomplete", "--last-index", "63", "--format", "ndjson", "etl", &log]);
+    assert_eq!(quiet.ndjson(), [json!({"table": "JobSummaries", "row": row})]);
+    assert!(quiet.stderr.contains("only the reconstructed Children"), "{}", quiet.stderr);
+
+    let lone = purge().part(|_| true, &[]);
+    assert_eq!(run_to(3, &["state", "--last-index", "63", "etl", path(&lone)]).json(), printed.json());
+}
+
+#[test]
+fn state_fails_if_the_counts_answer_nothing() {
+    let log = fixture("compacted/purge/raft.tar.xz");
+    for question in [
+        &["--last-index", "63", "--tables", "Jobs"][..],
+        &["--last-index", "63", "--jq", ".Jobs[]"],
+        &["--last-index", "63", "--filter", "status=running"],
+        &["--last-index", "30", "etl"],
+    ] {
+        let failed = run_to(3, &[&["state", "--allow-incomplete"], question, &[&log]].concat());
+        assert_eq!(failed.stdout, "", "{question:?}");
+    }
+}
+
+#[test]
+fn the_investigation_by_hand_works_before_a_hole() {
+    let log = purge().part(|index| index != 67, &[69, 70]);
+    let listed = raftscope(["logs", "--filter", "parent=etl", path(&log)]).stdout;
+    assert!(listed.lines().any(|row| row.contains(" 63 ") && row.contains("running → dead")), "{listed}");
+
+    let ledger = log.path().join("ledger.db");
+    let ledger = ledger.to_str().unwrap();
+    run_to(1, &["audit", "--db", ledger, path(&log)]);
+    for evidence in [path(&log), ledger] {
+        let rows = run_to(3, &["timeline", "--json", "--until", "63", "--filter", "job=etl", evidence]).json();
+        assert_eq!(rows.as_array().unwrap().last().unwrap()["children"]["Running"], -1, "{evidence}");
+    }
+    let until = "SELECT until_idx FROM v_children WHERE parent = 'etl' AND from_idx = 63";
+    let until: i64 = rusqlite::Connection::open(ledger).unwrap().query_row(until, [], |row| row.get(0)).unwrap();
+    assert_eq!(until, 67);
+}
+
+#[test]
+fn find_warns_that_an_earlier_entry_may_match() {
+    let negative = ".JobSummaries[] | (.Children.Running // 0) < 0";
+    let found = run_to(0, &["find", negative, &fixture("compacted/purge/raft.tar.xz")]);
+    assert!(
+        found.stderr.contains("warning: some entries up to index 69")
+            && found.stderr.contains("an earlier entry may match")
+    );
+    let whole = run_to(0, &["find", negative, &fixture("compacted/eight-parents/whole.tar.xz")]);
+    assert!(!whole.stderr.contains("may match"), "{}", whole.stderr);
+}
+
+#[test]
+fn the_chart_shades_unknown_counts() {
+    let log = purge().part(|index| index != 67, &[69, 70]);
+    let page = log.path().join("report.html");
+    raftscope(["report", "-o", page.to_str().unwrap(), path(&log)]);
+    let page = std::fs::read_to_string(page).unwrap();
+    assert!(page.contains("the counts are unknown from entry 25 to 60"));
+    assert!(page.contains("the counts are unknown from entry 67 to 67"));
+}
