@@ -1,10 +1,10 @@
 //! What a name before PATH, `--namespace` and `--by` add to a filter, and which acts pass one.
 
-use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, launcher};
+use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value};
 use crate::acts::{Act, Action, Subject, TargetKind};
 use crate::coverage::QuestionScope;
 use crate::error::Error;
-use crate::types::{Index, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 
 impl Filter {
     #[doc(hidden)]
@@ -169,22 +169,24 @@ impl Filter {
                 TargetKind::Evaluation => facts.evals.push(id.into()),
                 TargetKind::Deployment => facts.deployments.push(id.into()),
                 TargetKind::Node => facts.nodes.push(id.into()),
-                TargetKind::Job => facts.add_job(job_fact(namespace, id)),
+                TargetKind::Job => facts.add_job(job_fact(namespace, id, &target.job)),
                 TargetKind::Cluster | TargetKind::Object(_) => {}
             }
         }
         if !target.namespace.is_empty() {
-            facts.add_job(job_fact(&target.namespace, &target.job));
+            facts.add_job(job_fact(&target.namespace, &target.job, &target.job));
         }
         facts.sender = Some(self.shown_sender(&act.sender.to_string(), act.sender.accessor()));
         self.matches(&facts, last)
     }
 }
 
-/// An empty `id` leaves only the namespace.
-fn job_fact<'a>(namespace: &'a str, id: &'a str) -> JobFact<'a> {
+/// An empty `id` leaves only the namespace. `owner` is the job that the act is listed under, which for an act on a child
+/// is its real parent.
+fn job_fact<'a>(namespace: &'a str, id: &'a str, owner: &'a str) -> JobFact<'a> {
     let job = Some(id).filter(|id| !id.is_empty());
-    let parent = job.map(|id| launcher(id).unwrap_or_default().into());
+    let parent = if ChildId::is_child_of(id, owner) { owner } else { ChildId::parent_of(id).unwrap_or_default() };
+    let parent = job.and(Some(parent.into()));
     JobFact { namespace: Some(namespace.into()), job: job.map(Into::into), parent, status: None }
 }
 
@@ -201,6 +203,6 @@ pub(super) fn is_about(facts: &Facts<'_>, subject: &Subject) -> bool {
 }
 
 pub(super) fn is_job_or_child(job: &JobFact<'_>, key: &JobKey) -> bool {
-    let names = [job.job.as_deref(), job.parent.as_deref(), job.job.as_deref().and_then(launcher)];
+    let names = [job.job.as_deref(), job.parent.as_deref(), job.job.as_deref().and_then(ChildId::parent_of)];
     Key::Namespace.of_job(job) == Some(&key.namespace) && names.contains(&Some(&key.id))
 }

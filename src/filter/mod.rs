@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::ValueEnum;
 
 use crate::acts::Subject;
-use crate::types::{Index, Term};
+use crate::types::{ChildId, Index, Term};
 
 mod asked;
 #[doc(hidden)]
@@ -78,7 +78,7 @@ impl Key {
     /// The value of a job for the keys that describe jobs.
     fn of_job<'f>(self, job: &'f JobFact<'_>) -> Option<&'f str> {
         match self {
-            Key::Parent => job.parent.as_deref().or_else(|| launcher(job.job.as_deref()?)),
+            Key::Parent => job.parent.as_deref().or_else(|| ChildId::parent_of(job.job.as_deref()?)),
             Key::Job => job.job.as_deref(),
             Key::Namespace => job.namespace.as_deref().map(|n| if n.is_empty() { "default" } else { n }),
             Key::Status => job.status.as_deref(),
@@ -347,10 +347,4 @@ impl Filter {
                 .subject()
                 .is_none_or(|subject| matches!(subject, Subject::Job(_)) || asked::is_about(facts, subject))
     }
-}
-
-/// Returns the parent that the ID of a periodic or dispatched child names.
-#[doc(hidden)]
-pub fn launcher(id: &str) -> Option<&str> {
-    id.get(..["/periodic-", "/dispatch-"].iter().filter_map(|mark| id.rfind(mark)).max()?)
 }

@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use super::{JobFact, asked, launcher};
+use super::{JobFact, asked};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::rows::Row;
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey};
 
 /// Reads a field such as `NodeID`, which the table of nodes itself calls `ID`.
 pub fn field<'r>(table: TableName, row: &'r Row, name: &str) -> Option<Cow<'r, str>> {
@@ -30,7 +30,8 @@ pub fn job_fact<'r>(table: TableName, row: &'r Row, state: &State) -> Option<Job
         (_, Some(id)) => {
             let job = state.job(&JobKey::new(&*namespace, &**id));
             // Evaluations and allocations can outlive a child, whose ID still names its parent.
-            let parent = job.map(|job| &*job.parent_id).or_else(|| launcher(id)).unwrap_or_default().to_owned();
+            let parent =
+                job.map(|job| &*job.parent_id).or_else(|| ChildId::parent_of(id)).unwrap_or_default().to_owned();
             (Some(parent.into()), job.map(|job| job.status.as_str().to_owned().into()))
         }
         (_, None) => (None, None),

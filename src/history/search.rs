@@ -19,7 +19,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{self, Bodies, LogBodies};
-use crate::types::{Index, JobKey, suggest};
+use crate::types::{ChildId, Index, JobKey, suggest};
 use crate::words::{BACKUP_LACKS_THE_PAST, first_few};
 
 /// How well a subject fits the text, the best first.
@@ -234,7 +234,9 @@ impl<'t> Search<'t> {
             return;
         }
         let is_child_of_text = id.strip_prefix(self.text).is_some_and(|rest| rest.starts_with('/'));
-        let is_partial = !is_child_of_text && (id.starts_with(self.text) || id.rsplit('/').next() == Some(self.text));
+        // Answers name a child without its parent, and that name can have slashes of its own.
+        let is_ending = id.strip_suffix(self.text).is_some_and(|rest| rest.ends_with('/'));
+        let is_partial = !is_child_of_text && (id.starts_with(self.text) || is_ending);
         let fit = if self.is_named("job", namespace, id) {
             Some(Fit::Whole)
         } else if self.text.strip_prefix("job:").unwrap_or(self.text).rsplit_once('@') == Some((id, namespace)) {
@@ -243,7 +245,7 @@ impl<'t> Search<'t> {
             is_partial.then_some(Fit::Beginning)
         };
         self.add(fit, || Subject::Job(job_key(namespace, id)));
-        if !id.contains('/') {
+        if ChildId::parse(id).is_none() {
             self.suggest(id);
         }
     }

@@ -3,7 +3,7 @@
 use crate::acts::object::ClusterObject;
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, ObjectRef, Scope, Subject, Target, TargetKind, job_key, parent_by_name};
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey};
 use crate::words::{Event, kind};
 
 pub type EventTest = Box<dyn Fn(&Event) -> bool>;
@@ -77,8 +77,8 @@ fn is_about(act: &Act, subject: &Subject) -> bool {
 fn is_about_child(act: &Act, subject: &Subject) -> bool {
     let Subject::Job(parent) = subject else { return false };
     let target = act.target();
-    target.job.starts_with(&*parent.id)
-        && parent_by_name(&job_key(&target.namespace, &target.job)).as_ref() == Some(parent)
+    ChildId::is_child_of(&target.job, &parent.id)
+        && job_key(&target.namespace, &target.job).namespace == parent.namespace
 }
 
 /// Each dispatched child of a parameterized periodic job is a schedule that launches children of its own.

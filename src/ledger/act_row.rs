@@ -14,7 +14,7 @@ use crate::acts::senders::{Sender, TokenOwner};
 use crate::acts::{Act, Action, Effect, JobPart, JobTarget, NodeTarget, ObjectRef, Scope, Stamp, Target, TargetKind};
 use crate::fsm::id::Id;
 use crate::replay::clock::{EntryTime, TimeSource};
-use crate::types::{Index, JobKey, Term};
+use crate::types::{ChildId, Index, JobKey, Term};
 use crate::words::{Event, kind};
 
 /// The column `facts`: all of an act that no other column has.
@@ -151,7 +151,8 @@ pub(super) fn save_names(conn: &Connection, act: &Act, target: Target) -> Result
     let save = |kind, namespace: &str, id: &str, name: &str| save_name(conn, kind, namespace, id, name);
     let has_name = |kind| matches!(kind, TargetKind::Node | TargetKind::Object(_));
     let Target { kind, namespace, job, object, name } = target;
-    if !job.is_empty() && !job.contains("/dispatch-") && !job.contains("/periodic-") {
+    // `older/name.sql` leaves out the same jobs, so that a migrated ledger has the same rows.
+    if !job.is_empty() && !ChildId::can_begin_with(&job) {
         save(TargetKind::Job, &namespace, &job, "")?;
     }
     if has_name(kind) && !matches!(act.action, Action::Refused(_)) {

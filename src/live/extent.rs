@@ -16,7 +16,7 @@ use super::rights::{NamespaceRight, TokenRights};
 use crate::error::Error;
 use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::model::dependencies::FacilityNeed;
-use crate::types::{JobKey, suggest};
+use crate::types::{ChildId, JobKey, LaunchKind, suggest};
 use crate::words::first_few;
 
 /// In a cluster with at most this many jobs, any trouble of a job is reason enough to read the others.
@@ -155,9 +155,12 @@ impl ReadExtent {
     }
 }
 
-/// The ID of a run is that of its parent, a slash and a suffix. A dispatched job can itself be periodic.
+/// Returns the job that a user registered, given the ParentID of a run. A dispatched job can itself be periodic.
 fn root_of(parent: &str) -> &str {
-    parent.rsplit_once("/dispatch-").map_or(parent, |(root, _)| root)
+    match ChildId::parse(parent) {
+        Some(schedule) if schedule.kind == LaunchKind::Dispatch => schedule.parent,
+        _ => parent,
+    }
 }
 
 pub(super) fn is_in_family(job: &JobKey, root: &JobKey) -> bool {

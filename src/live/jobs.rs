@@ -26,7 +26,7 @@ use crate::model::csi_use::CsiUse;
 use crate::model::outline::GroupOutline;
 use crate::model::statuses::{HasStatus, JobStatus};
 use crate::rows::Row;
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey, LaunchKind};
 
 /// Of the runs of a parent that have succeeded, only this many of the newest are read. No check looks into the others.
 const FINISHED_RUNS: usize = 3;
@@ -282,7 +282,7 @@ fn fields_of_finished_run(job: &ListedJob, allocs: &[&ListedRow<ListedAlloc>]) -
         json!({"Name": name, "Count": slots.len().max(1)})
     });
     let mut fields = Map::from_iter([("TaskGroups".to_owned(), groups.collect())]);
-    if job.id.strip_prefix(&job.parent_id).is_some_and(|suffix| suffix.starts_with("/dispatch-")) {
+    if ChildId::with_parent(&job.id, &job.parent_id).is_some_and(|child| child.kind == LaunchKind::Dispatch) {
         fields.extend([("Dispatched".to_owned(), true.into()), ("ParameterizedJob".to_owned(), json!({}))]);
     }
     fields

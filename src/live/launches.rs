@@ -17,7 +17,7 @@ use crate::evidence::coverage::{CoveredRows, TableCoverage};
 use crate::fsm::table::TableName;
 use crate::model::JobModel;
 use crate::model::statuses::{HasStatus, JobStatus};
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey};
 
 pub(super) fn add(
     plan: &ReadPlan<'_>,
@@ -77,7 +77,7 @@ fn last_launch(
         }
         return Timestamp::from_nanosecond(spec.submit_time().into()).ok();
     };
-    let launched = Timestamp::from_second(newest.id.rsplit_once("/periodic-")?.1.parse().ok()?).ok()?;
+    let launched = Timestamp::from_second(ChildId::parse(&newest.id)?.scheduled_second()?).ok()?;
     let next = spec.periodic().launches_after(launched).next();
     let has_blocked_others = spec.periodic().prohibits_overlap();
     // A child that was still there when the next one was due can have outlived that one.

@@ -13,7 +13,7 @@ use crate::entry::wire::Wire;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::filter::carried;
-use crate::types::Index;
+use crate::types::{ChildId, Index};
 
 /// How many of each kind are kept.
 const LISTED: usize = 5;
@@ -89,14 +89,9 @@ impl BusyTally {
     }
 }
 
-/// The ID of the job that launched or dispatched `job`, or else its own.
-pub(crate) fn parent_id(job: &str) -> &str {
-    job.split("/periodic-").next().and_then(|job| job.split("/dispatch-").next()).unwrap_or(job)
-}
-
 /// A job's name, with its children under that of their parent.
 fn family(namespace: &str, job: &str) -> Cow<'static, str> {
-    let parent = parent_id(job);
+    let parent = ChildId::root(job);
     match namespace {
         _ if job.is_empty() => "".into(),
         "" | "default" => parent.to_owned().into(),

@@ -6,13 +6,12 @@ use std::ops::ControlFlow;
 
 use serde::Serialize;
 
-use super::busiest::parent_id;
 use crate::entry::body::snapshot::RecordBody;
 use crate::entry::wire::Wire;
 use crate::evidence::EvidenceError;
 use crate::evidence::msgpack::Reader;
 use crate::evidence::snapshot::Snapshot;
-use crate::types::{Index, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 
 /// How many jobs are listed.
 const LISTED: usize = 10;
@@ -109,7 +108,7 @@ impl SnapshotContents {
             table.bytes += bytes;
             table.largest = table.largest.max(bytes);
             if let Some(owner) = owner(number, record.value) {
-                let parent = parent_id(&owner.id);
+                let parent = ChildId::root(&owner.id);
                 let job = jobs.entry(JobKey::new(owner.namespace.clone(), parent)).or_default();
                 job.bytes += bytes;
                 match number {

@@ -14,12 +14,17 @@ pub enum LaunchKind {
 }
 
 impl LaunchKind {
-    /// Returns the text that follows the parent's ID.
+    /// Returns the text that follows the parent's ID and a slash.
     fn marker(self) -> &'static str {
         match self {
-            LaunchKind::Periodic => "/periodic-",
-            LaunchKind::Dispatch => "/dispatch-",
+            LaunchKind::Periodic => "periodic-",
+            LaunchKind::Dispatch => "dispatch-",
         }
+    }
+
+    /// Returns the kind of a child's [`name`](ChildId::name), of which the beginning is enough.
+    pub fn of_name(name: &str) -> Option<Self> {
+        [LaunchKind::Periodic, LaunchKind::Dispatch].into_iter().find(|kind| name.starts_with(kind.marker()))
     }
 
     /// Reads the time from the text after the marker.
@@ -52,9 +57,19 @@ pub struct ChildId<'a> {
 impl<'a> ChildId<'a> {
     /// Returns `None` unless the ID has the form of a child's. If it has several readings, the longest parent wins.
     pub fn parse(id: &'a str) -> Option<Self> {
-        let is_untimed_launch = |child: &ChildId<'_>| !child.name.contains('/');
         let timed = ChildId::readings(id).find(|child| child.launch_second.is_some());
-        timed.or_else(|| ChildId::readings(id).find(is_untimed_launch))
+        timed.or_else(|| ChildId::readings(id).find(ChildId::is_whole_name))
+    }
+
+    /// Only the prefix of a dispatch can put a slash into a name, and such a name has its time. Any other slash belongs
+    /// to a later generation, or to a job that is not a child.
+    fn is_whole_name(&self) -> bool {
+        self.launch_second.is_some() || !self.name.contains('/')
+    }
+
+    /// Returns true if `parent` can have launched this job itself, and not through one of its children.
+    pub fn is_child_of(id: &str, parent: &str) -> bool {
+        id.starts_with(parent) && ChildId::with_parent(id, parent).is_some_and(|child| child.is_whole_name())
     }
 
     /// Reads the ID of a job whose ParentID is known. Returns `None` if that parent cannot have launched the job.
@@ -67,11 +82,29 @@ impl<'a> ChildId<'a> {
     pub fn readings(id: &'a str) -> impl Iterator<Item = ChildId<'a>> {
         id.rmatch_indices('/').filter_map(|(slash, _)| {
             let (parent, suffix) = id.split_at(slash);
-            [LaunchKind::Periodic, LaunchKind::Dispatch].into_iter().find_map(|kind| {
-                let launch_second = kind.launch_second(suffix.strip_prefix(kind.marker())?);
-                Some(ChildId { parent, name: suffix.strip_prefix('/')?, kind, launch_second })
-            })
+            let name = suffix.strip_prefix('/')?;
+            let kind = LaunchKind::of_name(name)?;
+            let launch_second = kind.launch_second(name.strip_prefix(kind.marker())?);
+            Some(ChildId { parent, name, kind, launch_second })
         })
+    }
+
+    /// Returns the parent that an ID names, for a job whose ParentID is not at hand.
+    pub fn parent_of(id: &str) -> Option<&str> {
+        Some(ChildId::parse(id)?.parent)
+    }
+
+    /// Returns true if the text can be a child's ID, or the beginning of one that reaches past the parent.
+    pub fn can_begin_with(text: &str) -> bool {
+        ChildId::readings(text).next().is_some()
+    }
+
+    /// Returns the time for which a periodic job launched this child, in Unix seconds. A dispatch has no such time.
+    pub fn scheduled_second(self) -> Option<i64> {
+        match self.kind {
+            LaunchKind::Periodic => self.launch_second,
+            LaunchKind::Dispatch => None,
+        }
     }
 
     /// Returns the ID of the job that a user registered: the ID itself, its parent, or the parent of that one.
@@ -108,6 +141,13 @@ mod tests {
     }
 
     #[test]
+    fn only_a_periodic_launch_has_a_scheduled_time() {
+        let second = |id| ChildId::parse(id).unwrap().scheduled_second();
+        assert_eq!(second("etl/dispatch-a/b-1798566584-c0c9ab41/periodic-17"), Some(17));
+        assert_eq!(second("etl/dispatch-a/periodic-7-1798566584-12345678"), None);
+    }
+
+    #[test]
     fn other_jobs_are_not_children() {
         for id in ["etl", "team/etl", "dispatch-1798566584-c0c9ab41", "team/dispatch-center/web"] {
             assert_eq!(ChildId::parse(id), None, "{id}");
@@ -120,6 +160,7 @@ mod tests {
         assert_eq!(ChildId::parse(id).unwrap().parent, "etl/dispatch-a");
         assert_eq!(ChildId::with_parent(id, "etl").unwrap().launch_second, Some(1798566584));
         assert_eq!(ChildId::with_parent(id, "et"), None);
+        assert!(ChildId::is_child_of(id, "etl") && !ChildId::is_child_of(&format!("{id}/periodic-17"), "etl"));
         assert_eq!(ChildId::root("etl/dispatch-a/b-1798566584-c0c9ab41/periodic-17"), "etl");
     }
 }

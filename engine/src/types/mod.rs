@@ -87,7 +87,7 @@ impl JobKey {
     /// Returns the job that launched this one, if the ID has the form that Nomad gives to children.
     #[doc(hidden)]
     pub fn parent_by_name(&self) -> Option<JobKey> {
-        Some(JobKey::new(self.namespace.clone(), ChildId::parse(&self.id)?.parent))
+        Some(JobKey::new(self.namespace.clone(), ChildId::parent_of(&self.id)?))
     }
 
     pub fn new(namespace: impl Into<Arc<str>>, id: impl Into<Arc<str>>) -> Self {

@@ -22,11 +22,11 @@ use crate::fsm::row::{Job, Origin};
 use crate::model::JobModel;
 use crate::model::statuses::{EvalStatus, HasStatus};
 use crate::rows::{Row, StateRow};
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey, LaunchKind};
 
 /// Whether a job is a launch of a periodic job.
 pub(crate) fn is_launch(job: &JobBody<'_>) -> bool {
-    !job.parent_id.is_empty() && job.id.rsplit('/').next().is_some_and(|name| name.starts_with("periodic-"))
+    !job.parent_id.is_empty() && ChildId::parse(&job.id).is_some_and(|child| child.kind == LaunchKind::Periodic)
 }
 
 impl ActReader<'_> {

@@ -12,7 +12,7 @@ use crate::fsm::table::TableName;
 use crate::model::JobModel;
 use crate::model::statuses::{HasStatus, JobStatus};
 use crate::replay::clock::EntryTime;
-use crate::types::{Index, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 
 /// A launch that is submitted this soon after the second in its ID counts as scheduled, unless the leader is new. This
 /// saves reading the schedule for nearly all launches.
@@ -29,7 +29,7 @@ const CATCH_UP_ENTRIES: u64 = 100;
 impl ActReader<'_> {
     pub(super) fn launch(&mut self, child: &JobKey, body: &JobBody<'_>, request: &Request<'_>) -> JobAction {
         // The ID of a child ends with the second that it is for. A forced launch is for the second of the request.
-        let second = child.id.rsplit_once('-').and_then(|(_, second)| second.parse().ok());
+        let second = ChildId::parse(&child.id).and_then(ChildId::scheduled_second);
         let Some((parent, second)) = jobs::parent_by_name(child).zip(second) else { return JobAction::Launched };
         let action = self.unusual_launch(&parent, second, body, request);
         if request.replayed.is_none() {

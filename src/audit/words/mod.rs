@@ -382,8 +382,7 @@ fn in_short(fault: &Fault) -> String {
 /// What the guilty entry did, with the sender of each act. Returns `None` if the mechanism is unknown.
 pub(crate) fn entry_clause(cause: &Cause, fault: &Fault) -> Option<String> {
     let entry = entry_with_sender(cause.at.index, cause.by.as_deref());
-    let job = cause.job.as_deref().unwrap_or_default();
-    let child = job.rsplit('/').next().unwrap_or(job);
+    let child = negative::child_name(&fault.key(), cause.job.as_deref().unwrap_or_default());
     let Mechanism::Rule(rule) = cause.mechanism() else {
         let comma = if cause.by.is_some() { "" } else { "," };
         return Some(format!("after {entry}{comma} an allocation that had survived a purge went uncounted"));

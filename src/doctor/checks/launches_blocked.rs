@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 use super::support::schedule::WrittenSchedule;
 use super::*;
 use crate::fsm::row::Job;
+use crate::types::ChildId;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LaunchesBlocked {
@@ -37,8 +38,8 @@ impl Check for LaunchesBlocked {
             None => (runs.live_launch.as_ref()?, runs.overlap_changed),
         };
         let child = cluster.state.job(child)?;
-        let (_, name) = child.key.id.rsplit_once('/')?;
-        let launched = Timestamp::from_second(name.strip_prefix("periodic-")?.parse().ok()?).ok()?;
+        let id = ChildId::parse(&child.key.id)?;
+        let launched = Timestamp::from_second(id.scheduled_second()?).ok()?;
         let since = Mark { time: Some(launched), ..Mark::at(child.indexes.create, 0) };
         let periodic = job.model()?.periodic();
         if !periodic.prohibits_overlap() {
@@ -60,7 +61,7 @@ impl Check for LaunchesBlocked {
             let status = if ended.is_some() { "under way".to_owned() } else { child.status.to_string() };
             let schedule = Some(WrittenSchedule::of(periodic));
             let is_partial = job.tracked.submitted.time > Some(start);
-            let symptom = LaunchesBlocked { count, is_partial, run: name.to_owned(), status, schedule };
+            let symptom = LaunchesBlocked { count, is_partial, run: id.name.to_owned(), status, schedule };
             let pause = cluster
                 .tracker
                 .scheduler

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use foldhash::HashSet;
 
-use super::{EntryType, Facts, JobFact, carried, launcher};
+use super::{EntryType, Facts, JobFact, carried};
 use crate::acts::decode;
 use crate::entry::message::Message;
 use crate::evidence::msgpack::DecodeError;
@@ -30,7 +30,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
 use crate::replay::{Replay, Replayed};
 use crate::rows::{LogBodies, StateRow};
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey};
 use owners::{OwnedRow, Owners, key_in, key_of, service_alloc};
 use survey::JobSurvey;
 
@@ -133,7 +133,7 @@ impl Attribution {
     fn parent<'s>(&'s self, job: &'s JobKey, state: Option<&'s State>) -> &'s str {
         let stored = state.and_then(|state| state.job(job)).map(|row| &*row.parent_id);
         let remembered = || self.memories().find_map(|owners| owners.parent(job));
-        stored.or_else(remembered).or_else(|| launcher(&job.id)).unwrap_or_default()
+        stored.or_else(remembered).or_else(|| ChildId::parent_of(&job.id)).unwrap_or_default()
     }
 }
 

@@ -8,11 +8,11 @@ use crate::acts::{carried_evals, decode};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::message::Message;
 use crate::evidence::Record;
-use crate::filter::{Facts, JobFact, launcher};
+use crate::filter::{Facts, JobFact};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::replay::Replayed;
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey};
 
 /// A row that belongs to one job for all its life.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -161,7 +161,7 @@ impl Owners {
     }
 
     fn add_parent(&mut self, job: &JobKey, parent: &str) {
-        if launcher(&job.id).unwrap_or_default() == parent {
+        if ChildId::parent_of(&job.id).unwrap_or_default() == parent {
             self.parents.remove(job);
         } else {
             self.parents.insert(job.clone(), parent.into());

@@ -8,10 +8,10 @@ use crate::acts::{Subject, decode};
 use crate::entry::body::job::JobRegister;
 use crate::entry::message::Message;
 use crate::evidence::{EvidenceError, Record};
-use crate::filter::{Filter, JobFact, Key, carried, launcher};
+use crate::filter::{Filter, JobFact, Key, carried};
 use crate::fsm::state::State;
 use crate::replay::Replay;
-use crate::types::{Index, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 
 /// The jobs that exist at some time in a log.
 #[derive(Clone, Debug, Default)]
@@ -91,7 +91,7 @@ pub fn selects_parent(filter: &Filter, parent: &JobKey) -> bool {
     let is_named = match filter.subject() {
         Some(Subject::Job(job)) if job == parent => true,
         Some(Subject::Job(job)) => {
-            has_parent_key(filter) && job.namespace == parent.namespace && launcher(&job.id) == Some(&parent.id)
+            has_parent_key(filter) && job.namespace == parent.namespace && ChildId::is_child_of(&job.id, &parent.id)
         }
         _ => has_parent_key(filter),
     };

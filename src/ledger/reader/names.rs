@@ -15,7 +15,7 @@ use crate::history::subject::JobLookup;
 use crate::ledger::LedgerError;
 use crate::ledger::act_row::kind_of;
 use crate::ledger::sql::CachedQueries;
-use crate::types::JobKey;
+use crate::types::{ChildId, JobKey, LaunchKind};
 use crate::words::Event;
 
 /// So many IDs with one beginning show that it is ambiguous.
@@ -169,7 +169,7 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
         found.extend(conn.rows(sql, params![beginning, MOST_IDS], target)?);
     }
     // A child that only a snapshot shows has no event.
-    if name.contains("/dispatch-") || name.contains("/periodic-") {
+    if ChildId::can_begin_with(name) {
         let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row
                     WHERE from_snapshot AND (substr(job, 1, length(?1)) = ?1 OR substr(job, 1, length(?2)) = ?2) LIMIT ?3";
         found.extend(conn.rows(sql, params![before_namespace, after_namespace, MOST_IDS], target)?);
@@ -180,7 +180,7 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
         for beginning in &beginnings {
             found.extend(conn.rows(&format!("{sql} LIMIT {MOST_IDS}"), [beginning], target)?);
         }
-        if name.starts_with("dispatch-") || name.starts_with("periodic-") {
+        if LaunchKind::of_name(name).is_some() {
             let sql = format!("SELECT DISTINCT {columns} FROM {table} WHERE substr(object, -length(?1)) = ?1");
             found.extend(conn.rows(&sql, [name], target)?);
         }

@@ -18,18 +18,17 @@ const GAPS: &str = "verb IN ('missing', 'restored', 'restore_unexplained')";
 const NODE_ACTS: &str = "verb IN ('joined', 'rejoined', 'registered', 'drain_started', 'eligibility', 'purged')";
 const JOB_ACTS: &str = "verb IN ('stopped', 'purged', 'scaled_to') \
                         OR verb = 'changed' AND (kind != 'scaled' OR instr(facts, '\"to\":0'))";
+/// The dispatches of the job `?3`, and of every job whose descendant it can be.
+const FAMILY_DISPATCHES: &str = "verb = 'dispatched' AND instr(?3 || '/', job || '/') = 1";
 
 impl LedgerFile {
     /// The operations that the history of `subject` can mention, or all of them, as they were at the end of `span`.
     #[doc(hidden)]
     pub fn operations(&self, subject: Option<&Subject>, span: &LedgerSpan) -> Result<OperationList, LedgerError> {
         let mut operations = OperationList::default();
-        let (acts, parent) = match subject {
+        let (acts, job) = match subject {
             Some(Subject::Node(..)) => (NODE_ACTS.to_owned(), ""),
-            Some(Subject::Job(key)) => (
-                format!("{JOB_ACTS} OR verb = 'dispatched' AND job = ?3"),
-                key.id.split("/dispatch-").next().unwrap_or(""),
-            ),
+            Some(Subject::Job(key)) => (format!("{JOB_ACTS} OR {FAMILY_DISPATCHES}"), &*key.id),
             _ => (format!("{NODE_ACTS} OR {JOB_ACTS} OR verb = 'dispatched'"), ""),
         };
         let Some((from, to)) = span.entries else { return Ok(operations) };
@@ -37,7 +36,7 @@ impl LedgerFile {
         let mut next = self.query(|conn| first_act_from(conn, Index(0)))?.max(self.last_unrelated_entry(from)?);
         while let Some(first) = next.filter(|first| *first <= to) {
             let last = Index(first.0.saturating_add(PAGE)).min(to);
-            let rows = self.query(|_| self.act_rows("event", &condition, (int(first.0), int(last.0), parent)))?;
+            let rows = self.query(|_| self.act_rows("event", &condition, (int(first.0), int(last.0), job)))?;
             rows.iter().for_each(|row| operations.note(&row.act));
             next = self.query(|conn| first_act_from(conn, last.next()))?.filter(|_| last < to);
         }

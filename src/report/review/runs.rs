@@ -11,7 +11,7 @@ use foldhash::HashMap;
 use crate::acts::parent_by_name;
 use crate::doctor::Mark;
 use crate::ledger::JobPhase;
-use crate::types::{Index, JobKey};
+use crate::types::{ChildId, Index, JobKey};
 
 #[derive(Debug, Default)]
 pub(super) struct ParentReview {
@@ -107,8 +107,19 @@ impl RunCounter {
         }
     }
 
+    /// An ID can have several readings, so a parent that the ledger has shown comes first.
+    fn parent_of(&self, job: &JobKey) -> Option<JobKey> {
+        for child in ChildId::readings(&job.id) {
+            let parent = JobKey::new(job.namespace.clone(), child.parent);
+            if self.parents.contains_key(&parent) && ChildId::is_child_of(&job.id, child.parent) {
+                return Some(parent);
+            }
+        }
+        parent_by_name(job)
+    }
+
     fn count(&mut self, job: &JobKey, child: ChildPhase) {
-        let Some(parent) = parent_by_name(job) else { return };
+        let Some(parent) = self.parent_of(job) else { return };
         // A child can outlive its parent.
         let unseen = ParentReview { retired: Some(Index(0)), ..ParentReview::default() };
         let parent = self.parents.entry(parent).or_insert(unseen);

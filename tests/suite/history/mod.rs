@@ -3,6 +3,7 @@
 mod changes;
 pub mod command;
 mod facts;
+mod id_prefixes;
 mod memory;
 mod operations;
 mod production;

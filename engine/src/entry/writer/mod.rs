@@ -16,7 +16,7 @@ use super::body::job::JobRegister;
 use super::message_type::numbers::{JOB_REGISTER, NODE_REGISTER, ROOT_KEY_META};
 use super::wire::Wire;
 use crate::evidence::msgpack::{Reader, Result, Token};
-use crate::types::Version;
+use crate::types::{ChildId, Version};
 use keys::{KeyChange, KeySet, MAIN, Part, changes};
 
 /// The releases that can have written something. The writer of an entry is the leader of its term.
@@ -47,9 +47,6 @@ impl WriterRelease {
         (before.is_none() || at_least < before).then_some(WriterRelease { at_least, before })
     }
 }
-
-/// In the IDs of the children that leaders derive.
-const DERIVED: [&str; 2] = ["/periodic-", "/dispatch-"];
 
 /// Leaders up to 1.0.5 gave derived children the status of their parent (nomad#10145).
 const NO_STATUS_IN_CHILDREN: Version = Version::new(1, 0, 6);
@@ -252,7 +249,7 @@ impl WriterSigns {
         let Ok(request) = JobRegister::read(&mut Reader::new(body)) else { return };
         let Some(job) = &request.job else { return };
         let is_scaling = request.enforce_index && request.eval.is_none();
-        if self.may_copy_status() && !job.status.is_empty() && DERIVED.iter().any(|part| job.id.contains(part)) {
+        if self.may_copy_status() && !job.status.is_empty() && ChildId::parse(&job.id).is_some() {
             self.outdated_by = Some(NO_STATUS_IN_CHILDREN);
         } else if is_scaling && request.job_modify_index == job.modify_index && job.modify_index > job.job_modify_index
         {

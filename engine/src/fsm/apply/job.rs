@@ -6,6 +6,7 @@ use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobApplyTag, JobBatchDeregister, JobDeregister, JobRegister, JobStability};
 use crate::entry::body::restart::JobRestart;
 use crate::entry::content::Digest;
+use crate::types::ChildId;
 
 impl Txn<'_> {
     pub(super) fn job_register(&mut self, request: &JobRegister<'_>) -> Applied {
@@ -68,8 +69,7 @@ impl Txn<'_> {
         if !parent.is_periodic() || parent.is_parameterized() {
             return Ok(None);
         }
-        let launch = job.key.id.rsplit_once("/periodic-").and_then(|(_, unix)| unix.parse::<i64>().ok());
-        let Some(launch) = launch else {
+        let Some(launch) = ChildId::parse(&job.key.id).and_then(ChildId::scheduled_second) else {
             refuse!("couldn't parse launch time from eval: {}", job.key.id);
         };
         let launch = Detail::Launch(Some(GoTime::from_unix_seconds(launch)));

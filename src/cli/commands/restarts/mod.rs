@@ -6,7 +6,7 @@ use clap::Args;
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, Facts, JobFact, launcher};
+use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::restarts::json::SCHEMA_VERSION;
@@ -15,7 +15,7 @@ use raftscope::restarts::story::RestartStep;
 use raftscope::restarts::threshold::Amount;
 use raftscope::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
 use raftscope::rows::LogBodies;
-use raftscope::types::Term;
+use raftscope::types::{ChildId, Term};
 use raftscope::words::times;
 use serde_json::json;
 
@@ -262,7 +262,7 @@ impl RestartsCommand {
         let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
         facts.sender = listed.sender_for(&self.selection.filter).map(Into::into);
         let stored = replay.state().job(&restart.job).map(|job| &*job.parent_id);
-        let parent = stored.or_else(|| launcher(&restart.job.id)).unwrap_or_default();
+        let parent = stored.or_else(|| ChildId::parent_of(&restart.job.id)).unwrap_or_default();
         facts.add_job(JobFact {
             parent: Some(parent.into()),
             status: Some(restart.status.to_string().into()),

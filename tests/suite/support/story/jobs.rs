@@ -24,7 +24,8 @@ impl Story {
 
     pub(super) fn register(&mut self, job: &JobSpec, secret: &str) -> &mut Self {
         let body = self.add_version(job);
-        let eval = body["Periodic"].is_null().then(|| self.new_eval(&job.name(), "job-register"));
+        let is_parent = !body["Periodic"].is_null() || !body["ParameterizedJob"].is_null();
+        let eval = (!is_parent).then(|| self.new_eval(&job.name(), "job-register"));
         self.write(Request::JobRegister, json!({"Job": body, "Eval": eval, "AuthToken": secret}))
     }
 
@@ -34,6 +35,16 @@ impl Story {
         let fields = json!({"ID": name, "Name": name, "ParentID": parent, "Periodic": null});
         let body = self.add_version(&self.jobs[parent].spec.clone().job(fields));
         let eval = self.new_eval(&name, "periodic-job");
+        self.write(Request::JobRegister, json!({"Job": body, "Eval": eval}));
+        name
+    }
+
+    /// Dispatches a parameterized job, as `nomad job dispatch -id-prefix-template` does. Returns the name of the run.
+    pub fn dispatch(&mut self, parent: &str, prefix: &str) -> String {
+        let name = format!("{parent}/dispatch-{prefix}-{}-{:08x}", self.now / SECOND, self.next_index());
+        let fields = json!({"ID": name, "Name": name, "ParentID": parent, "Dispatched": true});
+        let body = self.add_version(&self.jobs[parent].spec.clone().job(fields));
+        let eval = self.new_eval(&name, "job-register");
         self.write(Request::JobRegister, json!({"Job": body, "Eval": eval}));
         name
     }

@@ -17,7 +17,7 @@ use crate::fsm::row::Job;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
 use crate::model::fields::suspects::SuspectFields;
 use crate::model::statuses::{ClientStatus, HasAllocStatus};
-use crate::types::Index;
+use crate::types::{ChildId, Index};
 
 /// Reading a job's versions takes time, so only so many jobs that hold the most are looked at.
 const GROWN_JOBS: usize = 4;
@@ -108,9 +108,10 @@ impl<'e> CapacitySearch<'_, 'e> {
         let limit = usual.saturating_mul(OVERDUE_FACTOR).max(OVERDUE_RUN);
         allocs.retain(|alloc| self.since.elapsed(alloc.tracked.placed).is_some_and(|lasted| lasted > limit));
         let first = allocs.first()?;
+        let id = &*first.row.job_key.id;
         let change = ActChange::RunsOverdue {
             count: count_runs(allocs),
-            first: first.row.job_key.id.rsplit('/').next().unwrap_or_default().to_owned(),
+            first: ChildId::with_parent(id, &holder.job.key.id).map_or(id, |child| child.name).to_owned(),
             usual_nanos: usual.as_nanos().try_into().unwrap_or(i64::MAX),
         };
         Some(self.job.cluster.event(first.tracked.placed, holder.object(), change))

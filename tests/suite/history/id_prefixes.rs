@@ -1,0 +1,159 @@
+//! Tests the answers about children that were dispatched with `-id-prefix-template`.
+
+use jiff::ToSpan;
+use serde_json::{Value, json};
+use tempfile::{TempDir, tempdir};
+
+use crate::support::commands::run_to;
+use crate::support::story::{JobSpec, Story, batch, service};
+
+const PREFIXES: [&str; 4] = ["2027-01", "feature/login", "nightly/periodic-7", "a/b/dispatch-c"];
+
+fn build() -> JobSpec {
+    batch("build").job(json!({"ParameterizedJob": {"Payload": "optional"}}))
+}
+
+/// Returns a story in which one child of `build` is running, and the ID of that child.
+fn with_running_child(prefix: &str) -> (Story, String) {
+    let mut story = Story::new();
+    let child = story.submit(&build()).dispatch("build", prefix);
+    let alloc = story.place(&child, "ash");
+    story.complete_evals(&child).start(alloc);
+    (story, child)
+}
+
+fn without_parent(child: &str) -> &str {
+    child.strip_prefix("build/").unwrap()
+}
+
+struct StoryLedger {
+    path: String,
+    _dir: TempDir,
+}
+
+impl StoryLedger {
+    fn of(story: &Story) -> Self {
+        let dir = tempdir().unwrap();
+        let path = dir.path().join("ledger.db").display().to_string();
+        story.ask(&["audit", "--exit-zero", "--db", &path]).expect_code(0);
+        StoryLedger { path, _dir: dir }
+    }
+
+    fn ask(&self, arguments: &[&str]) -> String {
+        run_to(0, &[arguments, &[&self.path]].concat()).stdout
+    }
+}
+
+#[test]
+fn history_lists_a_dispatch_under_its_parent() {
+    for prefix in PREFIXES {
+        let (story, child) = with_running_child(prefix);
+        let history = story.ask(&["history", "--all", "build"]).expect_code(0).stdout;
+        assert!(history.contains(&format!("dispatched {}", without_parent(&child))), "{history}");
+        assert!(history.contains("placed"), "{history}");
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn the_name_that_history_prints_finds_the_child() {
+    for prefix in PREFIXES {
+        let (story, child) = with_running_child(prefix);
+        let ledger = StoryLedger::of(&story);
+        let expected = story.ask(&["history", &child]).expect_code(0).stdout;
+        assert!(expected.contains("dispatched"), "{expected}");
+        assert_eq!(story.ask(&["history", without_parent(&child)]).stdout, expected);
+        let expected = expected.replace("the log begins", "the ledger begins");
+        assert_eq!(ledger.ask(&["history", &child]), expected);
+        assert_eq!(ledger.ask(&["history", without_parent(&child)]), expected);
+    }
+}
+
+#[test]
+fn a_mistyped_name_with_a_slash_gets_a_suggestion() {
+    let mut story = Story::new();
+    let error = story.submit(&service("team/frontend")).ask(&["history", "team/frontned"]).expect_code(2).stderr;
+    assert!(error.contains("team/frontend"), "{error}");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_filter_for_the_parent_selects_the_child() {
+    for prefix in PREFIXES {
+        let (story, child) = with_running_child(prefix);
+        let state = story.ask(&["state", "--json", "--filter", "parent=build"]).expect_code(0).json();
+        assert_eq!(state["Allocs"][0]["JobID"], child);
+        let entries = |filter: &str| story.ask(&["logs", "--json", "--filter", filter]).expect_code(0).json();
+        assert_eq!(entries("parent=build"), entries(&format!("job={child}")));
+        let arguments = ["history", "--all", "--filter", "parent=build"];
+        let history = story.ask(&arguments).expect_code(0).stdout;
+        // The act of an allocation has only the ID of its job, and this prefix lets that ID name two parents.
+        assert!(history.contains("placed") || prefix.contains("/dispatch-"), "{history}");
+        for text in [history, StoryLedger::of(&story).ask(&arguments)] {
+            assert!(text.contains(&format!("dispatched {}", without_parent(&child))), "{text}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_ledger_knows_the_burst_that_a_child_belongs_to() {
+    let mut story = Story::new();
+    story.submit(&build());
+    let children = Vec::from_iter(PREFIXES.iter().cycle().take(40).map(|prefix| story.dispatch("build", prefix)));
+    let ledger = StoryLedger::of(&story);
+    for child in &children[20..24] {
+        let history = ledger.ask(&["history", child]);
+        assert!(history.contains("(part of "), "{history}");
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn every_answer_about_a_wrong_count_has_the_whole_name_of_the_child() {
+    for prefix in PREFIXES {
+        // A leader before Nomad 1.0.6 gives each child the status of its parent.
+        let mut story = Story::new();
+        let child = story.submit(&build().job(json!({"Status": "running"}))).dispatch("build", prefix);
+        let audit: Value = story.ask(&["audit", "--json"]).expect_code(1).json();
+        let entry = audit["faults"][0]["since"]["index"].to_string();
+        for arguments in [&["audit"][..], &["doctor"], &["why", &entry], &["report", "--format", "markdown"]] {
+            let text = story.ask(arguments).stdout;
+            let names = Vec::from_iter(text.split_whitespace().filter(|word| word.contains("-1767225600-")));
+            assert!(!names.is_empty(), "{arguments:?}: {text}");
+            assert!(names.iter().all(|name| name.contains(without_parent(&child))), "{arguments:?}: {text}");
+        }
+    }
+}
+
+#[test]
+fn doctor_names_the_overdue_run_that_holds_the_capacity() {
+    let mut story = Story::new();
+    story.submit(&build().memory(3000));
+    let quick = story.dispatch("build", "main");
+    let alloc = story.place(&quick, "ash");
+    story.complete_evals(&quick).start(alloc).wait(5.seconds()).succeed(alloc);
+    let slow = story.dispatch("build", "feature/login");
+    let alloc = story.place(&slow, "ash");
+    story.complete_evals(&slow).start(alloc).wait(1.minute());
+    let later = story.dispatch("build", "feature/search");
+    let alloc = story.place(&later, "birch");
+    story.complete_evals(&later).start(alloc).wait(30.minutes());
+    story.submit(&service("web").memory(2000)).find_no_memory("web").wait(10.minutes());
+    let text = story.ask(&["doctor"]).expect_code(1).stdout;
+    assert!(text.contains(&format!("(the first is {})", without_parent(&slow))), "{text}");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_review_counts_the_runs_of_the_parent() {
+    let mut story = Story::new();
+    story.submit(&build());
+    for prefix in PREFIXES {
+        let child = story.dispatch("build", prefix);
+        let alloc = story.place(&child, "ash");
+        story.complete_evals(&child).start(alloc).wait(1.minute()).succeed(alloc);
+    }
+    let review = StoryLedger::of(&story).ask(&["report", "--format", "markdown"]);
+    assert!(review.contains("| build | 4 |") && !review.contains("build/dispatch"), "{review}");
+}
