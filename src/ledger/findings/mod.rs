@@ -15,7 +15,7 @@ pub(super) use self::recall::recall;
 use self::replacement::RowReplacement;
 use self::table::{FAULTS, FINDINGS, FoundRow, RowSubject};
 use super::job_ids::JobIds;
-use super::sql::{CachedQueries, int, stored};
+use super::sql::{CachedQueries, index, int, stored};
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::origin::OlderCopy;
@@ -110,9 +110,14 @@ pub(super) fn add_findings_up_to(
     last: Index,
     children: &NegativeChildren,
 ) -> Result<()> {
+    let sql = "SELECT DISTINCT idx FROM finding WHERE idx > ? AND entry = 'snapshot'";
+    let states = conn.rows(sql, [stored(fault.since.at.index)], |row| row.get(0).map(index))?;
     for finding in fault.findings.iter().filter(|finding| finding.at.index <= last) {
         let row = FoundRow::Finding(finding, children);
-        FINDINGS.backdate(conn, &row)?;
+        // Backdating reads all earlier rows, and can only change a row that begins with a state during this finding.
+        if states.iter().any(|state| row.start() < *state && row.outlasts(*state)) {
+            FINDINGS.backdate(conn, &row)?;
+        }
         FINDINGS.add_if_missing(conn, &row)?;
     }
     inherit_causes(conn, fault.since.at.index)
