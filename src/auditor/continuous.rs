@@ -75,6 +75,14 @@ pub struct ContinuousAudit<'a> {
     pub metrics: Option<&'a MetricsServer>,
 }
 
+#[derive(PartialEq, Eq)]
+enum ReplayEnd {
+    /// The log has started over, or it is time to stop.
+    LogEnded,
+    /// A reader has begun a transaction during the first replay. The ledger has to be opened again.
+    CommitBlocked,
+}
+
 impl ContinuousAudit<'_> {
     /// Runs until the log says to stop. Returns the last answer, or `None` if no replay ever began.
     pub fn run(
@@ -101,10 +109,9 @@ impl ContinuousAudit<'_> {
             watch.start_over(log.cause(), &replay);
             let mut auditor = Auditor::start(self.request, &replay, &bodies, ledger.take())?;
             auditor.recorder = auditor.recorder.map(|recorder| recorder.deferring_flushes(log.longest_turn()));
-            match self.follow(&mut auditor, &mut replay, &mut watch, log, listener, &mut notes) {
-                // A reader has begun a transaction during the first replay.
-                Err(error) if is_busy(&error) => continue,
-                followed => followed?,
+            let end = self.follow(&mut auditor, &mut replay, &mut watch, log, listener, &mut notes)?;
+            if end == ReplayEnd::CommitBlocked {
+                continue;
             }
             ledger = auditor.recorder.take().map(|recorder| recorder.stop(replay.state())).transpose()?;
             // The files can be gone if the replay starts over; the next one then brings the summary.
@@ -122,11 +129,15 @@ impl ContinuousAudit<'_> {
         log: &mut impl GrowingLog,
         listener: &mut impl FindingListener,
         mut notes: impl Notes,
-    ) -> Result<(), Error> {
+    ) -> Result<ReplayEnd, Error> {
         let mut reported = Index(0);
         let mut first_entry = replay.evidence.window.first_index;
         while let Some(turn) = log.advance_or_wait(replay, &mut auditor.subscribers(&mut []))? {
-            let news = if turn == Turn::Grew { auditor.commit(replay, &mut notes)? } else { None };
+            let committed = if turn == Turn::Grew { auditor.commit(replay, &mut notes) } else { Ok(None) };
+            if committed.as_ref().is_err_and(is_busy) {
+                return Ok(ReplayEnd::CommitBlocked);
+            }
+            let news = committed?;
             if let Some(recorder) = &mut auditor.recorder {
                 if let Some(server) = self.metrics {
                     let is_due = turn != Turn::Unknown && server.wants_observation();
@@ -150,7 +161,7 @@ impl ContinuousAudit<'_> {
                 listener.compacted(first, &auditor.audit.remembered_findings());
             }
         }
-        Ok(())
+        Ok(ReplayEnd::LogEnded)
     }
 }
 

@@ -17,10 +17,10 @@ use super::stepping::{HeardFindings, record_in_steps};
 use crate::support::commands::{fixture, run_to};
 use crate::support::{cases, recordings, sampling};
 
-const RULES: &str = "1.11.3";
+pub const RULES: &str = "1.11.3";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Story {
+pub enum Story {
     /// The parent is purged during its first run, so Pending goes below zero after each run.
     Purged,
     /// Each later child also arrives with this status, so each run adds a cause.
@@ -55,7 +55,7 @@ impl Story {
     }
 
     /// Writes the log beside a ledger, and returns its path.
-    fn write(self, runs: usize, ledger: &TestLedger) -> String {
+    pub(super) fn write(self, runs: usize, ledger: &TestLedger) -> String {
         let mut entries = Vec::from_iter((0..runs).flat_map(|run| self.entries_of_run(run)));
         for (entry, index) in entries.iter_mut().zip(1..) {
             entry["Index"] = json!(index);

@@ -12,8 +12,13 @@ use raftscope::error::Error;
 use raftscope::evidence::Damage;
 use raftscope::filter::Filter;
 use raftscope::follow::{FollowPlan, FollowedBodies, Follower, StartCause};
+use raftscope::ledger::{LedgerError, LedgerProblem};
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
 use raftscope::types::Index;
+use rusqlite::Connection;
+
+use super::TestLedger;
+use super::old_faults::{RULES, Story};
 
 struct SteppedLog {
     follower: Follower,
@@ -106,6 +111,19 @@ impl FindingListener for HeardFindings {
 
 /// Commits after every `step` entries.
 pub fn record_in_steps(log: &str, rules: &str, ledger: &str, step: u64) -> HeardFindings {
+    let mut heard = HeardFindings::default();
+    run_recorder(log, rules, ledger, step, &mut heard).unwrap().unwrap();
+    heard
+}
+
+/// The log says to stop when the recorder asks for a second replay.
+fn run_recorder(
+    log: &str,
+    rules: &str,
+    ledger: &str,
+    step: u64,
+    listener: &mut impl FindingListener,
+) -> Result<Option<AuditAnswer>, Error> {
     let path = Path::new(log);
     let mut plan = FollowPlan::default();
     plan.replay.rules = rules.parse().unwrap();
@@ -114,7 +132,52 @@ pub fn record_in_steps(log: &str, rules: &str, ledger: &str, step: u64) -> Heard
     let mut request = AuditRequest::new(&everything, &types);
     request.options.db = Some(Path::new(ledger));
     let mut log = SteppedLog { follower: Follower::new(path, plan), step, reached: None };
-    let mut heard = HeardFindings::default();
-    ContinuousAudit { path, request, metrics: None }.run(&mut log, &mut heard, ()).unwrap().unwrap();
-    heard
+    ContinuousAudit { path, request, metrics: None }.run(&mut log, listener, ())
+}
+
+/// Fails at the first finding, as if the ledger were busy after a commit.
+struct BusyListener;
+
+impl FindingListener for BusyListener {
+    fn start_over(&mut self, _: StartCause) {}
+
+    fn found(&mut self, _: &mut AuditAnswer) -> Result<(), Error> {
+        Err(LedgerError { file: "ledger.db".to_owned(), problem: LedgerProblem::Busy }.into())
+    }
+
+    fn compacted(&mut self, _: Index, _: &[&Finding]) {}
+}
+
+/// Begins a transaction after the recorder has opened the ledger.
+struct LateReader(Connection);
+
+impl FindingListener for LateReader {
+    fn start_over(&mut self, _: StartCause) {
+        self.0.execute_batch("BEGIN; CREATE TEMP TABLE seen AS SELECT idx FROM entry").unwrap();
+    }
+
+    fn found(&mut self, _: &mut AuditAnswer) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn compacted(&mut self, _: Index, _: &[&Finding]) {}
+}
+
+#[test]
+fn a_busy_ledger_after_the_commit_is_an_error() {
+    let ledger = TestLedger::new();
+    let log = Story::Purged.write(1, &ledger);
+    let error = run_recorder(&log, RULES, &ledger.path, 5, &mut BusyListener).err().unwrap();
+    assert!(error.to_string().contains("another process is using this ledger"), "{error}");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_reader_that_blocks_the_first_commit_makes_the_recorder_start_over() {
+    let ledger = TestLedger::new();
+    let log = Story::Purged.write(1, &ledger);
+    ledger.add(&["--rules", RULES, "--until", "1", &log]);
+    let mut reader = LateReader(Connection::open(&ledger.path).unwrap());
+    assert!(run_recorder(&log, RULES, &ledger.path, 5, &mut reader).unwrap().is_none());
+    assert_eq!(ledger.ask("SELECT max(idx) FROM entry"), "1\n");
 }
