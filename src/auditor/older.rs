@@ -1,10 +1,9 @@
 //! Looks for the beginnings of faults in copies that end before the audited log begins.
 
-use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use super::request::{AuditRequest, OtherCopies};
-use crate::audit::fault::origin::OlderCopy;
+use crate::audit::fault::origin::{OlderCopies, OlderCopy};
 use crate::audit::{Audit, AuditResults};
 use crate::error::Error;
 use crate::replay::range::Range;
@@ -16,17 +15,17 @@ pub(super) fn find(
     results: &mut AuditResults,
     request: &AuditRequest<'_>,
     replay: &Replay,
-) -> Result<Vec<OlderCopy>, Error> {
-    let mut copies = Vec::new();
-    let Some(OtherCopies { paths, plan }) = request.copies else { return Ok(copies) };
+) -> Result<OlderCopies, Error> {
+    let Some(OtherCopies { paths, plan }) = request.copies else { return Ok(OlderCopies::default()) };
     let unexplained = results.audited.faults.iter().filter(|fault| fault.lacks_beginning());
     let unexplained: HashMap<_, _> = unexplained.map(|fault| (fault.key(), fault)).collect();
     if unexplained.is_empty() {
-        return Ok(copies);
+        return Ok(OlderCopies::default());
     }
     let next_state = replay.base.index();
     let first = replay.evidence.window.first_index.unwrap_or(next_state);
     let plan = ReplayPlan { range: Range::default(), ..plan.clone() };
+    let mut copies = Vec::new();
     for path in paths {
         let source = ReplaySource::open_unverified(path, ())?;
         let Some(last) = source.evidence.window.last_index.filter(|last| *last < first) else { continue };
@@ -42,11 +41,9 @@ pub(super) fn find(
             }
         }
         results.children.extend(children);
-        copies.push(OlderCopy { path: path.clone(), last, next_state, faults, is_used: false });
+        copies.push(OlderCopy { path: path.clone(), last, next_state, faults });
     }
-    // The latest copy leaves the smallest gap, and an earlier one is asked only for what that copy lacks.
-    copies.sort_by_key(|copy| Reverse(copy.last));
-    Ok(copies)
+    Ok(OlderCopies::new(copies))
 }
 
 fn audit(replay: &mut Replay, plan: &ReplayPlan) -> Result<AuditResults, Error> {
@@ -55,23 +52,4 @@ fn audit(replay: &mut Replay, plan: &ReplayPlan) -> Result<AuditResults, Error> 
     let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), None);
     replay.run(&mut [&mut audit])?;
     Ok(audit.into_results(replay.state()))
-}
-
-/// Extends the faults that still lack a beginning, and returns a clause for each copy that has supplied one.
-pub(super) fn extend_faults(results: &mut AuditResults, copies: Vec<OlderCopy>) -> Vec<String> {
-    let mut omissions = Vec::new();
-    for mut copy in copies {
-        for fault in &mut results.audited.faults {
-            copy.extend(fault);
-        }
-        if copy.is_used {
-            omissions.push(format!(
-                "the causes up to entry {} come from {}, which ends with the same errors; any missing entry after it \
-                 could have repaired a count and broken it again",
-                copy.last,
-                copy.path.display()
-            ));
-        }
-    }
-    omissions
 }

@@ -72,14 +72,17 @@ impl<'a> Auditor<'a> {
             if request.plan.fail_on == FailOn::New {
                 recorder.mark_known(&mut results.audited);
             }
-            let batch =
-                FindingBatch { older: &mut older, ..FindingBatch::whole(&mut results.audited, &results.children) };
+            let batch = FindingBatch {
+                older: Some(&mut older),
+                ..FindingBatch::whole(&mut results.audited, &results.children)
+            };
             recorder.finish_batch(replay.state(), batch, &mut notes)?;
         }
-        let omissions = older::extend_faults(&mut results, older);
+        // A ledger that took these findings has applied the copies already.
+        older.apply::<Error>(&mut results.audited.faults, |_, _| Ok(()))?;
         remedy::find(&mut results.audited.faults, replay);
         let mut answer = answer(results, &request, replay, notes);
-        answer.scope.omissions = omissions;
+        answer.scope.omissions = older.omissions;
         answer.job_summary = summary.and_then(|summary| summary.finish(replay));
         Ok(answer)
     }

@@ -1,6 +1,6 @@
 //! Gives a fault that is older than its log the beginning and the causes that older evidence has.
 
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 
@@ -69,13 +69,58 @@ pub(crate) struct OlderCopy {
     pub next_state: Index,
     /// The faults that are open at the end of this copy, and with whose errors the audited log begins.
     pub faults: HashMap<JobKey, Fault>,
-    /// True once a fault has got its beginning from this copy.
-    pub is_used: bool,
+}
+
+/// The older copies of one audit, each of which is applied once.
+#[derive(Default)]
+pub(crate) struct OlderCopies {
+    waiting: Vec<OlderCopy>,
+    /// A clause for each copy that has supplied the beginning of a fault.
+    pub omissions: Vec<String>,
+}
+
+impl OlderCopies {
+    pub fn new(mut copies: Vec<OlderCopy>) -> Self {
+        // The latest copy leaves the smallest gap, and an earlier one is asked only for what that copy lacks.
+        copies.sort_by_key(|copy| Reverse(copy.last));
+        OlderCopies { waiting: copies, omissions: Vec::new() }
+    }
+
+    /// Extends the faults that lack a beginning. `store` gets each extended fault, and the last entry of the copy that
+    /// extended it. A second call does nothing.
+    pub fn apply<E>(
+        &mut self,
+        faults: &mut [Fault],
+        mut store: impl FnMut(&Fault, Index) -> Result<(), E>,
+    ) -> Result<(), E> {
+        for copy in std::mem::take(&mut self.waiting) {
+            let mut has_extended = false;
+            for fault in faults.iter_mut() {
+                if copy.extend(fault) {
+                    store(fault, copy.last)?;
+                    has_extended = true;
+                }
+            }
+            if has_extended {
+                self.omissions.push(copy.omission());
+            }
+        }
+        Ok(())
+    }
 }
 
 impl OlderCopy {
+    fn omission(&self) -> String {
+        format!(
+            "the causes up to entry {} come from {}, which ends with the same errors; any missing entry after it could \
+             have repaired a count and broken it again",
+            self.last,
+            self.path.display()
+        )
+    }
+
     /// Adds the earlier part to a fault whose beginning is unknown. Returns false if this copy knows no better.
-    pub fn extend(&mut self, fault: &mut Fault) -> bool {
+    fn extend(&self, fault: &mut Fault) -> bool {
         let (Some(earlier), Some(first)) = (self.faults.get(&fault.key()), fault.findings.first()) else {
             return false;
         };
@@ -112,7 +157,6 @@ impl OlderCopy {
         fault.findings.sort_by(|a, b| a.order().cmp(&b.order()));
         fault.begin_with(FaultOrigin { since, causes, leader_change });
         fault.lose_track_after(self.last);
-        self.is_used = true;
         true
     }
 

@@ -18,7 +18,7 @@ use super::job_ids::JobIds;
 use super::sql::{CachedQueries, index, int, stored};
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
-use crate::audit::fault::origin::OlderCopy;
+use crate::audit::fault::origin::OlderCopies;
 use crate::audit::{Audited, ChangedFindings};
 use crate::types::{Index, JobKey};
 
@@ -28,7 +28,7 @@ pub(crate) struct FindingBatch<'b> {
     pub audited: &'b mut Audited,
     pub children: &'b NegativeChildren,
     /// These copies give a fault its beginning if the ledger does not know it.
-    pub older: &'b mut [OlderCopy],
+    pub older: Option<&'b mut OlderCopies>,
     /// The batch can lack the findings that do not reach this entry.
     pub complete_from: Index,
     /// If this is set, the batch has only these findings, and the ledger has all others from this run already.
@@ -45,7 +45,7 @@ impl<'b> FindingBatch<'b> {
     }
 
     pub fn whole(audited: &'b mut Audited, children: &'b NegativeChildren) -> Self {
-        FindingBatch { audited, children, older: &mut [], complete_from: Index(0), changed: None }
+        FindingBatch { audited, children, older: None, complete_from: Index(0), changed: None }
     }
 }
 

@@ -73,19 +73,14 @@ impl FindingWriter {
 
 /// The older copies come last, because the ledger can have seen the entries between them and the run.
 fn write_older_parts(run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> {
-    for copy in batch.older.iter_mut() {
-        for fault in &mut batch.audited.faults {
-            if !copy.extend(fault) {
-                continue;
-            }
-            if !findings::backdate(run.conn(), fault, batch.children)? {
-                // The ledger can have the beginning already, from a copy that ended sooner.
-                findings::add_findings_up_to(run.conn(), fault, copy.last, batch.children)?;
-            }
-            problem_rows::backdate(run.conn(), wrong_count::problem(fault))?;
+    let Some(older) = &mut batch.older else { return Ok(()) };
+    older.apply(&mut batch.audited.faults, |fault, last| {
+        if !findings::backdate(run.conn(), fault, batch.children)? {
+            // The ledger can have the beginning already, from a copy that ended sooner.
+            findings::add_findings_up_to(run.conn(), fault, last, batch.children)?;
         }
-    }
-    Ok(())
+        problem_rows::backdate(run.conn(), wrong_count::problem(fault))
+    })
 }
 
 /// Returns `None` if the run knows no better than the ledger.
