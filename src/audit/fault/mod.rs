@@ -1,5 +1,6 @@
 //! Faults: what people see of the findings about counts.
 
+pub(super) mod first_negatives;
 pub(super) mod kept;
 #[doc(hidden)]
 pub mod negative;
@@ -269,14 +270,6 @@ impl Fault {
         let mut counted = own.filter(|finding| finding.count.is_some()).peekable();
         counter == Counter::Dead.name()
             || (counted.peek().is_some() && counted.all(|finding| finding.kind == FindingKind::Negative))
-    }
-
-    /// For each counter that went below zero later than the fault began, the first finding that says so. Other children
-    /// can keep a count that is too low at zero or above for a long time.
-    pub fn later_negatives(&self) -> impl Iterator<Item = &Finding> {
-        let (start, mut seen) = (self.findings.first().map(|first| first.at.index), BTreeSet::new());
-        let negatives = self.findings.iter().filter(|finding| finding.kind == FindingKind::Negative);
-        negatives.filter(move |finding| seen.insert(finding.counter) && Some(finding.at.index) > start)
     }
 
     /// Returns true if the findings reach back to the entry with which the fault began, and this one has its own entry.

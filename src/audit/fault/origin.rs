@@ -1,7 +1,7 @@
 //! Gives a fault that is older than its log the beginning and the causes that older evidence has.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::path::PathBuf;
 
 use serde::Deserialize;
@@ -24,16 +24,6 @@ impl Fault {
     /// Returns true if the fault is open, and was there before the entries that could be counted.
     pub(crate) fn lacks_beginning(&self) -> bool {
         self.wrong_now && self.since.at.is_state()
-    }
-
-    /// Notes that some findings after the entry `last` can be missing. A later negative count need not be the first then.
-    pub(crate) fn lose_track_after(&mut self, last: Index) {
-        let mut seen = HashSet::new();
-        for finding in self.findings.iter_mut().filter(|finding| finding.kind == FindingKind::Negative) {
-            if seen.insert(finding.children_counter()) && finding.at.index > last {
-                finding.at = finding.at.or_earlier();
-            }
-        }
     }
 
     pub(crate) fn begin_with(&mut self, origin: FaultOrigin) {

@@ -1,15 +1,20 @@
 //! Faults and findings in words, for every output that people read. Names in them are as they are, not made visible.
 
+mod negatives;
 pub(crate) mod prose;
 #[doc(hidden)]
 pub mod verdict;
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
+use self::negatives::cause_with_negative;
+pub(crate) use self::negatives::first_negatives;
+#[doc(hidden)]
+pub use self::negatives::{negative_sentence, repeated_negatives};
 use self::prose::Prose;
 use self::verdict::ScopedVerdict;
 use super::answer::scope::AuditScope;
-use super::detect::cause::{entry_with_sender, error_in_words, is_collection, never_counted, registered_with_status};
+use super::detect::cause::{entry_with_sender, error_in_words, is_collection, registered_with_status};
 use super::fault::negative;
 use super::fault::negative::NegativeChildren;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
@@ -277,38 +282,6 @@ fn stretch(fault: &Fault) -> Prose {
     format!("{}entries {} to {}{undated}", times.unwrap_or_default(), named(&fault.since.at), named(&until.at)).into()
 }
 
-/// Returns a sentence for the first entry that took each counter below zero, with the children and their statuses.
-pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
-    let mut seen = HashSet::new();
-    let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.detail.is_some());
-    negatives.filter(|finding| seen.insert(finding.counter)).filter_map(negative_sentence).collect()
-}
-
-/// Sums up the entries that took a counter of children below zero again, in one sentence. `may_lack_some` is true if
-/// the evidence has entries whose counts are unknown.
-#[doc(hidden)]
-pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
-    let mut seen = HashSet::new();
-    let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
-    // A snapshot after a gap can show a negative count that has never ended. A ledger lends it the first one's detail.
-    let mut details = HashSet::new();
-    let negatives = negatives.filter(|f| f.detail.as_ref().map_or(!f.at.is_state(), |detail| details.insert(detail)));
-    let repeats = Vec::from_iter(negatives.filter(|finding| !seen.insert(finding.counter)));
-    let counters = list(BTreeSet::from_iter(repeats.iter().filter_map(|finding| finding.counter)), "and");
-    match repeats[..] {
-        [] => None,
-        [only] if only.detail.is_some() => negative_sentence(only),
-        [only] => Some(format!("{counters} went negative again at entry {}.", only.at.index)),
-        [first, .., last] => Some(format!(
-            "{counters} went negative {}{} more times, from entry {} to entry {}.",
-            if may_lack_some { "at least " } else { "" },
-            number(repeats.len()),
-            first.at.index,
-            last.at.index
-        )),
-    }
-}
-
 /// Returns the paragraphs about the causes of a fault and about its first negative counts.
 fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) -> Vec<String> {
     let merged = cause_with_negative(fault, like.is_some(), negatives);
@@ -335,37 +308,6 @@ fn explanation(fault: &Fault, like: Option<&str>, negatives: &NegativeChildren) 
         paragraphs.extend(first_negatives(fault));
     }
     paragraphs
-}
-
-/// One registration can begin a fault, cause it and take its count below zero. The line before the explanation has then
-/// named that entry, so these sentences repeat neither the entry nor its child. Returns `None` for any other fault.
-fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeChildren) -> Option<String> {
-    let cause = &fault.causes.first()?.first;
-    // Only the stored explanation has the accessor of a sender's token.
-    if cause.rule != Rule::RegisterWithStatus || cause.by.is_some() {
-        return None;
-    }
-    let finding = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
-    let is_one_entry = cause.at.index == fault.since.at.index && finding.at.index == cause.at.index;
-    if !is_one_entry || fault.since.at.is_state() || fault.until.is_some() || first_negatives(fault).len() != 1 {
-        return None;
-    }
-    let child = cause.job.as_deref()?;
-    let status = cause.status.as_deref()?;
-    let mut sentences =
-        vec![format!("This entry {}.", registered_with_status(negative::child_name(&fault.key(), child), status))];
-    if !is_brief {
-        sentences.push(never_counted(status));
-    }
-    sentences.push(negative::sequel(finding, negatives.of(finding), child)?);
-    Some(sentences.join(" "))
-}
-
-/// Returns `None` unless the finding is a negative count whose entry is known.
-#[doc(hidden)]
-pub fn negative_sentence(finding: &Finding) -> Option<String> {
-    let (FindingKind::Negative, Some(clause)) = (finding.kind, &finding.detail) else { return None };
-    Some(format!("{}.", capitalized(clause)))
 }
 
 /// What the guilty entry did, and who sent it.

@@ -1,0 +1,73 @@
+//! Describes the entries that took a counter below zero.
+
+use std::collections::{BTreeSet, HashSet};
+
+use super::{list, number};
+use crate::audit::detect::cause::{never_counted, registered_with_status};
+use crate::audit::fault::first_negatives::{self, NegativeCounters};
+use crate::audit::fault::negative::NegativeChildren;
+use crate::audit::fault::{Fault, negative};
+use crate::audit::finding::{Finding, FindingKind, Rule};
+use crate::words::capitalized;
+
+/// Returns a sentence for the first entry that took each counter below zero, with the children and their statuses.
+pub(crate) fn first_negatives(fault: &Fault) -> Vec<String> {
+    let described = fault.findings.iter().filter(|finding| finding.detail.is_some());
+    first_negatives::among(described).filter_map(negative_sentence).collect()
+}
+
+/// Sums up the entries that took a counter of children below zero again, in one sentence. `may_lack_some` is true if
+/// the evidence has entries whose counts are unknown.
+#[doc(hidden)]
+pub fn repeated_negatives(fault: &Fault, may_lack_some: bool) -> Option<String> {
+    let negatives = fault.findings.iter().filter(|f| f.kind == FindingKind::Negative && f.group.is_none());
+    // A snapshot after a gap can show a negative count that has never ended. A ledger lends it the first one's detail.
+    let mut details = HashSet::new();
+    let negatives = negatives.filter(|f| f.detail.as_ref().map_or(!f.at.is_state(), |detail| details.insert(detail)));
+    let mut seen = NegativeCounters::default();
+    let repeats = Vec::from_iter(negatives.filter(|finding| !seen.is_first(finding)));
+    let counters = list(BTreeSet::from_iter(repeats.iter().filter_map(|finding| finding.counter)), "and");
+    match repeats[..] {
+        [] => None,
+        [only] if only.detail.is_some() => negative_sentence(only),
+        [only] => Some(format!("{counters} went negative again at entry {}.", only.at.index)),
+        [first, .., last] => Some(format!(
+            "{counters} went negative {}{} more times, from entry {} to entry {}.",
+            if may_lack_some { "at least " } else { "" },
+            number(repeats.len()),
+            first.at.index,
+            last.at.index
+        )),
+    }
+}
+
+/// One registration can begin a fault, cause it and take its count below zero. The line before the explanation has then
+/// named that entry, so these sentences repeat neither the entry nor its child. Returns `None` for any other fault.
+pub(super) fn cause_with_negative(fault: &Fault, is_brief: bool, negatives: &NegativeChildren) -> Option<String> {
+    let cause = &fault.causes.first()?.first;
+    // Only the stored explanation has the accessor of a sender's token.
+    if cause.rule != Rule::RegisterWithStatus || cause.by.is_some() {
+        return None;
+    }
+    let finding = fault.findings.iter().find(|finding| finding.kind == FindingKind::Negative)?;
+    let is_one_entry = cause.at.index == fault.since.at.index && finding.at.index == cause.at.index;
+    if !is_one_entry || fault.since.at.is_state() || fault.until.is_some() || first_negatives(fault).len() != 1 {
+        return None;
+    }
+    let child = cause.job.as_deref()?;
+    let status = cause.status.as_deref()?;
+    let mut sentences =
+        vec![format!("This entry {}.", registered_with_status(negative::child_name(&fault.key(), child), status))];
+    if !is_brief {
+        sentences.push(never_counted(status));
+    }
+    sentences.push(negative::sequel(finding, negatives.of(finding), child)?);
+    Some(sentences.join(" "))
+}
+
+/// Returns `None` unless the finding is a negative count whose entry is known.
+#[doc(hidden)]
+pub fn negative_sentence(finding: &Finding) -> Option<String> {
+    let (FindingKind::Negative, Some(clause)) = (finding.kind, &finding.detail) else { return None };
+    Some(format!("{}.", capitalized(clause)))
+}
