@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::{HtmlOptions, ReplayDriver, ReportRequest, entries};
-use crate::audit::answer::scope::AuditScope;
+use crate::audit::answer::AuditAnswer;
 use crate::audit::report::AuditReport;
 use crate::audit::words;
 use crate::audit::words::verdict::ScopedVerdict;
@@ -49,12 +49,13 @@ impl ChartChoice<'_> {
 impl ReportRequest<'_> {
     pub(super) fn page_with_charts(
         &self,
-        mut report: AuditReport,
+        audit: AuditAnswer,
         mortem: &PostMortem,
         replay: &mut Replay,
         options: HtmlOptions<'_>,
         driver: impl ReplayDriver,
     ) -> Result<ReportPage, Error> {
+        let AuditAnswer { mut report, scope, .. } = audit;
         let mut tracks = Tracks::new(self.types.clone())
             .with_reconstruction(replay.reconstruction())
             .since(replay.since().unwrap_or_default())
@@ -65,7 +66,6 @@ impl ReportRequest<'_> {
         driver.replay_to(replay, replay.range.1, &mut [&mut tracks])?;
         let left_out = Vec::from_iter(tracks.finish_thinning());
         options.charts.check(&tracks)?;
-        let scope = AuditScope::after_replay(replay, &report, self.filter);
         let reconstructed = &scope.reconstructed;
         let counted =
             reconstructed.0.iter().map(|range| range.first_index.prev()).fold(replay.base.index(), Index::min);

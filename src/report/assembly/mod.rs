@@ -18,7 +18,7 @@ use super::postmortem::{PostMortem, start_at};
 use super::review::PeriodReview;
 use super::{LogView, ReportPage};
 use crate::audit::report::AuditReport;
-use crate::auditor::{AuditRequest, ReplayDriver};
+use crate::auditor::{AuditAnswer, AuditRequest, ReplayDriver};
 use crate::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use crate::doctor::{DoctorReport, LiveChecks, Mark};
 use crate::entry::message_type::MessageTypes;
@@ -82,7 +82,7 @@ pub enum ReportReach {
 /// What a kind of evidence adds to the post-mortem.
 enum EvidenceDetails<'e> {
     Nothing,
-    Replay { replay: &'e mut Replay, audit: Box<AuditReport> },
+    Replay { replay: &'e mut Replay, audit: Box<AuditAnswer> },
     Ledger { ledger: &'e LedgerFile, span: &'e LedgerSpan, doubts: Vec<String> },
 }
 
@@ -123,7 +123,7 @@ impl ReportRequest<'_> {
         request.options.prove = self.html.is_some_and(|options| options.prove);
         let source = DiagnosisSource::Log { replay, request, companion: Some(&mut history) };
         let mut diagnosis = diagnose(source, &self.question(), driver)?;
-        let audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
+        let mut audit = diagnosis.audit.take().ok_or_else(|| Error::Internal("the log was not audited".into()))?;
         let start = match evidence.log.bounds() {
             Some((first, _)) => {
                 let index = replay.since().unwrap_or_default().max(first);
@@ -132,8 +132,8 @@ impl ReportRequest<'_> {
             None => None,
         };
         let mut mortem = self.post_mortem(diagnosis, history.finish(), start);
-        mortem.negatives = audit.children;
-        Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit.report) }))
+        mortem.negatives = std::mem::take(&mut audit.children);
+        Ok((mortem, EvidenceDetails::Replay { replay, audit: Box::new(audit) }))
     }
 
     fn examine_ledger<'e>(
@@ -171,7 +171,7 @@ impl ReportRequest<'_> {
         let is_filtered = !self.filter.is_empty() && !matches!(details, EvidenceDetails::Nothing);
         let doubts = match details {
             EvidenceDetails::Nothing => vec!["nothing was checked, because there are no entries".to_owned()],
-            EvidenceDetails::Replay { replay, audit } => doubts::of_replay(replay, &audit, mortem.diagnosis()),
+            EvidenceDetails::Replay { replay, audit } => doubts::of_replay(replay, &audit.report, mortem.diagnosis()),
             EvidenceDetails::Ledger { ledger, span, doubts } => doubts::of_ledger(ledger, span, doubts)?,
         };
         Ok(markdown::post_mortem(mortem, &ReportSource { doubts, is_filtered }))
@@ -204,7 +204,7 @@ impl ReportRequest<'_> {
 impl EvidenceDetails<'_> {
     fn reach(&self, mortem: &PostMortem) -> ReportReach {
         let diagnosis = mortem.diagnosis();
-        let lacks_counts = matches!(self, EvidenceDetails::Replay { audit, .. } if mortem.lacks_counts(audit));
+        let lacks_counts = matches!(self, EvidenceDetails::Replay { audit, .. } if mortem.lacks_counts(&audit.report));
         match self {
             EvidenceDetails::Nothing => ReportReach::NothingChecked,
             EvidenceDetails::Ledger { span, .. } if span.entries.is_none() => ReportReach::NothingChecked,
