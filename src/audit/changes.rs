@@ -96,9 +96,13 @@ impl Audit<'_> {
         }
     }
 
-    /// Returns the part of the results that has changed. It lists no parents.
+    /// Returns the part of the results that has changed. It lists no parents. No entry may have come since
+    /// [`Audit::take_changes`], which has worked out the restarts.
     pub(crate) fn changed_results(&self, changed: &ChangedFindings, state: &State) -> AuditResults {
-        let others = if changed.has_others { self.other_findings() } else { Vec::new() };
+        let mut others = Vec::new();
+        if changed.has_others {
+            others.extend(self.findings.others.values().chain(&self.pending.restarts).cloned());
+        }
         self.sum_up(self.changed_faults(changed).cloned(), others, state)
     }
 

@@ -64,7 +64,7 @@ impl Audit<'_> {
     }
 
     /// Returns the findings that are not about counts.
-    pub(super) fn other_findings(&self) -> Vec<Finding> {
+    fn other_findings(&self) -> Vec<Finding> {
         self.findings.others.values().cloned().chain(self.restart_findings()).collect()
     }
 
