@@ -117,6 +117,10 @@ impl GroupCounter<'_> {
 impl GroupDetector {
     fn count(&mut self, alloc: &Alloc, step: i64) {
         let Some(job) = &alloc.job else { return };
+        // Most allocations have ended, and no counter counts those.
+        if LiveCounts::default().plus(alloc, step) == LiveCounts::default() {
+            return;
+        }
         let key = (alloc.job_key.clone(), alloc.task_group.clone(), job.create_index);
         let counts = self.recounts.remove(&key).unwrap_or_default().plus(alloc, step);
         if counts != LiveCounts::default() {
