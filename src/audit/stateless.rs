@@ -56,7 +56,7 @@ impl Audit<'_> {
             return;
         }
         self.children.cross_gap(first_missing..=last_missing, next_state, &mut self.findings);
-        if self.restore_times.contains_key(&last_missing) {
+        if next_state.is_none() && self.restore_times.contains_key(&last_missing) {
             self.children.replace_counts(&EntryRef { index: last_missing, ..EntryRef::default() }, &mut self.findings);
         }
     }

@@ -164,6 +164,10 @@ pub trait Log: Send + Sync {
 }
 
 impl<P: Deref<Target: Log> + Send + Sync> Log for P {
+    fn may_have_noop_in(&self, range: RangeInclusive<Index>) -> bool {
+        (**self).may_have_noop_in(range)
+    }
+
     fn node_id(&self) -> Option<&str> {
         (**self).node_id()
     }

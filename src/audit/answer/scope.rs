@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::reconstructed::ReconstructedRanges;
-use super::tally::EntryTally;
+use super::tally::AuditedEntries;
 use crate::audit::fault::Fault;
 use crate::audit::report::AuditReport;
 use crate::coverage::CoverageLimits;
@@ -23,7 +23,7 @@ pub struct AuditScope {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub coverage: Option<CoverageLimits>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) entries: Option<EntryTally>,
+    pub(crate) entries: Option<AuditedEntries>,
     #[serde(skip_serializing_if = "ReconstructedRanges::is_empty")]
     pub reconstructed: ReconstructedRanges,
     /// A clause for each further thing that the evidence cannot show.
@@ -43,7 +43,7 @@ impl AuditScope {
         AuditScope {
             checked: Some(CheckedJobs::select(jobs, report, filter)),
             coverage: CoverageLimits::of_audit(state, filter.scope()),
-            entries: Some(EntryTally::of_replay(replay, report.evidence.entries)),
+            entries: Some(AuditedEntries::of_replay(replay, report.evidence.entries)),
             reconstructed: ReconstructedRanges::in_replay(replay),
             omissions: Vec::new(),
         }

@@ -9,7 +9,7 @@ use crate::types::Index;
 
 /// The value of the key `entries` in the JSON of `audit`.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(crate) struct EntryTally {
+pub(crate) struct AuditedEntries {
     /// The entries that were applied to a state.
     pub replayed: u64,
     /// The entries without a state, of which only the counts of children were examined.
@@ -21,7 +21,7 @@ pub(crate) struct EntryTally {
     pub ends_without_state: bool,
 }
 
-impl EntryTally {
+impl AuditedEntries {
     /// The replay must have reached the end of its range, and have applied `applied` entries on the way.
     pub fn of_replay(replay: &Replay, applied: u64) -> Self {
         let reconstruction = replay.reconstruction();
@@ -37,7 +37,7 @@ impl EntryTally {
         let holes = replay.holdings.holes.iter().filter(|hole| start < hole.first && hole.last <= end);
         let restores = holes.filter(|hole| !hole.is_damage && replay.evidence.restore_explains_gap(hole.last));
         let restored: u64 = restores.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
-        EntryTally {
+        AuditedEntries {
             replayed,
             counted,
             missing: end.0.saturating_sub(start.0).saturating_sub(replayed + counted + restored),

@@ -74,7 +74,8 @@ fn a_quiet_audit_of_a_healthy_server_prints_nothing() {
     assert!(run_to(1, &["audit", "--quiet", &fixture("horizontal_hey")]).stdout.starts_with("✗ horizontal_hey"));
     run_to(0, &["audit", "--quiet", "--json", &fixture("oracles/healthy")]).json();
     let allowed = run_to(0, &["audit", "--quiet", "--allow-incomplete", &fixture("oracles/unknown_types")]);
-    assert_eq!((allowed.stdout.as_str(), allowed.stderr.as_str()), ("", ""));
+    let warning = "warning: the evidence is incomplete: a fault could hide where it cannot be read\n";
+    assert_eq!((allowed.stdout.as_str(), allowed.stderr.as_str()), ("", warning));
 }
 
 #[test]

@@ -139,12 +139,6 @@ fn a_ledger_lists_the_problems_that_healed_before_the_snapshot() {
 }
 
 #[test]
-fn find_says_if_its_first_match_may_be_older_than_the_snapshot() {
-    let notes = run_to(0, &["find", ".JobSummaries[] | .Children.Running < 0", &purge("raft.tar.xz")]).stderr;
-    assert!(notes.contains("index 69 already matches") && notes.contains("--backup"), "{notes}");
-}
-
-#[test]
 fn a_quiet_audit_warns_of_an_error_that_changed_in_a_gap() {
     let folder = tempfile::tempdir().unwrap();
     let ledger = path_in(folder.path(), "ledger.db");

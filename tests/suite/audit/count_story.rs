@@ -63,7 +63,7 @@ fn an_ambiguous_name_gets_names_that_work() {
 }
 
 #[test]
-fn a_question_without_a_state_gets_the_timeline_command() {
+fn a_question_that_a_ledger_cannot_answer_gets_the_timeline_command() {
     let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").to_str().unwrap().to_owned();
     let log = fixture("compacted/purge/raft.tar.xz");
@@ -71,7 +71,6 @@ fn a_question_without_a_state_gets_the_timeline_command() {
     for question in [["state", "--last-index", "70", &ledger], ["logs", "--filter", "parent=etl", &ledger]] {
         assert!(follow_advice(&run_to(2, &question).stderr, 0).contains(" -1 "));
     }
-    assert!(follow_advice(&run_to(3, &["state", "--last-index", "63", &log]).stderr, 3).contains(" -1 "));
 }
 
 #[test]

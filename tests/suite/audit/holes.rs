@@ -99,10 +99,13 @@ fn a_reconcile_with_an_unknown_result_is_no_repair() {
     let audit = report(1, &["default/etl", &fixture(name)]);
     assert_eq!(json!([audit["healed"], audit["faults"][0]["causes"][0]["index"]]), json!([0, 25]));
 
-    let lone = RecordedLog::open(name).part(|_| true, &[]);
+    // Without a snapshot, nothing shows the child in the other namespace at entry 28.
+    let lone = RecordedLog::open(name).part(|index| index < 40, &[]);
     let fault = &report(0, &["--allow-incomplete", path(&lone)])["faults"][0];
     assert_eq!(json!([fault["wrong_now"], fault["until"], fault["unknown_from"]]), json!([false, null, 28]));
     assert!(text(0, &["audit", "--allow-incomplete", path(&lone)]).contains("1 earlier fault may have healed."));
+    let longer = RecordedLog::open(name).part(|_| true, &[]);
+    assert_eq!(report(1, &["--allow-incomplete", path(&longer)])["faults"][0]["since"]["index"], 44);
 }
 
 #[test]
@@ -183,7 +186,7 @@ fn find_warns_that_an_earlier_entry_may_match() {
     let found = run_to(0, &["find", negative, &fixture("compacted/purge/raft.tar.xz")]);
     assert!(
         found.stderr.contains("warning: some entries up to index 69")
-            && found.stderr.contains("an earlier entry may match")
+            && found.stderr.contains("an earlier entry may match; to search them, give an older backup with --backup")
     );
     let whole = run_to(0, &["find", negative, &fixture("compacted/eight-parents/whole.tar.xz")]);
     assert!(!whole.stderr.contains("may match"), "{}", whole.stderr);
@@ -196,5 +199,5 @@ fn the_chart_shades_unknown_counts() {
     raftscope(["report", "-o", page.to_str().unwrap(), path(&log)]);
     let page = std::fs::read_to_string(page).unwrap();
     assert!(page.contains("the counts are unknown from entry 25 to 60"));
-    assert!(page.contains("the counts are unknown from entry 67 to 67"));
+    assert!(page.contains("the counts are unknown from entry 67 to 68"));
 }

@@ -112,8 +112,8 @@ impl ParentAccount {
         self.record(&first_missing, &[CountEvent::Observed(Balance::UNKNOWN)]);
     }
 
-    /// Notes that an entry has replaced the counts. That matters only where no snapshot limits the error, because
-    /// nothing will ever show whether the earlier symptoms have ended.
+    /// Notes that an entry replaces the counts, and that no state will show whether the earlier symptoms have ended. The
+    /// entry's own events come afterwards. If the error is limited, all children are known, and those events decide.
     pub fn replace_counts(&mut self, index: Index) -> Vec<CounterVerdict> {
         let mut verdicts = Vec::new();
         let histories = [&mut self.pending, &mut self.running, &mut self.dead];

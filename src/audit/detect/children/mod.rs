@@ -78,7 +78,9 @@ impl ChildrenDetector {
         let source = CountSource::ReconstructedEntry { next_state, end: &stretch.end };
         let mut elections = stretch.elections.iter().peekable();
         let mut token_requests = stretch.token_requests.iter().peekable();
-        let mut reconciles = stretch.reconciles.iter().peekable();
+        // A later state shows whether the counts are right after a reconcile.
+        let reconciles = if next_state.is_some() { &[] } else { stretch.reconciles.as_slice() };
+        let mut reconciles = reconciles.iter().peekable();
         for (&index, counted) in &stretch.entries {
             while let Some(election) = elections.next_if(|election| election.index <= index) {
                 findings.leader_change = Some(election.clone());
@@ -86,7 +88,7 @@ impl ChildrenDetector {
             while let Some(request) = token_requests.next_if(|request| **request <= index) {
                 findings.senders.of_unreplayed(*request);
             }
-            while let Some(reconcile) = reconciles.next_if(|reconcile| reconcile.index < index) {
+            while let Some(reconcile) = reconciles.next_if(|reconcile| reconcile.index <= index) {
                 self.replace_counts(reconcile, findings);
             }
             for (parent, ParentStep { events, .. }) in &counted.parents {
@@ -147,7 +149,7 @@ impl ChildrenDetector {
         }
     }
 
-    /// Notes that a reconcile or a restore has replaced the counts of every parent, including those that it does not name.
+    /// Notes that a reconcile or a restore replaces the counts of every parent, and that no later state shows the result.
     pub fn replace_counts(&mut self, at: &EntryRef, findings: &mut FindingList<'_>) {
         for audited in self.parents.values_mut().chain(self.unseen.values_mut()) {
             audited.replace_counts(at, findings);

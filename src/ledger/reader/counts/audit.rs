@@ -14,7 +14,7 @@ use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
 use crate::audit::answer::scope::{AuditScope, CheckedJobs, FinalSummary};
 use crate::audit::answer::selection::{AuditedEvidence, WholeAudit};
-use crate::audit::answer::tally::EntryTally;
+use crate::audit::answer::tally::AuditedEntries;
 use crate::audit::fault::rewind::CountHistory;
 use crate::audit::fault::{Fault, job_of, negative};
 use crate::audit::finding::{Finding, FindingKind, Until};
@@ -114,11 +114,11 @@ impl StoredCounts<'_> {
     }
 
     /// The audit that wrote an entry without a state has counted it.
-    fn entry_tally(&self, conn: &Connection, report: &AuditReport) -> Sqlite<EntryTally> {
+    fn entry_tally(&self, conn: &Connection, report: &AuditReport) -> Sqlite<AuditedEntries> {
         let unreplayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome = 'unknown'";
         let count_after = |first| conn.value::<i64>(unreplayed, indexes([first, self.to]));
         let gaps = self.ledger.gaps.iter().filter(|gap| gap.first_index <= self.to);
-        Ok(EntryTally {
+        Ok(AuditedEntries {
             replayed: report.evidence.entries,
             counted: count_after(Index(0))?.unwrap_or_default().unsigned_abs(),
             missing: gaps.map(|gap| gap.last_index.min(self.to).0 - gap.first_index.0 + 1).sum(),
