@@ -5,7 +5,6 @@
 
 use super::Audit;
 use crate::fsm::state::State;
-use crate::replay::clock::EntryRef;
 use crate::replay::reconstruct::CountedStretch;
 use crate::types::Index;
 
@@ -24,9 +23,15 @@ impl Audit<'_> {
     pub(super) fn count_up_to(&mut self, snapshot: Index, state: &State) {
         let reconstruction = self.reconstruction.clone();
         for stretch in reconstruction.between(self.last_read(), snapshot) {
-            self.count_stretch(stretch, Some(state));
+            self.count_stretch(stretch, self.unless_restored(stretch.end.index, snapshot, state));
         }
-        self.cross_gap(snapshot, Some(state));
+        self.cross_gap(snapshot, self.unless_restored(self.last_read(), snapshot, state));
+    }
+
+    /// Returns the state at `snapshot`, unless a restore after the entry `last` has made it part of another history.
+    fn unless_restored<'s>(&self, last: Index, snapshot: Index, state: &'s State) -> Option<&'s State> {
+        let next_restore = self.restore_times.range(last.next()..).next();
+        if next_restore.is_some_and(|(index, _)| *index <= snapshot) { None } else { Some(state) }
     }
 
     /// Counts all entries after the last one that was read, because no state follows them.
@@ -39,6 +44,9 @@ impl Audit<'_> {
 
     fn count_stretch(&mut self, stretch: &CountedStretch, next_state: Option<&State>) {
         self.cross_gap(stretch.start.index, next_state);
+        if self.restore_times.contains_key(&stretch.start.index) {
+            self.children.replace_counts(&stretch.start, &mut self.findings);
+        }
         self.commit_signs.skip_to(stretch.start.index);
         if stretch.start.term > self.term {
             // The election is among the missing entries.
@@ -52,12 +60,8 @@ impl Audit<'_> {
     /// Notes that the entries after the last one that was read are missing, up to `last_missing`.
     fn cross_gap(&mut self, last_missing: Index, next_state: Option<&State>) {
         let first_missing = self.last_read().next();
-        if first_missing > last_missing {
-            return;
-        }
-        self.children.cross_gap(first_missing..=last_missing, next_state, &mut self.findings);
-        if next_state.is_none() && self.restore_times.contains_key(&last_missing) {
-            self.children.replace_counts(&EntryRef { index: last_missing, ..EntryRef::default() }, &mut self.findings);
+        if first_missing <= last_missing {
+            self.children.cross_gap(first_missing..=last_missing, next_state, &mut self.findings);
         }
     }
 }

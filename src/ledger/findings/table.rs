@@ -42,7 +42,9 @@ pub(super) const FAULTS: LastingTable = LastingTable {
           iif(f ->> '$.since.index' < ?2, 'snapshot', f ->> '$.since.entry'),
           strftime('%FT%H:%M:%f000000Z', f ->> '$.since.time'), f ->> '$.since.time_from',
           coalesce(f ->> '$.until.index', f ->> '$.until.between[1]', f ->> 'unknown_from'),
-          coalesce(f ->> '$.until.entry', iif(f ->> 'wrong_now', NULL, 'snapshot')), strftime('%FT%H:%M:%f000000Z', f ->> '$.until.time'),
+          CASE WHEN f ->> 'unknown_from' NOT NULL THEN 'unknown' WHEN f -> '$.until.between' NOT NULL THEN 'snapshot'
+               ELSE f ->> '$.until.entry' END,
+          strftime('%FT%H:%M:%f000000Z', f ->> '$.until.time'),
           f ->> 'wrong_now', f -> 'counters', f -> 'groups', f ->> '$.causes[0].rule', f ->> '$.causes[0].index',
           f ->> '$.causes[0].by', f ->> '$.causes[0].explanation', f -> 'causes', f ->> 'leader_change'",
     subject: "NULL, namespace, job, NULL, NULL, NULL",
@@ -51,7 +53,8 @@ pub(super) const FAULTS: LastingTable = LastingTable {
     changing: "time, until_idx, until_entry, until_time, lasts, counters, groups, causes",
     beginning: "idx, term, entry, time, time_from, cause_rule, cause_idx, cause_by, explanation, causes, leader_change",
     later_columns: "until_idx, until_entry, until_time, lasts, counters, groups, causes",
-    later_values: "new.until_idx, new.until_entry, new.until_time, new.lasts, new.counters, new.groups,
+    later_values:
+        "new.until_idx, new.until_entry, new.until_time, new.lasts, new.counters, new.groups,
          (SELECT json_group_array(json(cause)) FROM (
               SELECT coalesce((SELECT n.value FROM json_each(new.causes) n WHERE n.value ->> 'rule' = o.value ->> 'rule'
                                   AND n.value ->> 'index' = o.value ->> 'index'), o.value) AS cause

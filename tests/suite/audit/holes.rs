@@ -76,6 +76,32 @@ fn a_quiet_audit_warns_of_what_it_was_allowed_to_miss() {
 }
 
 #[test]
+fn a_count_from_before_a_hole_does_not_pass_for_the_last() {
+    let recorded = RecordedLog::open("compacted/eight-parents/whole.tar.xz");
+    let log = recorded.part(|index| !(55..=70).contains(&index), &[]);
+    let fault = &report(1, &["prod/export", path(&log)])["faults"][0];
+    assert_eq!(json!([fault["wrong_now"], fault["counters"]]), json!([true, {}]));
+    assert!(text(1, &["audit", "--until", "140", path(&log)]).contains("counted wrong after entry 140, unless"));
+}
+
+#[test]
+fn a_restored_state_does_not_continue_a_fault_that_a_reconcile_replaced() {
+    let log = RecordedLog::open("reports/parent-counts-skip-restore/raft.tar.xz").part(|index| index >= 13, &[33]);
+    let audit = report(1, &[path(&log)]);
+    let faults = audit["faults"].as_array().unwrap().iter();
+    let outline = Value::from_iter(faults.map(|fault| json!([fault["since"]["index"], fault["unknown_from"]])));
+    assert_eq!(outline, json!([[33, null], [22, 25]]));
+}
+
+#[test]
+fn only_the_last_entries_before_a_sent_snapshot_are_distrusted() {
+    let is_kept = |index| ![72, 73, 122, 123].contains(&index);
+    let log = RecordedLog::open("compacted/two-servers/s2.tar.xz").part(is_kept, &[123]);
+    let audit = raftscope(["audit", "--json", path(&log)]).json();
+    assert_eq!(audit["entries"]["missing"], 4);
+}
+
+#[test]
 fn a_ledger_keeps_the_faults_on_both_sides_of_a_hole() {
     let recorded = RecordedLog::open("compacted/eight-parents/whole.tar.xz");
     let log = recorded.part(|index| index != 70, &[]);

@@ -146,9 +146,12 @@ impl Replay {
     /// If the log lacks the entry of a snapshot, a new leader may have sent that snapshot, and replaced the last entries
     /// before it.
     fn last_entry_to_trust(&self, range: &StatelessRange) -> Index {
+        let snapshot = *range.entries.end();
+        let hole = self.holdings.holes.iter().find(|hole| (hole.first..=hole.last).contains(&snapshot));
+        let last = hole.map_or(self.evidence.window.last_index, |hole| Some(hole.first.prev()));
         let mut unproven = committed::unproven_before_gaps(&self.evidence).into_iter();
-        let replaced = unproven.rfind(|unproven| range.entries.contains(unproven.end()));
-        replaced.map_or(*range.entries.end(), |replaced| replaced.start().prev())
+        let replaced = unproven.find(|unproven| Some(*unproven.end()) == last);
+        replaced.map_or(snapshot, |replaced| replaced.start().prev())
     }
 
     fn count_entries(&self, entries: &StatelessEntries<'_>) -> Vec<CountedStretch> {

@@ -70,6 +70,15 @@ impl AuditedParent {
         !self.open.is_empty()
     }
 
+    /// Takes their latest numbers from the open findings, after the account has lost track of the counts.
+    pub fn forget_numbers(&self, findings: &mut FindingList<'_>) {
+        for ((counter, _), id) in &self.open {
+            if let Some(finding) = findings.change(id) {
+                take_numbers(finding, *counter, self.account.balance());
+            }
+        }
+    }
+
     /// Ends the findings whose counts an entry has replaced with numbers that no evidence shows.
     pub fn replace_counts(&mut self, at: &EntryRef, findings: &mut FindingList<'_>) {
         let entry = SentEntry { at: at.clone(), sender: None };

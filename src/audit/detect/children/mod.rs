@@ -30,8 +30,8 @@ use crate::types::{Index, JobKey};
 #[derive(Default)]
 pub(crate) struct ChildrenDetector {
     parents: HashMap<JobKey, AuditedParent>,
-    /// The parents that were counted wrong before a gap, and that nothing has shown since. They are kept apart, so that
-    /// a further gap costs nothing for them.
+    /// The parents that were counted wrong before a gap, and that nothing has shown since. Their accounts are already
+    /// unknown, so a further gap need not change them.
     unseen: HashMap<JobKey, AuditedParent>,
 }
 
@@ -133,6 +133,9 @@ impl ChildrenDetector {
     ) {
         for (parent, mut audited) in std::mem::take(&mut self.parents) {
             audited.account.lose_track(gap.start().prev());
+            if next_state.is_none() {
+                audited.forget_numbers(findings);
+            }
             if audited.has_open_finding() {
                 self.unseen.insert(parent, audited);
             }
