@@ -31,6 +31,9 @@ pub(crate) struct FindingList<'b> {
     pub senders: Senders<'b>,
     /// The first entry of the log that the replay could not apply, for lack of a state.
     pub first_unreplayed: Option<Index>,
+    pub is_json: bool,
+    /// True if the log lacks entries on purpose.
+    pub is_excerpt: bool,
 }
 
 /// The place of a finding in a [`FindingList`].

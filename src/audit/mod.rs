@@ -118,6 +118,8 @@ impl<'b> Audit<'b> {
             ..Audit::new(types).naming_senders(bodies)
         };
         audit.findings.first_unreplayed = replay.first_unreplayed();
+        audit.findings.is_json = replay.evidence.log.json_facts().is_some();
+        audit.findings.is_excerpt = replay.evidence.log.excerpt().is_some();
         audit
     }
 

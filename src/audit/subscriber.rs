@@ -5,7 +5,7 @@ use super::detect::detectors;
 use super::fault::FaultEnd;
 use super::finding::{Finding, FindingKind, Until};
 use super::{Audit, restore};
-use crate::evidence::{Damage, DamageKind, Record};
+use crate::evidence::{Damage, DamageKind, LogType, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime, entry_name};
@@ -152,9 +152,14 @@ impl Subscriber for Audit<'_> {
 impl Audit<'_> {
     fn note_term(&mut self, record: &Record<'_>) {
         if record.term > self.term {
+            // After a gap, only a leader's empty entry shows where its term begins.
+            let is_first_of_term = self.last.next() == record.index || record.kind == LogType::Noop;
+            let follows_known_term = self.term > Term(0);
             self.term = record.term;
             self.term_start = record.index;
-            if self.first_term.is_some() {
+            if self.findings.is_excerpt && !is_first_of_term {
+                self.findings.leader_change = None;
+            } else if self.first_term.is_some() && follows_known_term {
                 let (index, term) = (record.index, record.term);
                 self.findings.leader_change = Some(EntryRef { index, term, time: self.time, ..EntryRef::default() });
             }

@@ -28,6 +28,7 @@ pub use self::{
 pub use crate::audit::answer::AuditAnswer;
 #[doc(inline)]
 pub use crate::audit::answer::faults::{JobFault, NegativeCount};
+use crate::audit::answer::json_log::JsonLogScope;
 use crate::audit::answer::scope::AuditScope;
 #[doc(inline)]
 pub use crate::audit::fault::negative::SubtractedChild;
@@ -117,5 +118,7 @@ pub(crate) fn select(whole: AuditAnswer, request: &AuditRequest<'_>, replay: &Re
         scope.omissions.push(omission.to_owned());
     }
     scope.omissions.extend(whole.scope.omissions);
-    Ok(AuditAnswer { report, scope, ..whole })
+    let mut answer = AuditAnswer { report, scope, ..whole };
+    answer.limit_to(JsonLogScope::after_replay(replay), &request.plan);
+    Ok(answer)
 }

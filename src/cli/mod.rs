@@ -40,7 +40,7 @@ Examples:
   raftscope history web server/raft";
 
 const CLOSING: &str = "\
-PATH is a server's data directory, a copy of its server/raft, a backup, a printed state, or a ledger that `record` wrote. \
+PATH is a server's data directory, a copy of its server/raft, a log in JSON, a backup, a printed state, or a ledger that `record` wrote. \
 It defaults to the current directory, and `-` is standard input. With --live in its place, `doctor`, `audit`, \
 `history`, `why`, `spec`, `state` and `report` read a running cluster. `raftscope COMMAND --help` explains a command.
 
@@ -48,7 +48,7 @@ It defaults to the current directory, and `-` is standard input. With --live in 
 count. `raftscope PATH` prints a summary and exits as `audit` does, so it can exit with 0 while errors are open. Code 2 \
 means that there is no answer, 3 that evidence is missing, and 130 that the command was interrupted.";
 
-/// Show what is wrong with a Nomad cluster and who did what, from a server's raft log or from the running cluster.
+/// Replay a Nomad server's raft log, or read the running cluster, to find wrong counts, what is broken and who did what.
 #[derive(Debug, Parser)]
 #[command(
     name = "raftscope",

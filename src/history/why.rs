@@ -23,8 +23,8 @@ use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, RowError};
 use crate::types::{Index, Term};
-use crate::words::short_job_name;
 use crate::words::times::TimeStyle;
+use crate::words::{entry_and_term, short_job_name};
 
 /// The outcome of an entry that had no state to be applied to.
 pub(crate) const UNKNOWN_OUTCOME: &str = "unknown";
@@ -371,7 +371,7 @@ impl<'e> Explanation<'e> {
         let time = self.time.iter().map(|at| format!("{}, ", TimeStyle::Full.of(at.time))).collect::<String>();
         let by = &self.sender.distinct;
         let by = if by.is_empty() { String::new() } else { format!(", sent by {by}") };
-        lines.push(format!("{time}entry {}, term {}: {}{by}", self.index, self.term, short(&self.entry)));
+        lines.push(format!("{time}{}: {}{by}", entry_and_term(self.index, self.term), short(&self.entry)));
         if let Some(PresetStatus { child, status }) = &self.preset_status {
             lines.push(format!("{child} was registered with the status {status:?} already set"));
         }

@@ -9,6 +9,7 @@ mod alarms;
 mod companions;
 mod coverage;
 mod error;
+mod excerpt;
 mod export;
 mod file;
 mod findings;

@@ -18,6 +18,7 @@ CREATE TABLE meta (
                                -- an older schema did not record them;
                                -- unreported: JSON, the faults that are still new to --fail-on new;
                                -- rivals_of_guess if a run guessed the version: the versions that would answer differently;
+                               -- excerpt if the log was read with --ignore-gaps: JSON, what was assumed;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number

@@ -62,7 +62,7 @@ fn cases(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_on: FailOn) -> V
     for fault in &report.faults {
         let case = cases.entry(fault.key()).or_default();
         if fail_on.fails_by(fault) {
-            let words = FaultWords::of(fault, None);
+            let words = verdict.fit_advice(fault, FaultWords::of(fault, None));
             case.failures.push((words.headline.clone(), words.text()));
         } else {
             case.mentioned.push(words::summary(fault));

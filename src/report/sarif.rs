@@ -30,7 +30,7 @@ struct Alert<'r> {
 }
 
 impl<'r> Alert<'r> {
-    fn of_fault(fault: &'r Fault) -> Self {
+    fn of_fault(fault: &'r Fault, verdict: ScopedVerdict<'_>) -> Self {
         Alert {
             rule: (WRONG_COUNT, 0),
             level: match (fault.wrong_now, fault.is_harmless()) {
@@ -38,7 +38,7 @@ impl<'r> Alert<'r> {
                 (true, true) => "warning",
                 (false, _) => "note",
             },
-            text: FaultWords::of(fault, None).text(),
+            text: verdict.fit_advice(fault, FaultWords::of(fault, None)).text(),
             namespace: Some(&fault.namespace),
             subject: Some(&fault.parent),
             index: fault.since.at.index,
@@ -82,7 +82,7 @@ pub fn log_with_verdict(report: &AuditReport, verdict: ScopedVerdict<'_>, fail_o
     let faults = report.faults.iter().filter(|fault| all || fault.wrong_now || fail_on.fails_by(fault));
     let findings = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
     let uri = uri(&report.evidence.path);
-    let alerts = faults.map(Alert::of_fault).chain(findings.map(Alert::of_finding));
+    let alerts = faults.map(|fault| Alert::of_fault(fault, verdict)).chain(findings.map(Alert::of_finding));
     let has_baseline = report.has_baseline || fail_on == FailOn::New;
     let results: Vec<Value> = alerts.map(|alert| result(alert, &uri, has_baseline)).collect();
     json!({

@@ -8,6 +8,8 @@
 mod acts;
 mod changes;
 mod event;
+#[doc(hidden)]
+pub mod json_log;
 pub(crate) mod names;
 mod operations;
 mod placement;
@@ -26,10 +28,24 @@ pub(crate) use event::kind;
 pub(crate) use summaries::run_change;
 pub(crate) use tense::Tense;
 
+use crate::types::{Index, Term};
+
 /// `1 restart`, `11 restarts`.
 pub fn counted(number: impl ToString, noun: &str) -> String {
     let number = number.to_string();
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+/// Returns `entry 5, term 2`. A log in JSON can lack the term, which is then left out.
+#[doc(hidden)]
+pub fn entry_and_term(index: Index, term: Term) -> String {
+    if term > Term(0) { format!("entry {index}, term {term}") } else { format!("entry {index}") }
+}
+
+/// Returns `entry 5 (term 2)`, or only `entry 5` if the term is unknown.
+#[doc(hidden)]
+pub fn entry_in_term(index: Index, term: Term) -> String {
+    if term > Term(0) { format!("entry {index} (term {term})") } else { format!("entry {index}") }
 }
 
 /// `a, b and c`.

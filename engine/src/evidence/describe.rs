@@ -4,7 +4,7 @@ use super::json;
 use super::place::Dir;
 use super::product::Product;
 
-pub(super) const GIVE: &str = "give a Nomad data dir, its server/raft dir or a raft.db";
+pub(super) const GIVE: &str = "give a Nomad data dir, its server/raft dir, a raft.db or a log in JSON";
 
 /// Files that their first bytes identify.
 const SIGNATURES: &[(&[u8], &str)] = &[

@@ -12,7 +12,7 @@ use super::backend::{self, RAFT_DB, RaftStores, stores_of};
 use super::describe::{GIVE, describe};
 use super::file::File;
 use super::joined::{GapFill, JoinedLog};
-use super::json::{self, JsonLog, TypeNumber};
+use super::json::{self, JsonFacts, JsonLog, TypeNumber};
 use super::listed::print;
 use super::log::{EvidenceError, Log, LogSink, NoLog, Remarks};
 use super::loose::LooseFile;
@@ -50,6 +50,7 @@ pub(super) struct LocatedLog {
     pub log: Box<dyn Log>,
     pub node_id: Option<String>,
     pub warnings: Vec<String>,
+    pub json_facts: Option<Arc<JsonFacts>>,
 }
 
 impl Log for LocatedLog {
@@ -71,6 +72,10 @@ impl Log for LocatedLog {
 
     fn search_warnings(&self) -> &[String] {
         &self.warnings
+    }
+
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        self.json_facts.as_deref()
     }
 }
 

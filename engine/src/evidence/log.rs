@@ -5,6 +5,8 @@ use std::ops::{ControlFlow, Deref, RangeInclusive};
 use jiff::Timestamp;
 use serde::Serialize;
 
+use super::excerpt::Excerpt;
+use super::json::JsonFacts;
 use crate::types::{Index, IndexSpan, Position, Term};
 
 /// raft's log types, by their number in the log (storage.md 3.1).
@@ -161,6 +163,18 @@ pub trait Log: Send + Sync {
     fn search_warnings(&self) -> &[String] {
         &[]
     }
+
+    /// Returns `None` unless the entries were read from JSON.
+    #[doc(hidden)]
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        None
+    }
+
+    /// Returns what a replay assumes, if the user has said that the gaps of this log are deliberate.
+    #[doc(hidden)]
+    fn excerpt(&self) -> Option<&Excerpt> {
+        None
+    }
 }
 
 impl<P: Deref<Target: Log> + Send + Sync> Log for P {
@@ -170,6 +184,14 @@ impl<P: Deref<Target: Log> + Send + Sync> Log for P {
 
     fn node_id(&self) -> Option<&str> {
         (**self).node_id()
+    }
+
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        (**self).json_facts()
+    }
+
+    fn excerpt(&self) -> Option<&Excerpt> {
+        (**self).excerpt()
     }
 
     fn is_skipped(&self, index: Index) -> bool {

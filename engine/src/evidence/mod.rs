@@ -5,7 +5,7 @@
 //! JSON. The `Log` trait hides the format from callers, and reports entries and the damage between them. `snapshot`
 //! reads snapshots, and `listed` makes one from a printed state or a debug bundle, whose `coverage` says what it lacks.
 //! `backups` finds the snapshots that the user adds, `salvage` recovers entries that are no longer in the log,
-//! and `mirror` follows a running server.
+//! `excerpt` hides deliberate gaps, and `mirror` follows a running server.
 //!
 //! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
 //! before use, opens files read-only, takes no lock and writes nothing but temporary files.
@@ -39,6 +39,8 @@ pub mod configuration;
 #[doc(hidden)]
 pub mod coverage;
 mod describe;
+#[doc(hidden)]
+pub mod excerpt;
 pub mod file;
 mod joined;
 pub mod json;
@@ -80,6 +82,7 @@ use joined::JoinedLog;
 use json::TypeNumber;
 use locate::{Located, LocatedLog, locate};
 use log::DoubtfulLog;
+use store::Store;
 
 #[doc(hidden)]
 pub use listed::answers;
@@ -110,13 +113,15 @@ impl From<Located> for Evidence {
         found.check_log_reaches_snapshots();
         let fills = found.fills();
         let (window, doubts) = found.window(&fills);
+        let json_facts = if let Store::Json(json) = &found.store { Some(json.facts.clone()) } else { None };
         let mut log = found.store.into_log(!found.snapshots.is_empty());
         if let Some(retired) = found.retired.filter(|_| !fills.is_empty()) {
             log = Box::new(JoinedLog { live: log, retired: retired.into_log(false), fills });
         }
         let log = if doubts.is_empty() { log } else { Box::new(DoubtfulLog { log, doubts }) };
         let mut evidence = Evidence { log, snapshots: found.snapshots, window }.with_lost_entries();
-        evidence.log = Box::new(LocatedLog { log: evidence.log, node_id: found.node_id, warnings: found.warnings });
+        evidence.log =
+            Box::new(LocatedLog { log: evidence.log, node_id: found.node_id, warnings: found.warnings, json_facts });
         evidence
     }
 }

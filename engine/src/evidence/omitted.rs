@@ -2,6 +2,7 @@
 
 use std::ops::{ControlFlow, RangeInclusive};
 
+use super::json::JsonFacts;
 use super::{Damage, Evidence, EvidenceError, Log, LogSink, Scanned, at_or_after};
 use crate::types::{Index, IndexSpan};
 
@@ -51,6 +52,10 @@ impl OmittingLog {
 }
 
 impl Log for OmittingLog {
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        self.log.json_facts()
+    }
+
     fn bounds(&self) -> IndexSpan {
         self.bounds
     }

@@ -75,6 +75,10 @@ impl Evidence {
     }
 
     fn restore(&self, index: Index) -> Option<Restore> {
+        // Any gap of an excerpt can come before an empty entry.
+        if self.log.excerpt().is_some() {
+            return None;
+        }
         let empty = self.empty_entry_after(index)?;
         let entry_before = entry_before(&*self.log, index);
         let infos = || self.snapshots.iter().map(Snapshot::info);

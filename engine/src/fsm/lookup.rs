@@ -3,6 +3,8 @@
 use serde_json::Value;
 
 use super::row::{Eval, Origin};
+use crate::evidence::Record;
+use crate::evidence::msgpack::DecodeError;
 
 pub(crate) trait EvidenceLookup {
     /// Returns bytes that begin with the msgpack value at `origin`.
@@ -13,6 +15,11 @@ pub(crate) trait EvidenceLookup {
 
     /// Returns true if the evidence has an entry or a record of Nomad Enterprise, or cannot be searched for one.
     fn may_be_enterprise(&self) -> bool;
+
+    /// Says where the file has the mistake behind a decoding error, if the offset in the error does not show that.
+    fn explain(&self, _record: &Record<'_>, _error: DecodeError) -> Option<String> {
+        None
+    }
 }
 
 /// Serves a caller who has only the entry that it applies.

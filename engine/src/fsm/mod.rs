@@ -171,7 +171,10 @@ impl Fsm {
             }
             // Servers do not decode these, so a damaged one does no harm.
             Err(_) if self.rules.ignores_type(command.kind) => Outcome::NoEffect("servers ignore this type".into()),
-            Err(error) => Outcome::Undecodable(*error),
+            Err(error) => {
+                self.state.explained_error = lookup.explain(record, *error).map(|text| (record.index, text));
+                Outcome::Undecodable(*error)
+            }
         }
     }
 }

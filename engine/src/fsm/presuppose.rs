@@ -12,24 +12,30 @@ use crate::types::{Index, JobKey};
 impl Fsm {
     /// Adds a job without a specification, with a summary that counts from zero.
     pub(crate) fn presuppose_job(&mut self, key: &JobKey) {
-        if self.state.job(key).is_some() {
-            return;
+        if self.state.job(key).is_none() {
+            self.presuppose_job_from(key, &JobBody::default());
+            self.presuppose_row(TableName::Namespaces, &key.namespace, None);
         }
+    }
+
+    /// Adds a running job whose body is in the payload of index 0, with a summary that counts from zero.
+    pub(crate) fn presuppose_job_from(&mut self, key: &JobKey, body: &JobBody<'_>) {
         let mut txn = Txn::new(&mut self.state, &self.rules, Source::Entry(Index(0)), &[]);
-        let job = Job { key: key.clone(), status: Word::RUNNING, ..txn.job_row(&JobBody::default(), false) };
+        let job = Job { key: key.clone(), status: Word::RUNNING, ..txn.job_row(body, false) };
         txn.ensure_summary(&job);
         self.state.put_job(key, Some(Arc::new(job)));
-        self.presuppose_row(TableName::Namespaces, &key.namespace);
+        self.state.clear_journal();
     }
 
     pub(crate) fn presuppose_namespace_and_pool(&mut self, job: &JobBody<'_>) {
-        self.presuppose_row(TableName::Namespaces, &job.namespace);
-        self.presuppose_row(TableName::NodePools, &job.node_pool);
+        self.presuppose_row(TableName::Namespaces, &job.namespace, None);
+        self.presuppose_row(TableName::NodePools, &job.node_pool, None);
     }
 
-    fn presuppose_row(&mut self, table: TableName, name: &str) {
+    /// `body` is the offset of the row's value in the payload of index 0.
+    pub(crate) fn presuppose_row(&mut self, table: TableName, name: &str, body: Option<u64>) {
         let mut txn = Txn::new(&mut self.state, &self.rules, Source::Entry(Index(0)), &[]);
-        txn.put_row(table, &global(name), txn.made(None, Detail::Nothing));
+        txn.put_row(table, &global(name), txn.made(body, Detail::Nothing));
         self.state.clear_journal();
     }
 }

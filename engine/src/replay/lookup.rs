@@ -5,8 +5,9 @@ use std::ops::ControlFlow;
 use serde_json::Value;
 
 use crate::entry::message_type::{FIRST_ENTERPRISE_RECORD, is_enterprise_command};
+use crate::evidence::msgpack::DecodeError;
 use crate::evidence::snapshot::Snapshot;
-use crate::evidence::{Log, Scanned};
+use crate::evidence::{Log, Record, Scanned};
 use crate::fsm::lookup::EvidenceLookup;
 use crate::fsm::row::{Eval, Origin};
 use crate::rows::{Bodies, LogBodies, StateRow};
@@ -22,6 +23,10 @@ impl<'e> LogLookup<'e> {
     pub fn new(log: &'e dyn Log, snapshots: &'e [Snapshot]) -> Self {
         LogLookup { log, snapshots, bodies: LogBodies::new(log).with_snapshots(snapshots) }
     }
+
+    pub fn is_excerpt(&self) -> bool {
+        self.log.excerpt().is_some()
+    }
 }
 
 impl EvidenceLookup for LogLookup<'_> {
@@ -32,6 +37,10 @@ impl EvidenceLookup for LogLookup<'_> {
 
     fn whole_eval(&self, eval: &Eval) -> Option<Value> {
         serde_json::to_value(StateRow::Eval(eval.clone().into()).build(&self.bodies).ok()?).ok()
+    }
+
+    fn explain(&self, record: &Record<'_>, error: DecodeError) -> Option<String> {
+        self.log.json_facts()?.explain(record.index, record.data, error)
     }
 
     fn may_be_enterprise(&self) -> bool {

@@ -6,7 +6,8 @@
 //! choose the rules of a Nomad version, and `base` chooses the state to start from. `steps` has the loop that applies
 //! the entries and calls the subscribers. `committed` says how certain it is that an entry was committed, and `follow`
 //! continues a replay beside a running server. `counts` describes what an entry does to the children of a parent, and
-//! `reconstruct` works that out for the entries that have no state.
+//! `reconstruct` works that out for the entries that have no state. `excerpt` lets a replay pass deliberate gaps,
+//! and `unused` notes the entries of a JSON log that had no effect.
 //!
 //! The module does not know what subscribers are looking for, and prints nothing: remarks go to [`notes::Notes`].
 //!
@@ -40,6 +41,7 @@ pub mod committed;
 #[doc(hidden)]
 pub mod counts;
 mod doubts;
+mod excerpt;
 pub mod follow;
 mod infer;
 pub mod job_view;
@@ -56,6 +58,7 @@ pub mod start;
 mod steps;
 mod submissions;
 mod unreplayed;
+mod unused;
 pub mod whatif;
 
 use base::{Base, Holdings};
@@ -78,6 +81,8 @@ pub use steps::apply;
 #[doc(hidden)]
 pub use steps::preceded_by;
 pub use steps::{Checkpoints, Reached, Rebased, Replayed, Subscriber, replay};
+#[doc(hidden)]
+pub use unused::UnusedEntries;
 
 /// Opens the evidence that `path` names, as [`evidence::open`] does.
 pub fn open(path: &Path) -> Result<Evidence, EvidenceError> {
@@ -236,9 +241,12 @@ impl ReplaySource {
                 let text =
                     format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
                 if !plan.from_nothing {
+                    let advice = match evidence.log.json_facts() {
+                        Some(_) => "give the server's snapshots folder or a backup with --backup",
+                        None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
+                    };
                     return Err(Error::OutOfEvidence(format!(
-                        "{text}; copy the server's snapshots folder as well, give a backup with --backup FILE, or \
-                         start from nothing with --allow-incomplete"
+                        "{text}; {advice}, or start from nothing with --allow-incomplete"
                     )));
                 }
                 notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
@@ -297,6 +305,7 @@ impl ReplaySource {
         let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
         let mut replay = Replay {
             submissions: SubmissionTrail::at_base(fsm.state(), index),
+            unused: UnusedEntries::new(evidence.log.json_facts().is_some(), !matches!(base, Base::Nothing(_))),
             fsm,
             reached: Reached { index, term, passed: Vec::from_iter(missing_at_end.clone()), ..Reached::default() },
             evidence: Arc::new(evidence),
@@ -381,6 +390,7 @@ pub struct Replay {
     /// The state at the base, if it was kept for the next rewind.
     base_state: Option<State>,
     submissions: SubmissionTrail,
+    unused: UnusedEntries,
     reconstruction: OnceLock<Arc<Reconstruction>>,
     /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
     mismatches: Vec<StateMismatch>,
@@ -451,6 +461,7 @@ impl Replay {
         }
         let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
         let mut all = steps::preceded_by(&mut self.submissions, subscribers);
+        all.push(&mut self.unused);
         let reached = steps::resume(&*self.evidence.log, &mut self.fsm, at, to, &mut later, &mut all)?;
         self.snapshots = later.cache;
         self.mismatches.extend(later.mismatches);
@@ -556,6 +567,7 @@ impl Replay {
             snapshots: SnapshotCache::default(),
             base_state: None,
             submissions: self.submissions.clone(),
+            unused: self.unused.clone(),
             reconstruction: self.reconstruction.clone(),
             mismatches: Vec::new(),
             ..*self

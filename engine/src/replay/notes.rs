@@ -42,6 +42,12 @@ pub trait Notes {
         self.add(Level::Note, text);
     }
 
+    /// Adds a warning that is needless if the answer itself says that other versions would give another one.
+    #[doc(hidden)]
+    fn warn_of_version(&mut self, text: String) {
+        self.add(Level::Warning, text);
+    }
+
     /// Adds a note that matters only if the answer shows the status that Nomad stored for a job.
     #[doc(hidden)]
     fn note_on_job_status(&mut self, text: String) {
@@ -65,6 +71,10 @@ impl<N: Notes> Notes for &mut N {
 
     fn note_on_version(&mut self, text: String) {
         (**self).note_on_version(text);
+    }
+
+    fn warn_of_version(&mut self, text: String) {
+        (**self).warn_of_version(text);
     }
 
     fn note_on_job_status(&mut self, text: String) {

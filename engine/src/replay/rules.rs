@@ -393,10 +393,14 @@ impl Chosen {
         }
         if self.is_guess() {
             let versions = self.versions();
-            notes.warn(format!(
+            let text = format!(
                 "the JSON has too few keys to show its version, so the replay assumes Nomad {versions}; name your \
                  version with --rules"
-            ));
+            );
+            match self.stretches.as_slice() {
+                [only] if only.rivals_in_words().is_some() => notes.warn_of_version(text),
+                _ => notes.warn(text),
+            }
             return;
         }
         if self.stretches.len() > 1 {

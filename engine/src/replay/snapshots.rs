@@ -121,7 +121,7 @@ impl SnapshotCache {
         match base {
             Base::Snapshot(index) if self.is_superseded(base) => Ok(self.take(evidence, index, rules)?.state),
             Base::Snapshot(index) => Ok(self.get(evidence, index, rules)?.state.clone()),
-            Base::Empty | Base::Nothing(_) => Ok(State::new(rules.node_pools)),
+            Base::Empty | Base::Nothing(_) => Ok(super::excerpt::first_state(&*evidence.log, rules)),
         }
     }
 

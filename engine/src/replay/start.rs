@@ -14,7 +14,7 @@ use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{Chosen, RulesFrom};
 use crate::replay::snapshots::SnapshotCache;
-use crate::replay::{Checkpoints, Purpose, ReplayPlan, UncomparedSnapshots, infer, replay};
+use crate::replay::{Checkpoints, Purpose, ReplayPlan, UncomparedSnapshots, excerpt, infer, replay};
 use crate::types::{Index, Position, Term, Version};
 
 /// A server deletes all but its newest snapshots.
@@ -34,6 +34,10 @@ pub(super) fn holdings_with(
     mut notes: impl Notes,
 ) -> Result<Holdings, EvidenceError> {
     let mut held = Holdings { bounds: evidence.log.bounds(), ..Holdings::default() };
+    if evidence.log.excerpt().is_some() {
+        // The entries before an excerpt count as if they had changed nothing, like those in its gaps.
+        held.bounds = held.bounds.map(|(_, last)| (Index(1), last));
+    }
     for snapshot in &evidence.snapshots {
         match snapshot.verify() {
             Integrity::Bad(why) => notes.warn(format!("a snapshot is left out: {why}")),
@@ -114,7 +118,7 @@ pub(super) fn under(
             snapshot.warn(&Rules::for_version(if is_foreign { Version::NEWEST } else { rules.version }), notes);
             snapshot.state
         }
-        Base::Empty | Base::Nothing(_) => State::new(rules.node_pools),
+        Base::Empty | Base::Nothing(_) => excerpt::first_state(&*evidence.log, &rules),
     };
     Ok((with_state(chosen, base, state, base.index()), (base.index(), base.term(evidence))))
 }

@@ -16,7 +16,7 @@ use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch, differences};
 use crate::replay::lookup::LogLookup;
 use crate::replay::net::Net;
-use crate::replay::{ahead, unreplayed};
+use crate::replay::{ahead, excerpt, unreplayed};
 use crate::types::{Index, Position, Term};
 
 /// One replayed entry, with the state right after it.
@@ -41,6 +41,11 @@ impl Replayed<'_> {
     /// The reason for the outcome. Unlike [`Outcome::detail`], it recognises entries of Nomad Enterprise, and says what
     /// the replay could not decide.
     pub fn detail(&self) -> Option<String> {
+        if let Some((index, text)) = &self.state.explained_error
+            && *index == self.record.index
+        {
+            return Some(text.clone());
+        }
         match (&self.step.outcome, enterprise_type(self.record)) {
             (Outcome::UnknownType { ignored }, Some(number)) => {
                 let reaction = if *ignored { "ignores" } else { "crashes on" };
@@ -309,11 +314,11 @@ pub(super) fn resume(
 /// The entries between a state and a log that begins later. A scan of the log does not miss them.
 pub(super) fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<Damage> {
     let (from, (first, _)) = (state.next(), log.bounds()?);
-    (first > from && last >= from).then(|| Damage {
-        first: Some(from),
-        last: Some(first.prev()),
-        ..Damage::somewhere(format!("entries {from} to {} are missing: the log begins at {first}", first.prev()))
-    })
+    if first <= from || last < from || log.excerpt().is_some() {
+        return None;
+    }
+    let gap = Damage::missing(Some(from), Some(first.prev()));
+    Some(Damage { detail: format!("{}: the log begins at {first}", gap.detail), ..gap })
 }
 
 /// Replays up to the next hole.
@@ -332,7 +337,7 @@ fn run(
             if let Some(state) = checkpoints.upgraded_state(record.index) {
                 fsm.reload(state);
             }
-            let step = fsm.apply_with(&record, message, &LogLookup::new(log, checkpoints.snapshots()));
+            let step = excerpt::apply(fsm, &record, message, &LogLookup::new(log, checkpoints.snapshots()));
             publish(fsm, &record, message, &step, subscribers);
             reached.add_entry(&record, &step.outcome);
             compare(fsm, record.index, checkpoints, subscribers);

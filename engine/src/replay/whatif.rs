@@ -12,6 +12,8 @@ use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::redact::Redactor;
 use crate::error::Error;
+use crate::evidence::excerpt::Excerpt;
+use crate::evidence::json::JsonFacts;
 use crate::evidence::{Evidence, EvidenceError, Log, LogSink, LogType, NoLog, Record, Scanned};
 use crate::replay::notes::Notes;
 use crate::replay::range::LogMoment;
@@ -139,6 +141,14 @@ impl<L: Log> Altered<L> {
 }
 
 impl<L: Log> Log for Altered<L> {
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        self.log.json_facts()
+    }
+
+    fn excerpt(&self) -> Option<&Excerpt> {
+        self.log.excerpt()
+    }
+
     fn is_skipped(&self, index: Index) -> bool {
         self.changes.get(&index) == Some(&None)
     }

@@ -39,7 +39,8 @@ impl ActReader<'_> {
 
     /// Accounts for the indexes without an entry up to `index`, where the state is `state`.
     pub(super) fn skip_to(&mut self, index: Index, term: Term, state: Option<&State>) {
-        if index <= self.at.index {
+        let is_excerpt = self.evidence.as_ref().is_some_and(|evidence| evidence.log.excerpt().is_some());
+        if index <= self.at.index || is_excerpt {
             return;
         }
         self.acts.extend(self.in_gaps.extract_if(.., |act| act.at.index <= index));

@@ -1,11 +1,12 @@
 //! The one answer of an audit, from which every format is printed. A log, a state and a ledger all give this type.
 //!
-//! `selection` narrows it to a range and a filter, and `scope` records what was checked. `json` has its form in JSON,
-//! and `faults` has what other programs can read of it.
+//! `selection` narrows it to a range and a filter, and `scope` records what was checked. `json_log` adds the limits of a
+//! filtered or hand-written log. `json` has the answer's form in JSON, and `faults` has what other programs can read of it.
 
 pub mod broken;
 pub(crate) mod faults;
 pub mod json;
+pub mod json_log;
 pub mod reconstructed;
 pub mod scope;
 pub(crate) mod selection;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::json_log::JsonLogScope;
 use super::reconstructed::ReconstructedRanges;
 use super::tally::AuditedEntries;
 use crate::audit::fault::Fault;
@@ -26,6 +27,8 @@ pub struct AuditScope {
     pub(crate) entries: Option<AuditedEntries>,
     #[serde(skip_serializing_if = "ReconstructedRanges::is_empty")]
     pub reconstructed: ReconstructedRanges,
+    #[serde(flatten)]
+    pub json_log: JsonLogScope,
     /// A clause for each further thing that the evidence cannot show.
     #[serde(skip)]
     pub omissions: Vec<String>,
@@ -45,7 +48,7 @@ impl AuditScope {
             coverage: CoverageLimits::of_audit(state, filter.scope()),
             entries: Some(AuditedEntries::of_replay(replay, report.evidence.entries)),
             reconstructed: ReconstructedRanges::in_replay(replay),
-            omissions: Vec::new(),
+            ..AuditScope::default()
         }
     }
 }

@@ -24,6 +24,12 @@ pub(crate) struct AuditedEntries {
 impl AuditedEntries {
     /// The replay must have reached the end of its range, and have applied `applied` entries on the way.
     pub fn of_replay(replay: &Replay, applied: u64) -> Self {
+        if replay.evidence.log.excerpt().is_some() {
+            // The gaps of an excerpt are deliberate, so only text that cannot be read makes entries missing.
+            let lost = replay.holdings.holes.iter().filter(|hole| hole.first <= replay.range.1);
+            let missing = lost.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
+            return EntryTally { replayed: applied, counted: 0, missing, ends_without_state: false };
+        }
         let reconstruction = replay.reconstruction();
         let stretches = &reconstruction.stretches;
         let counted = stretches.iter().map(|stretch| stretch.end.index.0 - stretch.start.index.0).sum();

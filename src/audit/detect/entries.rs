@@ -10,7 +10,10 @@ use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
-use crate::types::{Index, Position};
+use crate::types::{Index, Position, Term};
+
+/// This stands for the type of an entry if damage has a place in a JSON file, but no index.
+pub(crate) const IN_JSON_TEXT: &str = "json";
 
 #[derive(Default)]
 pub(super) struct EntryDetector {
@@ -26,7 +29,7 @@ impl Detector for EntryDetector {
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         let term = at.term;
-        if let Some((before, higher)) = self.last.filter(|(_, last)| *last > term) {
+        if let Some((before, higher)) = self.last.filter(|(_, last)| *last > term && term > Term(0)) {
             let detail = format!(
                 "term {term} follows term {higher} of entry {before}; terms never go down in a log that one server wrote"
             );
@@ -44,7 +47,10 @@ impl Detector for EntryDetector {
             DamageKind::UndecodableEntry => FindingKind::UndecodableEntry,
         };
         let (before, term) = self.last.unwrap_or_default();
-        let at = EntryRef { index: damage.first.unwrap_or(before.next()), term, ..EntryRef::default() };
+        let mut at = EntryRef { index: damage.first.unwrap_or(before.next()), term, ..EntryRef::default() };
+        if findings.is_json && damage.first.is_none() && damage.last.is_none() {
+            at.entry = IN_JSON_TEXT.into();
+        }
         findings.add(Finding {
             last_index: damage.last,
             detail: Some(damage.detail.clone()),

@@ -87,7 +87,7 @@ impl JobDetector {
     }
 
     fn report_overdue(&mut self, now: Index, state: &State, findings: &mut FindingList) {
-        let count = self.queue.iter().take_while(|(_, at)| at.index.0 + PATIENCE <= now.0).count();
+        let count = self.queue.iter().take_while(|(_, at)| at.index.0.saturating_add(PATIENCE) <= now.0).count();
         let mut due = Vec::from_iter(self.queue.drain(..count));
         // The state lists its rows in no order, so those that began to wait at one entry were queued in any order.
         due.sort_by(|(a, a_since), (b, b_since)| (a_since.index, a).cmp(&(b_since.index, b)));
@@ -150,6 +150,9 @@ impl Detector for JobDetector {
                 self.judge_wait(&eval.job, state, at, findings);
             }
         }
-        self.report_overdue(at.index, state, findings);
+        // An excerpt can lack the evaluation or the job that ended the wait.
+        if !findings.is_excerpt {
+            self.report_overdue(at.index, state, findings);
+        }
     }
 }

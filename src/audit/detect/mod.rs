@@ -6,7 +6,7 @@
 pub(super) mod cause;
 pub(super) mod children;
 pub(super) mod commitment;
-mod entries;
+pub(super) mod entries;
 pub(super) mod groups;
 pub(super) mod jobs;
 mod lasting;

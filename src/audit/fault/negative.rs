@@ -10,10 +10,9 @@ use serde::Serialize;
 
 use crate::audit::finding::{Counter, Finding, FindingKind};
 use crate::fsm::id::Word;
-use crate::replay::clock::EntryRef;
 use crate::replay::counts::{CountEvent, KnownStatus};
 use crate::types::{Index, JobKey};
-use crate::words::{counted, joined};
+use crate::words::{counted, entry_in_term, joined};
 
 /// A sentence names at most this many children.
 const NAMED_CHILDREN: usize = 10;
@@ -110,8 +109,8 @@ pub(crate) fn clause_without_child(finding: &Finding) -> Option<String> {
 }
 
 fn step_below_zero(finding: &Finding) -> Option<String> {
-    let EntryRef { index, term, .. } = finding.at;
-    Some(format!("entry {index} (term {term}) took {} to {}", finding.counter?, finding.value?))
+    let entry = entry_in_term(finding.at.index, finding.at.term);
+    Some(format!("{entry} took {} to {}", finding.counter?, finding.value?))
 }
 
 /// Returns the ID of a child without that of its parent in front.

@@ -15,6 +15,7 @@ use self::prose::Prose;
 use self::verdict::ScopedVerdict;
 use super::answer::scope::AuditScope;
 use super::detect::cause::{entry_with_sender, error_in_words, is_collection, registered_with_status};
+use super::detect::entries::IN_JSON_TEXT;
 use super::fault::negative;
 use super::fault::negative::NegativeChildren;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
@@ -26,7 +27,7 @@ use super::restore;
 use crate::entry::message_type::short;
 use crate::replay::clock::{EntryRef, TimeSource};
 use crate::replay::committed::Committed;
-use crate::types::{JobKey, Version};
+use crate::types::{JobKey, Term, Version};
 use crate::words::times::TimeStyle;
 use crate::words::{capitalized, times};
 
@@ -214,12 +215,13 @@ fn time_before(entry: &DatedEntry) -> Prose {
 fn dated(entry: &DatedEntry) -> Prose {
     let time = time_before(entry);
     let at = &entry.at;
+    let term = if at.term > Term(0) { format!("term {}, ", at.term) } else { String::new() };
     let kind = match &*at.entry {
         "snapshot" => return time.then("the snapshot at entry ").entry(at.index),
         restore::NAME => return time.then(format!("the snapshot restore at index {}", at.index)),
         "" => String::new(),
-        name if name.parse::<u8>().is_ok() => format!(" (term {}, type {name})", at.term),
-        name => format!(" (term {}, {})", at.term, short(name)),
+        name if name.parse::<u8>().is_ok() => format!(" ({term}type {name})"),
+        name => format!(" ({term}{})", short(name)),
     };
     time.then("entry ").entry(at.index).then(kind)
 }
@@ -533,9 +535,11 @@ pub fn finding(finding: &Finding) -> String {
 }
 
 pub(crate) fn finding_prose(finding: &Finding) -> Prose {
-    // If either end of a gap is known, its detail already says which entries are missing.
+    // If either end of a gap is known, its detail already says which entries are missing. In JSON, it has the line.
     if let (FindingKind::Gap, Some(detail)) = (finding.kind, &finding.detail)
-        && (finding.last_index.is_some() || detail.contains(&format!("entry {} ", finding.at.index)))
+        && (finding.last_index.is_some()
+            || &*finding.at.entry == IN_JSON_TEXT
+            || detail.contains(&format!("entry {} ", finding.at.index)))
     {
         return detail.as_str().into();
     }

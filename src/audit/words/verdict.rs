@@ -1,7 +1,8 @@
 //! States the verdict of an audit together with what it has checked. Every format takes its sentences from here.
 
-use super::{job_name, list, number, upgrade_advice};
+use super::{FaultWords, doubt, job_name, list, number, upgrade_advice};
 use crate::audit::answer::scope::AuditScope;
+use crate::audit::fault::Fault;
 use crate::audit::report::{AuditReport, MissingEntries, NothingChecked};
 use crate::evidence::coverage::PartialSource;
 use crate::words::{counted, first_of};
@@ -25,7 +26,7 @@ impl ScopedVerdict<'_> {
     /// Returns the totals, and a line for each limit of the evidence.
     pub fn lines(&self) -> Vec<String> {
         let notes = self.omissions().into_iter().map(|omission| format!("Note: {omission}."));
-        [self.totals()].into_iter().chain(self.missing_evidence()).chain(notes).collect()
+        [self.totals()].into_iter().chain(self.missing_evidence()).chain(self.json_limits()).chain(notes).collect()
     }
 
     /// Returns the sentences that say what was left out, for a format that has the totals only as numbers.
@@ -40,7 +41,28 @@ impl ScopedVerdict<'_> {
             }
         }
         caveats.extend(self.missing_evidence());
+        caveats.extend(self.json_limits());
         caveats
+    }
+
+    /// Says what was assumed of a log in JSON, and which of its entries had no effect.
+    pub fn json_limits(&self) -> Vec<String> {
+        self.scope.json_log.sentences(self.report)
+    }
+
+    /// Removes the advice to look at a newer copy, if no server has such a log.
+    pub fn fit_advice(&self, fault: &Fault, mut words: FaultWords) -> FaultWords {
+        if self.scope.json_log.is_edited
+            && let Some(doubt) = doubt(fault)
+        {
+            words.remedy.retain(|sentence| *sentence != doubt);
+        }
+        words
+    }
+
+    /// Returns the words for the moment that the verdict is about.
+    fn end(&self) -> &'static str {
+        if self.scope.json_log.excerpt.is_some() { "at the end of the excerpt" } else { "now" }
     }
 
     /// Returns a clause for each thing that the evidence shows only in part.
@@ -71,7 +93,7 @@ impl ScopedVerdict<'_> {
         let report = self.report;
         let jobs = match report.wrong_now {
             _ if report.nothing_checked.is_some() => return "Nothing was checked.".to_owned(),
-            0 => return self.answer_without_faults().to_owned(),
+            0 => return self.answer_without_faults(),
             1 => "1 job is".to_owned(),
             jobs => format!("{} jobs are", number(jobs)),
         };
@@ -80,13 +102,13 @@ impl ScopedVerdict<'_> {
                 "now, unless a missing entry made a repair".to_owned()
             }
             Some(last) => format!("after entry {last}, where the replay ended"),
-            None => "now".to_owned(),
+            None => self.end().to_owned(),
         };
         let harmless = if report.has_only_harmless_faults() { ", which is harmless" } else { "" };
         format!("{jobs} counted wrong {when}{harmless}.")
     }
 
-    fn answer_without_faults(&self) -> &'static str {
+    fn answer_without_faults(&self) -> String {
         let ScopedVerdict { report, scope } = self;
         let evidence = &report.evidence;
         // An entry that was only counted can break a count unseen.
@@ -95,21 +117,23 @@ impl ScopedVerdict<'_> {
             evidence.base.kind == "empty" && evidence.first_index.is_some_and(|first| first.0 > 1);
         let has_replayed_all = !has_counted_entries && !starts_from_nothing;
         if !report.wrong_outside_filter.is_empty() {
-            "No wrong count matches the filter."
+            "No wrong count matches the filter.".to_owned()
         } else if self.has_no_job() && scope.checked.as_ref().is_some_and(|checked| checked.is_filtered) {
-            "No job was checked, because no matching job exists now."
+            format!("No job was checked, because no matching job exists {}.", self.end())
         } else if self.has_no_job() {
-            "No job was checked, because none exists now."
+            format!("No job was checked, because none exists {}.", self.end())
+        } else if scope.json_log.excerpt.is_some() && self.missing_evidence().is_none() {
+            format!("No wrong count was found {}.", self.end())
         } else if !report.complete && evidence.partial_source().is_none() && has_replayed_all {
-            "No count is wrong in the entries that could be read."
+            "No count is wrong in the entries that could be read.".to_owned()
         } else if !self.is_all_clear() {
-            "No wrong count was found."
-        } else if self.queued().is_some() {
-            "Every checked count is right."
+            "No wrong count was found.".to_owned()
+        } else if self.queued().is_some() || !scope.json_log.without_effect.is_empty() {
+            "Every checked count is right.".to_owned()
         } else if scope.coverage.as_ref().is_some_and(|limits| limits.is_for_one_object) {
-            "Every matching count is right."
+            "Every matching count is right.".to_owned()
         } else {
-            "Every count is right."
+            "Every count is right.".to_owned()
         }
     }
 
@@ -172,7 +196,11 @@ impl ScopedVerdict<'_> {
     /// Refused entries are common, but they can be the reason why no job exists.
     fn refusals(&self) -> Option<String> {
         let refused = self.report.evidence.rejected;
-        (refused > 0 && self.has_no_job()).then(|| format!("The replay refused {}; see --all.", entries(refused)))
+        let json_log = &self.scope.json_log;
+        // The ledger of an excerpt has the number of its refusals, and no sentence for each.
+        let is_unlisted = json_log.excerpt.is_some() && json_log.without_effect.is_empty();
+        (refused > 0 && (self.has_no_job() || is_unlisted))
+            .then(|| format!("The replay refused {}; see --all.", entries(refused)))
     }
 
     fn restores(&self) -> Option<String> {
@@ -240,7 +268,7 @@ impl ScopedVerdict<'_> {
         if report.evidence.partial_source().is_some() {
             return scope.coverage.as_ref().map(|limits| limits.text.clone()).filter(|text| !text.is_empty());
         }
-        if report.complete || report.nothing_checked.is_some() {
+        if report.complete || report.nothing_checked.is_some() || scope.json_log.lacks_only_parent {
             return None;
         }
         let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));

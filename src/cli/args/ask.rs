@@ -33,7 +33,7 @@ pub struct NamespaceFlag {
 #[derive(Args, Debug)]
 pub struct AskFlags {
     /// NAME is a job (`web`, `shop/web`), a node, or the name or ID of another object. If several objects share a name,
-    /// add the kind, as in `node:web`. PATH is a server's data directory, a copy of its log, a backup, a printed state
+    /// add the kind, as in `node:web`. PATH is a server's data directory, a copy of its log, a log in JSON, a backup, a printed state
     /// or a ledger; it defaults to the current directory.
     #[arg(value_name = "NAME PATH", allow_negative_numbers = true)]
     pub operands: Vec<PathBuf>,

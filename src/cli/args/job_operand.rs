@@ -16,7 +16,7 @@ use crate::cli::args::paths::{all_different, one_path};
 #[derive(Args, Debug)]
 pub struct JobOperands {
     /// JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data directory, a copy of
-    /// its log, a backup or a printed state; it defaults to the current directory.
+    /// its log, a log in JSON, a backup or a printed state; it defaults to the current directory.
     #[arg(value_name = "JOB PATH", allow_negative_numbers = true)]
     pub operands: Vec<PathBuf>,
 }

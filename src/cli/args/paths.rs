@@ -11,7 +11,7 @@ use super::mistake::{OperandFlaw, OperandMistake};
 
 #[derive(Args, Debug)]
 pub struct PathArg {
-    /// PATH is a server's data directory, a copy of its log, a backup or a printed state. It defaults to the current directory.
+    /// PATH is a server's data directory, a copy of its log, a log in JSON, a backup or a printed state. It defaults to the current directory.
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -20,7 +20,7 @@ impl PathArg {
     /// Corrects the help for a command that also reads a ledger.
     pub fn with_ledger(arg: clap::Arg) -> clap::Arg {
         arg.help(
-            "PATH is a server's data directory, a copy of its log, a backup, a printed state or a ledger. It defaults to \
+            "PATH is a server's data directory, a copy of its log, a log in JSON, a backup, a printed state or a ledger. It defaults to \
              the current directory",
         )
     }

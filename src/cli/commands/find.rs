@@ -29,6 +29,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::{self, ExcerptFlag};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
 use crate::cli::output::exit::Exit;
@@ -77,8 +78,8 @@ Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: t
 whole tables each time that one of these changes."
 )]
 pub struct FindCommand {
-    /// EXPR is a jq expression. JOB limits the search to one job and its children. PATH is a server's data directory or
-    /// a copy of its log; it defaults to the current directory.
+    /// EXPR is a jq expression. JOB limits the search to one job and its children. PATH is a server's data directory,
+    /// a copy of its log or a log in JSON; it defaults to the current directory.
     #[arg(value_name = "EXPR JOB PATH")]
     operands: Vec<PathBuf>,
     /// Print every value that the expression ever had, each with the entry that set it.
@@ -86,6 +87,8 @@ pub struct FindCommand {
     changes: bool,
     #[command(flatten)]
     replay: ReplayFlags,
+    #[command(flatten)]
+    _excerpt: ExcerptFlag,
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
@@ -149,6 +152,7 @@ impl FindCommand {
             reporter.warn(warning);
         }
         if !search.hits.is_empty() {
+            json_log::note_unused(&replay, reporter);
             return Ok(Exit::Success);
         }
         Ok(match self.replay.judge_tables(replay, has_tables, reporter) {

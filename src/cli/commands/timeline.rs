@@ -27,6 +27,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::SourceRequest;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::ledger;
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::legacy::db::LedgerFlag;
@@ -103,7 +104,7 @@ pub(super) fn count_cell(count: Option<i64>) -> Cell {
     override_usage = "raftscope timeline [OPTIONS] [JOB] [PATH]",
     mut_arg("operands", |operands| operands.help(
         "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data directory, a copy of \
-         its log, a backup, a printed state or a ledger; it defaults to the current directory"
+         its log, a log in JSON, a backup, a printed state or a ledger; it defaults to the current directory"
     )),
     before_help = "Examples:
   # List the changes of the job web and its children.
@@ -120,6 +121,8 @@ pub struct TimelineCommand {
     db: LedgerFlag,
     #[command(flatten)]
     replay: ReplayFlags,
+    #[command(flatten)]
+    _excerpt: ExcerptFlag,
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]

@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use raftscope::entry::encode;
 use raftscope::entry::message_type::{MAX_NUMBER, MessageTypes};
 use raftscope::error::Error;
+use raftscope::evidence::json::JsonFacts;
 use raftscope::evidence::{Evidence, EvidenceError, Log, LogSink, LogType, NoLog, Record, Scanned};
 use raftscope::types::{Index, IndexSpan, Position, Term};
 use serde::de::DeserializeOwned;
@@ -181,6 +182,10 @@ impl ExtendedLog {
 }
 
 impl Log for ExtendedLog {
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        self.log.json_facts()
+    }
+
     fn bounds(&self) -> IndexSpan {
         let first = self.log.bounds().map_or(self.added.first()?.index, |(first, _)| first);
         Some((first, self.added.last()?.index))

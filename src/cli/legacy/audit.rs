@@ -45,7 +45,10 @@ impl OldAuditFlags {
         fail_on: FailOn,
         reporter: &Reporter,
     ) -> Result<(), Error> {
-        if let Some(baseline) = &self.baseline {
+        // An excerpt does not show that the faults of other jobs have ended.
+        if let Some(baseline) = &self.baseline
+            && answer.scoped_verdict().scope.json_log.excerpt.is_none()
+        {
             baseline.note_stale_lines(answer.report(), selection, fail_on, reporter);
         }
         self.apply_baseline(answer, fail_on);

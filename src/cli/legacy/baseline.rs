@@ -15,7 +15,7 @@ use raftscope::error::Error;
 use raftscope::filter::JobFact;
 use raftscope::render::text::visible;
 use raftscope::types::JobKey;
-use raftscope::words::{counted, first_of};
+use raftscope::words::first_of;
 use serde::{Deserialize, Serialize};
 
 use crate::cli::args::selection::Selection;
@@ -103,9 +103,13 @@ impl Baseline {
         let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
         read.map_err(|error| format!("{path}: {error}; {hint}"))?;
         let text = decode_text(&bytes).ok_or_else(|| format!("{path} is not a baseline (it is not text); {hint}"))?;
-        // The parser's message could quote a secret from a file that was named by mistake.
         let baseline: Baseline = serde_json::from_str(&text).map_err(|error| {
-            format!("{path} is not a baseline (line {}, column {}); {hint}", error.line(), error.column())
+            // A message about the data could quote a secret from a file that was named by mistake.
+            if error.is_data() {
+                format!("{path} is not a baseline (line {}, column {}); {hint}", error.line(), error.column())
+            } else {
+                format!("{path} is not a baseline (invalid JSON: {error}); correct it, or {hint}")
+            }
         })?;
         match baseline.schema_version {
             ..=SCHEMA_VERSION => Ok(baseline),
@@ -133,10 +137,11 @@ impl Baseline {
             return;
         }
         let names = first_of(&Vec::from_iter(stale.iter().map(|line| line.words())), NAMED_LINES);
-        let (verb, pronoun) = if stale.len() == 1 { ("matches", "it") } else { ("match", "them") };
+        let (noun, verb, pronoun) =
+            if stale.len() == 1 { ("entry", "matches", "it") } else { ("entries", "match", "them") };
         reporter.note(format!(
-            "{} of the baseline no longer {verb} an open fault, and would excuse a later one; remove {pronoun}: {names}",
-            counted(stale.len(), "line")
+            "{} {noun} of the baseline no longer {verb} an open fault, and would excuse a later one; remove {pronoun}: {names}",
+            stale.len()
         ));
     }
 }

@@ -9,6 +9,7 @@ use raftscope::audit::finding::Finding;
 use raftscope::auditor::AuditAnswer;
 use raftscope::error::Error;
 use raftscope::evidence::Log;
+use raftscope::evidence::excerpt::Excerpt;
 use raftscope::history::why::Explanation;
 use raftscope::types::Index;
 use serde::Serialize;
@@ -52,6 +53,8 @@ pub struct WhyDocument<'e> {
     appended_at: Option<Timestamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     broken_counts: Vec<BrokenCount>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    excerpt: Option<Excerpt>,
 }
 
 impl<'e> WhyDocument<'e> {
@@ -63,6 +66,6 @@ impl<'e> WhyDocument<'e> {
     ) -> Result<Self, Error> {
         let mut appended_at = None;
         log.entries(at..=at, &mut |record| appended_at = record.appended_at)?;
-        Ok(WhyDocument { explanation, appended_at, broken_counts })
+        Ok(WhyDocument { explanation, appended_at, broken_counts, excerpt: log.excerpt().cloned() })
     }
 }

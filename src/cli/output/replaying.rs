@@ -4,6 +4,7 @@ use raftscope::auditor::ReplayDriver;
 use raftscope::error::Error;
 use raftscope::replay::{Replay, Subscriber, TrialOutcome, preceded_by};
 use raftscope::types::Index;
+use raftscope::words::entry_and_term;
 
 use super::terminal::Reporter;
 use crate::cli::args::source::salvage;
@@ -49,7 +50,7 @@ impl Reporter {
 
     /// With `--verbose`, says how far a replay went.
     pub fn describe_end(&self, replay: &Replay) {
-        self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
+        self.detail(&format!("the state after {}", entry_and_term(replay.reached.index, replay.reached.term)));
     }
 }
 

@@ -240,6 +240,12 @@ impl Notes for &Reporter {
         }
     }
 
+    fn warn_of_version(&mut self, text: String) {
+        if !self.states_version || self.verbose {
+            self.say(Level::Warning, &text);
+        }
+    }
+
     fn note_on_job_status(&mut self, text: String) {
         if self.shows_job_status || self.verbose {
             self.say(Level::Note, &text);

@@ -29,8 +29,9 @@ use super::companions::LedgerFiles;
 use super::coverage::{self, LedgerGap, LedgerInfo};
 use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
-use super::{LedgerError, LedgerProblem, file, older};
+use super::{LedgerError, LedgerProblem, excerpt, file, older};
 use crate::error::Error;
+use crate::evidence::excerpt::Excerpt;
 use crate::replay::Reached;
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogTimes, Range};
@@ -47,6 +48,7 @@ pub struct LedgerFile {
     first: Index,
     last: Index,
     gaps: Vec<LedgerGap>,
+    excerpt: Option<Excerpt>,
     _files: LedgerFiles,
 }
 
@@ -85,10 +87,25 @@ impl LedgerFile {
             let last = index(conn.last_idx()?.unwrap_or_default());
             let first = conn.value("SELECT min(first_idx) FROM source", [])?.map_or(last, index).min(last);
             let gaps = coverage::gaps(&conn)?;
+            let excerpt = excerpt::read(&conn)?;
             conn.execute_batch("COMMIT")?;
-            Ok(Some(LedgerFile { conn, name: name.clone(), first, last, gaps, _files: LedgerFiles::reserve(path) }))
+            Ok(Some(LedgerFile {
+                conn,
+                name: name.clone(),
+                first,
+                last,
+                gaps,
+                excerpt,
+                _files: LedgerFiles::reserve(path),
+            }))
         };
         open().map_err(|problem| LedgerError { file: name, problem })
+    }
+
+    /// Returns what was assumed, if the ledger was recorded from an excerpt.
+    #[doc(hidden)]
+    pub fn excerpt(&self) -> Option<&Excerpt> {
+        self.excerpt.as_ref()
     }
 
     pub fn info(&self) -> Result<LedgerInfo, LedgerError> {

@@ -44,11 +44,12 @@ use super::alarms::ReportedFindings;
 use super::retention::{Pruner, Retention};
 use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
-use super::{Durability, FindingBatch, Ledger, LedgerError, LedgerProblem, LedgerSummary};
+use super::{Durability, FindingBatch, Ledger, LedgerError, LedgerProblem, LedgerSummary, excerpt};
 use crate::acts::Act;
 use crate::audit::Audited;
 use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
 use crate::entry::message_type::MessageTypes;
+use crate::evidence::excerpt::Excerpt;
 use crate::history::SummedUp;
 use crate::history::revisions::SummaryRevisions;
 use crate::replay::Replay;
@@ -91,6 +92,16 @@ type Written = Result<(), LedgerProblem>;
 impl Ledger {
     /// Returns the writer for one replay. `rules` names all that decides what entries do.
     pub fn writer<'b>(self, rules: String, types: MessageTypes) -> Result<LedgerWriter<'b>, LedgerError> {
+        self.writer_of(None, rules, types)
+    }
+
+    fn writer_of<'b>(
+        self,
+        excerpt: Option<&Excerpt>,
+        rules: String,
+        types: MessageTypes,
+    ) -> Result<LedgerWriter<'b>, LedgerError> {
+        excerpt::admit(&self.conn, excerpt).map_err(|problem| self.failed(problem))?;
         let rules = RunRules::new(&self.conn, rules).map_err(|problem| self.failed(problem))?;
         let last = self.checked(self.conn.last_idx())?.map(index);
         Ok(LedgerWriter {
@@ -98,7 +109,7 @@ impl Ledger {
             run: Run::new(self, rules, types, last),
             cluster: ClusterProof::default(),
             waiting: WaitingEntries::default(),
-            sources: SourceWriter::default(),
+            sources: SourceWriter::new(excerpt.is_some()),
             rebuild: RebuildWriter::default(),
             states: StateWriter::default(),
             specs: SpecWriter::default(),
@@ -116,7 +127,8 @@ impl Ledger {
         bodies: &'b dyn Bodies,
         types: MessageTypes,
     ) -> Result<LedgerWriter<'b>, LedgerError> {
-        let mut writer = self.writer([&[replay.chosen.rules.name()], &*replay.altered].concat().join(", "), types)?;
+        let rules = [&[replay.chosen.rules.name()], &*replay.altered].concat().join(", ");
+        let mut writer = self.writer_of(replay.evidence.log.excerpt(), rules, types)?;
         let run = &mut writer.run;
         let rebuild = RebuildWriter::find(run, replay);
         writer.rebuild = run.ledger.checked(rebuild)?;

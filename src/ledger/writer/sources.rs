@@ -20,6 +20,8 @@ pub(super) struct SourceWriter {
     plan: Option<(CopyRange, RangePlan)>,
     /// True if a row has begun since the last commit, so that the gaps can have changed.
     pub has_new_row: bool,
+    /// True for an excerpt, whose entries make one row.
+    ignores_gaps: bool,
 }
 
 struct SourceRow {
@@ -38,10 +40,14 @@ struct SourceRow {
 }
 
 impl SourceWriter {
+    pub fn new(ignores_gaps: bool) -> Self {
+        SourceWriter { ignores_gaps, ..SourceWriter::default() }
+    }
+
     /// Moves on to an entry. If it does not follow the last one, it begins a row that has its state at `base`.
     pub fn reach_entry(&mut self, entry: Index, base: Option<Index>) {
         match self.rows.last_mut() {
-            Some(row) if row.last.next() == entry => row.last = entry,
+            Some(row) if row.last.next() == entry || self.ignores_gaps => row.last = entry,
             _ => self.begin(entry..=entry, base),
         }
     }

@@ -198,7 +198,11 @@ impl<'w> Table<'w> {
     }
 
     fn write_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
-        if self.width.is_some() {
+        let has_dropped_times = match (&self.layout, cells.iter().position(|cell| cell.time.is_some())) {
+            (Some(TableLayout::OneLine(layout)), Some(position)) => !layout.shows(position),
+            _ => false,
+        };
+        if self.width.is_some() && !has_dropped_times {
             self.write_new_day(cells)?;
         }
         io(match &self.layout {

@@ -83,6 +83,10 @@ impl OneLineLayout {
         layout.clipped_to(terminal_width)
     }
 
+    pub(super) fn shows(&self, position: usize) -> bool {
+        self.columns.iter().any(|column| column.position == position)
+    }
+
     fn width(&self) -> usize {
         let with_gaps: usize = self.columns.iter().map(|column| column.width + self.gap.len()).sum();
         with_gaps.saturating_sub(self.gap.len())

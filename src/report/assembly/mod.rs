@@ -145,7 +145,8 @@ impl ReportRequest<'_> {
         let review = PeriodReview::of_ledger(ledger, span, self.filter)?;
         let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: true };
         let mut diagnosis = diagnose(source, &self.question(), driver)?;
-        let doubts = std::mem::take(&mut diagnosis.doubts);
+        let mut doubts = ledger.excerpt().map(crate::words::json_log::assumptions).unwrap_or_default();
+        doubts.append(&mut diagnosis.doubts);
         let wanted = Wanted::default();
         let mut acts = PersonActs::new(self.filter, diagnosis.report.at.index);
         acts.operations = ledger.operations(None, span)?;

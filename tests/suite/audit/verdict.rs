@@ -59,7 +59,7 @@ fn a_log_of_refused_entries_gets_no_all_clear() {
 fn missing_keys_in_json_do_not_pass_for_an_old_version() {
     let folder = tempfile::tempdir().unwrap();
     let output = run_to(1, &["audit", &typed_log(folder.path(), "default", "running", false)]);
-    assert!(output.stdout.contains("Running is -1") && output.stderr.contains("--rules"), "{}", output.stderr);
+    assert!(output.stdout.contains("Running is -1") && output.stdout.contains("--rules"), "{}", output.stdout);
     let log = typed_log(folder.path(), "default", "", true);
     let said = text(3, &["audit", &log]);
     assert!(said.starts_with("No wrong count was found") && said.contains("--rules"), "{said}");

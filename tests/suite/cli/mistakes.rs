@@ -103,7 +103,11 @@ fn the_wrong_directory() {
     let path = dir.path().to_str().unwrap();
     refused(
         &["audit", path],
-        &[path, "no raft log in this directory", "give a Nomad data dir, its server/raft dir or a raft.db"],
+        &[
+            path,
+            "no raft log in this directory",
+            "give a Nomad data dir, its server/raft dir, a raft.db or a log in JSON",
+        ],
     );
     refused(&["audit", "/no/such/place"], &["/no/such/place", "no such file or directory", "give a Nomad data dir"]);
 }

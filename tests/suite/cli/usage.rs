@@ -55,7 +55,10 @@ fn help_starts_with_what_it_is_and_with_examples() {
     for option in ["--help", "-help"] {
         let help = run_to(0, &[option]).stdout;
         let (start, _) = help.split_once("Options of every command:").unwrap();
-        assert!(start.starts_with("Show what is wrong") && start.lines().all(|line| line.len() <= 80), "{start}");
+        assert!(
+            start.starts_with("Replay a Nomad server's raft log") && start.lines().all(|line| line.len() <= 80),
+            "{start}"
+        );
         assert!(start.contains("raftscope audit ") && start.contains("raftscope doctor --live"), "{start}");
     }
     assert!(run_to(0, &["--version"]).stdout.starts_with("raftscope "));

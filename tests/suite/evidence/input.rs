@@ -134,7 +134,10 @@ fn other_files_are_called_what_they_are() {
     let dir = tempdir().unwrap();
     refused(&["audit", &put(&dir, "a", b"7z\xbc\xaf\x27\x1c\0\x04")], &["7z", "unpack"]);
     refused(&["audit", &put(&dir, "b", br#"{"Job": {}}"#)], &["without JSON log entries"]);
-    refused(&["audit", &put(&dir, "c", br#"{"LogType":"LogNoop","Index":"1"}"#)], &["byte 0", "string \"1\""]);
+    refused(
+        &["audit", &put(&dir, "c", br#"{"LogType":"LogNoop","Index":"1"}"#)],
+        &["line 1", "Index must be a whole number"],
+    );
 }
 
 #[test]

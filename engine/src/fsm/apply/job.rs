@@ -63,7 +63,12 @@ impl Txn<'_> {
         }
         let key = JobKey::new(namespace, job.parent_id.clone());
         let Some(parent) = self.state.job(&key) else {
-            let why = format!("the parent {key} does not exist, so what the entry carries beside the job is dropped");
+            let lack = if namespace.is_empty() {
+                "the key Body.Namespace is missing".to_owned()
+            } else {
+                format!("the parent {key} does not exist")
+            };
+            let why = format!("{lack}, so what the entry carries beside the job is dropped");
             return Ok((!self.blind).then_some(Outcome::AppliedWithout(why)));
         };
         if !parent.is_periodic() || parent.is_parameterized() {

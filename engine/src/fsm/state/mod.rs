@@ -107,6 +107,8 @@ pub struct State {
     pub(super) may_be_enterprise: Option<bool>,
     /// The entries so far whose effect the replay could not decide, in order.
     pub(crate) doubts: Vec<DoubtfulEntry>,
+    /// The last entry that could not be decoded, with the place of the mistake if the log is in JSON.
+    pub(crate) explained_error: Option<(Index, String)>,
     table_indexes: Map<Cow<'static, str>, Index>,
     /// `None` if every table is whole.
     coverage: Option<Arc<StateCoverage>>,

@@ -7,10 +7,11 @@ use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::fsm::Fsm;
-use crate::fsm::lookup::EvidenceLookup;
 use crate::fsm::outcome::{FsmStep, Outcome, RowChange};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
+use crate::replay::excerpt;
+use crate::replay::lookup::LogLookup;
 use crate::replay::rules::{Dissent, DissentKind};
 use crate::types::{Index, Version};
 
@@ -78,7 +79,7 @@ impl Probe {
         &mut self,
         record: &Record<'_>,
         message: Option<&Decoded<Message<'_>>>,
-        lookup: &dyn EvidenceLookup,
+        lookup: &LogLookup<'_>,
     ) -> Option<(&Fsm, FsmStep)> {
         let counts = record.index >= self.first;
         if counts && let Some(Ok(message)) = message {
@@ -86,7 +87,7 @@ impl Probe {
         }
         let mut steps = Vec::with_capacity(self.branches.len());
         while let Some(branch) = self.branches.get_mut(steps.len()) {
-            let step = branch.fsm.apply_with(record, message, lookup);
+            let step = excerpt::apply(&mut branch.fsm, record, message, lookup);
             if let Some(fsm) = branch.fsm.split_off(&step) {
                 let answers = branch.answers.clone();
                 self.branches.push(Branch { fsm, answers });

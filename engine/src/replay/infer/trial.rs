@@ -57,7 +57,9 @@ pub(in crate::replay) fn infer_lazily(
 ) -> Result<(Chosen, Option<Trial>), EvidenceError> {
     let survey = Survey::of(evidence, log)?;
     let mut inference = Inference { evidence, holdings, survey: &survey, snapshots };
-    let Some(era) = survey.only_intact_era() else { return Ok((inference.finish(None)?, None)) };
+    // A trial needs entries with consecutive indexes.
+    let era = if evidence.log.excerpt().is_some() { None } else { survey.only_intact_era() };
+    let Some(era) = era else { return Ok((inference.finish(None)?, None)) };
     let mut run = inference.begin(era, era.first..=holdings.last().unwrap_or_default())?;
     // A backup is checked against later entries before the replay starts, and that needs the final rules.
     if backup_at(evidence, course.base.index()).is_none() {
@@ -117,6 +119,7 @@ impl Replay {
             return Ok(TrialOutcome::Confirmed);
         }
         self.reconstruction = OnceLock::new();
+        self.unused.clear();
         self.rewind()?;
         self.note_damaged_snapshots();
         Ok(TrialOutcome::Refuted)
@@ -143,6 +146,7 @@ impl Replay {
         let before_snapshot = inference.snapshot_after(run.at).map_or(to, Index::prev);
         let tried = run.rules.version;
         let mut subscribers = steps::preceded_by(&mut self.submissions, subscribers);
+        subscribers.push(&mut self.unused);
         inference.feed(
             run,
             to.min(run.end).min(before_snapshot),

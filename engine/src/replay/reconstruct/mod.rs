@@ -103,6 +103,10 @@ impl Replay {
     fn reconstruct(&self, anchor: Option<&CountAnchor>) -> Reconstruction {
         let last = self.range.1;
         let mut reconstruction = Reconstruction::default();
+        // An excerpt has no unbroken runs to count.
+        if self.evidence.log.excerpt().is_some() {
+            return reconstruction;
+        }
         for range in stateless_ranges(&self.holdings, self.base, last) {
             let mut stretches = self.count_range(&range, anchor);
             let (first, end) = range.entries.into_inner();

@@ -13,7 +13,7 @@ use raftscope::replay::{Purpose, Replay, ReplayPlan};
 
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
-use crate::cli::args::source::partial;
+use crate::cli::args::source::{json_log, partial};
 use crate::cli::legacy::append::AppendFlag;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::terminal::{self, Reporter};
@@ -96,6 +96,7 @@ impl ReplayFlags {
 
     /// Does what [`ReplayFlags::judge`] does, for a command that has itself said which tables the evidence lacks.
     pub fn judge_tables(&self, replay: Replay, has_needed_tables: bool, reporter: &Reporter) -> Exit {
+        json_log::note_unused(&replay, reporter);
         let reasons = replay.reached.reasons();
         std::mem::forget(replay);
         reasons.iter().for_each(|reason| reporter.warn(reason.as_str()));

@@ -7,6 +7,7 @@ pub mod backup;
 mod commitment;
 pub mod flags;
 mod identity;
+pub mod json_log;
 pub mod ledger;
 pub mod live;
 pub mod live_past;
@@ -16,7 +17,7 @@ pub mod pipe;
 pub mod retry;
 pub mod salvage;
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::fmt;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -46,6 +47,8 @@ const FRONT_PAGE: &str = "raftscope";
 /// These commands can answer from a ledger, and so can the front page.
 const LEDGER_COMMANDS: [&str; 9] =
     ["audit", "timeline", "doctor", "history", "why", "spec", "report", "info", "export"];
+
+const HEALTH_COMMANDS: [&str; 2] = ["doctor", "report"];
 
 /// These commands can answer from the lists of a debug bundle, which has no job specifications.
 const BUNDLE_COMMANDS: [&str; 3] = ["audit", "state", "info"];
@@ -150,6 +153,8 @@ pub struct EvidenceSource {
     paths: Vec<PathBuf>,
     content: Content,
     are_options_checked: Cell<bool>,
+    /// What to try if the log that was opened is in JSON, and lacks entries.
+    advice_on_gaps: OnceCell<Option<String>>,
 }
 
 impl EvidenceSource {
@@ -160,6 +165,7 @@ impl EvidenceSource {
             paths,
             content,
             are_options_checked: Cell::new(false),
+            advice_on_gaps: OnceCell::new(),
         }
     }
 
@@ -197,8 +203,16 @@ impl EvidenceSource {
             }
         }
         let source = EvidenceSource::new(line, flags, paths, content);
-        if source.ledger().is_some() {
+        pipe::note_if_ignored(source.paths(), line, reporter);
+        if let Some(ledger) = source.ledger() {
             source.check_options(SourceKind::Ledger, reporter)?;
+            if let Some(excerpt) = ledger.excerpt() {
+                json_log::state_assumptions(excerpt, line, reporter);
+                // The health of a job depends on far more than the entries that count its children.
+                if HEALTH_COMMANDS.contains(&line.command.as_str()) && !flags.allow_incomplete {
+                    reporter.make_unsure();
+                }
+            }
         } else if line.has("follow") || ["record", "watch"].contains(&line.command.as_str()) {
             identity::warn_before_following(source.path(), line, reporter);
         }
@@ -294,11 +308,24 @@ impl EvidenceSource {
     ) -> Result<Option<Replay>, Error> {
         let opened = self.open(&selection.types, reporter)?;
         selection.filter.check(&opened.evidence)?;
-        let mut replay = start(opened)?;
+        let mut replay = self.advise_on_gaps(start(opened), reporter)?;
         if let Some(replay) = &mut replay {
             selection.look_up_name(replay)?;
         }
         Ok(replay)
+    }
+
+    /// Adds the advice for a JSON log with gaps to the error of starting its replay, or else gives it as a warning.
+    pub fn advise_on_gaps<T>(&self, started: Result<T, Error>, reporter: &Reporter) -> Result<T, Error> {
+        let Some(Some(advice)) = self.advice_on_gaps.get() else { return started };
+        match started {
+            Err(Error::OutOfEvidence(text)) => Err(Error::OutOfEvidence(format!("{text}; {advice}"))),
+            Err(error) => Err(error),
+            Ok(value) => {
+                reporter.warn_always(&format!("the log lacks entries; {advice}"));
+                Ok(value)
+            }
+        }
     }
 
     /// Prepares a replay that also reads the entries before its base, and checks the filter. The caller looks up a name.
@@ -306,7 +333,8 @@ impl EvidenceSource {
         let plan = self.flags.plan(selection, Purpose::History)?;
         let opened = self.open(&selection.types, reporter)?;
         let replay =
-            if self.is_cluster() { opened.replay(&plan, reporter) } else { opened.replay_whole_log(&plan, reporter) }?;
+            if self.is_cluster() { opened.replay(&plan, reporter) } else { opened.replay_whole_log(&plan, reporter) };
+        let replay = self.advise_on_gaps(replay, reporter)?;
         match &replay {
             Some(replay) => selection.filter.check(&replay.evidence)?,
             None if self.is_cluster() => return Err(Error::OutOfEvidence("the cluster shows no job".into())),
@@ -338,6 +366,7 @@ impl EvidenceSource {
             // An alteration drops the later snapshots, which still prove that entries were committed.
             [path] => ReplaySource::open(path, reporter)?,
             _ if flags.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
+            _ if self.line.has(json_log::OPTION) => return Err(Error::Usage("--ignore-gaps takes one PATH".into())),
             paths => commitment::most_up_to_date(paths, reporter)?,
         };
         self.accept(&opened.evidence, reporter)?;
@@ -345,10 +374,17 @@ impl EvidenceSource {
             reporter.make_unsure();
         }
         opened.add_backups(&flags.backups.paths, reporter)?;
+        self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&opened.evidence, self.path(), &self.line));
         if flags.committed_only {
             opened.leave_out_uncommitted(reporter)?;
         }
         opened.altered.extend(flags.appended.apply(&mut opened.evidence, types, reporter)?);
+        if self.line.has(json_log::OPTION) {
+            opened.ignore_gaps(reporter)?;
+        }
+        if let Some(excerpt) = opened.evidence.log.excerpt() {
+            json_log::state_assumptions(excerpt, &self.line, reporter);
+        }
         opened.altered.extend(alterations.apply(&mut opened.evidence, reporter)?);
         Ok(opened)
     }
@@ -357,6 +393,7 @@ impl EvidenceSource {
     pub fn open_unaltered(&self, reporter: &Reporter) -> Result<Evidence, Error> {
         let evidence = replay::open(self.path())?;
         self.accept(&evidence, reporter)?;
+        self.advice_on_gaps.get_or_init(|| json_log::advice_on_gaps(&evidence, self.path(), &self.line));
         evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
         Ok(evidence)
     }
@@ -384,6 +421,7 @@ impl EvidenceSource {
         if !self.line.has("follow") {
             identity::warn(evidence, &self.line, reporter);
         }
+        json_log::note_losses(evidence, reporter);
         let has_entries = evidence.log.bounds().is_some() || !self.flags.appended.append.is_empty();
         let is_state = !has_entries && !evidence.snapshots.is_empty();
         self.check_options(if is_state { SourceKind::State } else { SourceKind::Log }, reporter)

@@ -12,7 +12,7 @@ use raftscope::audit::report::FailOn;
 use raftscope::error::Error;
 
 use super::SourceKind::{self, Cluster, Ledger, Log, State};
-use super::{FRONT_PAGE, live};
+use super::{FRONT_PAGE, json_log, live};
 use crate::cli::output::terminal::Reporter;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -55,6 +55,7 @@ const STORED_KEYS: &str = "use job, parent, namespace, status, type, term or ind
 const UNKNOWN_VALUE: &str = "only a log shows that value for a problem";
 const STATUS_OF_CAUSE: &str = "a wrong count is selected by the status that its cause gave a child";
 const GIVE_LOG: &str = "give a server's data directory";
+const GIVE_JSON: &str = "give a filtered or hand-written log in JSON";
 const NEEDS_REPLAY: &str = "it needs a log to replay";
 const TYPES_VIEW: &str = "a ledger has the view v_entry_types";
 const EXPORTED_WHOLE: &str = "a ledger is exported whole";
@@ -64,6 +65,9 @@ const RULES: &[OptionRule] = &[
     refuse(Cluster, &["since", "until", "last-index", "from-index"], GIVE_LOG),
     refuse(Cluster, &["backup", "skip", "patch", "append", "committed-only", "salvage"], GIVE_LOG),
     refuse(Cluster, &["follow", "db", "prove", "min-running", "fail-on"], GIVE_LOG),
+    refuse(Cluster, &[json_log::OPTION], GIVE_JSON),
+    refuse(State, &[json_log::OPTION], GIVE_JSON),
+    refuse(Ledger, &[json_log::OPTION], "leave it out, because the ledger of an excerpt remembers it"),
     warn(Cluster, &["message-type"], NEEDS_REPLAY),
     refuse(Ledger, &["backup"], "to extend a ledger, run `raftscope audit --db LEDGER --backup FILE LOG`"),
     refuse(Ledger, &["follow"], GIVE_LOG),
@@ -128,6 +132,8 @@ pub fn needs_log(option: &str) -> bool {
 pub struct CommandLine {
     pub(super) command: String,
     options: BTreeSet<String>,
+    /// True if `.` was typed, so that the current directory is not just the default.
+    pub(super) names_current_dir: bool,
 }
 
 impl CommandLine {
@@ -148,7 +154,9 @@ impl CommandLine {
         if names.contains("filter type=") {
             names.remove("message-type");
         }
-        CommandLine { command: command.to_owned(), options: names }
+        let mut values = matches.ids().filter_map(|id| matches.try_get_raw(id.as_str()).ok().flatten()).flatten();
+        let names_current_dir = values.any(|value| value == ".");
+        CommandLine { command: command.to_owned(), options: names, names_current_dir }
     }
 
     /// Names one form of the command, for the errors about its operands.
@@ -207,7 +215,7 @@ fn refusal(matches: &ArgMatches) -> Option<String> {
         ));
     }
     if !line.has("live") {
-        return None;
+        return json_log::conflict(&line);
     }
     line.messages(Cluster, Reaction::Refuse)
         .into_iter()

@@ -1,7 +1,8 @@
 //! Evidence that arrives on standard input or through a pipe.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use super::options::CommandLine;
 use crate::cli::output::terminal::Reporter;
 
 pub fn is_pipe(path: &Path) -> bool {
@@ -18,4 +19,22 @@ pub fn explain_suggestions(path: &Path, reporter: &Reporter) {
     if is_pipe(path) {
         reporter.note("to run a suggested command, pipe the same input into it, or save it to a file");
     }
+}
+
+/// Says how to read standard input, if it is a pipe and no PATH was given.
+pub(super) fn note_if_ignored(paths: &[PathBuf], line: &CommandLine, reporter: &Reporter) {
+    if paths == [Path::new(".")] && !line.names_current_dir && is_stdin_piped() {
+        reporter.note("reading the current directory; to read standard input, give `-` as PATH");
+    }
+}
+
+#[cfg(unix)]
+fn is_stdin_piped() -> bool {
+    use std::os::unix::fs::FileTypeExt;
+    std::fs::metadata("/dev/stdin").is_ok_and(|about| about.file_type().is_fifo())
+}
+
+#[cfg(not(unix))]
+fn is_stdin_piped() -> bool {
+    false
 }

@@ -187,12 +187,7 @@ impl<'o> FindingLines<'o> {
             updates += &baseline::comparison(&new, *fail_on);
         }
         let mut text = updates
-            + &text::faults(
-                new,
-                |fault| *fail_on == FailOn::New && fail_on.fails_by(fault),
-                answer.negative_children(),
-                &output.style,
-            );
+            + &text::faults(new, |fault| *fail_on == FailOn::New && fail_on.fails_by(fault), answer, &output.style);
         let mut others = Vec::from_iter(report.findings.iter().filter(|finding| is_new(finding)));
         let folded = refusals.fold(&mut others, Instant::now());
         text::others(&mut text, others, true, &output.style);

@@ -68,6 +68,12 @@ impl AuditCommand {
         if !is_silent {
             self.print(&answer, preview.as_ref(), reporter)?;
         }
+        if reporter.is_quiet() && exit == Exit::Success && answer.scoped_verdict().scope.json_log.excerpt.is_some() {
+            // A quiet success drops its warnings, but must not hide what it has assumed.
+            for sentence in answer.scoped_verdict().json_limits() {
+                reporter.immediate().warn(sentence);
+            }
+        }
         self.mark_reported(&answer, &self.ledger_reporter(reporter))?;
         Ok(if self.exit_zero { Exit::Success } else { exit })
     }

@@ -12,6 +12,7 @@ use raftscope::restarts::threshold::Amount;
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::commands::follow::metrics::MetricsFlags;
 use crate::cli::legacy::audit::OldAuditFlags;
@@ -45,7 +46,7 @@ use crate::cli::output::format::{Output, formats};
 )]
 pub struct AuditCommand {
     /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
-    /// directory, a copy of its log, a backup, a printed state, a debug bundle or a ledger; it defaults to the current
+    /// directory, a copy of its log, a log in JSON, a backup, a printed state, a debug bundle or a ledger; it defaults to the current
     /// directory. Given several servers of a cluster, `audit` checks the most up-to-date log, and takes older entries
     /// and snapshots from the others.
     #[arg(value_name = "JOB PATH")]
@@ -89,6 +90,8 @@ pub struct AuditCommand {
     #[command(flatten)]
     pub(super) replay: ReplayFlags,
     #[command(flatten)]
+    _excerpt: ExcerptFlag,
+    #[command(flatten)]
     pub(super) selection: Selection,
     #[command(flatten)]
     pub(super) output: Output,
@@ -114,6 +117,7 @@ impl AuditCommand {
             live: LiveFlag::default(),
             namespace: NamespaceFlag::default(),
             replay,
+            _excerpt: ExcerptFlag::default(),
             selection,
             output,
             metrics: MetricsFlags::default(),

@@ -3,7 +3,6 @@
 use std::fmt::Write;
 
 use raftscope::audit::fault::Fault;
-use raftscope::audit::fault::negative::NegativeChildren;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words;
@@ -27,7 +26,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
     let is_new = |fault: &Fault| has_known_faults && fail_on.fails_by(fault);
     let mut explained = Vec::from_iter(report.faults.iter().filter(|fault| fault.wrong_now || all));
     explained.sort_by_key(|fault| !is_new(fault));
-    let mut text = faults(explained, is_new, answer.negative_children(), style);
+    let mut text = faults(explained, is_new, answer, style);
     text += &hint(report, style);
     if all {
         text += &repeated_negatives(answer, style);
@@ -58,8 +57,7 @@ pub fn report(answer: &AuditAnswer, fail_on: FailOn, all: bool, style: &Style) -
 pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style) -> String {
     let verdict = answer.scoped_verdict();
     let report = answer.report();
-    let mut text =
-        faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer.negative_children(), style);
+    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), |_| false, answer, style);
     text += &hint(report, style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
     let lines = match open_problems {
@@ -67,7 +65,7 @@ pub fn overview(answer: &AuditAnswer, open_problems: Option<&str>, style: &Style
         Some(problems) => vec![format!("Open now: {problems}."), verdict.totals()],
         None => vec![verdict.totals()],
     };
-    for sentences in lines.into_iter().chain(verdict.missing_evidence()) {
+    for sentences in lines.into_iter().chain(verdict.missing_evidence()).chain(verdict.json_limits()) {
         line(&mut text, 0, &sentences, style);
     }
     text
@@ -97,11 +95,12 @@ fn hint(report: &AuditReport, style: &Style) -> String {
 pub fn faults<'f>(
     faults: impl IntoIterator<Item = &'f Fault>,
     is_new: impl Fn(&Fault) -> bool,
-    negatives: &NegativeChildren,
+    answer: &AuditAnswer,
     style: &Style,
 ) -> String {
     let mut text = String::new();
-    for (fault, words) in words::of_all_with(faults, negatives) {
+    for (fault, words) in words::of_all_with(faults, answer.negative_children()) {
+        let words = answer.scoped_verdict().fit_advice(fault, words);
         let ending = format!("{}:", fault.ending());
         let (sign, tone) = match (fault.wrong_now, fault.is_harmless()) {
             (true, false) => ("✗", Tone::Bad),

@@ -20,7 +20,7 @@ use raftscope::replay::notes::{Level, Notes};
 use raftscope::replay::reconstruct::{CountedStretch, ParentStep, Reconstruction};
 use raftscope::replay::{Replay, Replayed};
 use raftscope::types::{Index, JobKey, Term};
-use raftscope::words::counted;
+use raftscope::words::{counted, entry_in_term};
 
 use crate::cli::output::terminal::Reporter;
 
@@ -83,7 +83,7 @@ fn is_negative(children: Option<Children>) -> bool {
 }
 
 fn unlisted_negative(parent: &JobKey, index: Index, term: Term) -> String {
-    format!("a count of {} went negative at entry {index} (term {term}), which is not listed", job_name(parent))
+    format!("a count of {} went negative at {}, which is not listed", job_name(parent), entry_in_term(index, term))
 }
 
 /// Returns true if the entry changed the counts through a child that the evidence does not identify.

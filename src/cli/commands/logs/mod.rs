@@ -26,6 +26,7 @@ use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::backup::BackupFlag;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::{self, ExcerptFlag};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::{EvidenceSource, SourceRequest};
 use crate::cli::output::exit::Exit;
@@ -35,6 +36,7 @@ use crate::cli::output::terminal::{self, Reporter};
 mod columns;
 mod counts;
 mod follow;
+mod heading;
 mod replayed;
 mod row;
 pub mod salvage;
@@ -42,12 +44,13 @@ mod status;
 mod unattributed;
 
 use counts::ParentCounts;
+use heading::WaitingRows;
 use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;
 
 const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
-                        directory or a copy of its log; \
+                        directory, a copy of its log or a log in JSON; \
                         it defaults to the current directory";
 
 const STATUS_NOTE: &str = "the filter on status matches only the status that an entry carries for a job, and not a \
@@ -96,6 +99,8 @@ pub struct LogsCommand {
     #[command(flatten)]
     backups: BackupFlag,
     #[command(flatten)]
+    _excerpt: ExcerptFlag,
+    #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
     output: Output,
@@ -118,7 +123,15 @@ impl LogsCommand {
             return salvage::print(&self, &source, reporter);
         }
         let mut out = self.output.rows(columns::ENTRIES);
-        let mut listed = ListedLog::new(&self, self.open(&source, reporter)?, reporter)?;
+        let evidence = self.open(&source, reporter)?;
+        // A plain listing does not miss the entries before its first.
+        let last_missing = evidence.log.json_facts().and_then(|json| json.last_missing_between_entries());
+        let has_gaps = last_missing.is_some_and(|index| !evidence.restore_explains_gap(index));
+        let mut listed = ListedLog::new(&self, evidence, reporter);
+        if has_gaps || self.needs_replay() {
+            listed = source.advise_on_gaps(listed, reporter);
+        }
+        let mut listed = listed?;
         let evidence = listed.evidence.clone();
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
@@ -158,7 +171,7 @@ impl LogsCommand {
     }
 
     fn open(&self, source: &EvidenceSource, reporter: &Reporter) -> Result<Evidence, Error> {
-        if !self.committed_only && self.backups.paths.is_empty() {
+        if !self.committed_only && self.backups.paths.is_empty() && !source.line().has(json_log::OPTION) {
             let evidence = source.open_unaltered(reporter)?;
             self.selection.filter.check(&evidence)?;
             return Ok(evidence);
@@ -210,6 +223,8 @@ struct Pass<'p> {
     out: RowWriter<'p, LogRow>,
     /// Rows wait here while the rules of the replay are on trial.
     held: Option<Vec<LogRow>>,
+    /// This is set while a table with counts waits for its heading.
+    waiting: Option<WaitingRows>,
     /// The number of matching entries so far. Rows of context do not count.
     printed: usize,
     first_printed: Option<Index>,
@@ -241,6 +256,7 @@ impl<'p> Pass<'p> {
             decoder,
             out,
             held: None,
+            waiting: None,
             printed: 0,
             first_printed: None,
             counts: None,
@@ -273,6 +289,9 @@ impl<'p> Pass<'p> {
         };
         self.out = self.command.output.rows(fields).on_one_line(self.terminal_width);
         self.counts = Some(ParentCounts::new(filter, only_parent));
+        if self.terminal_width.is_some() && !self.command.follow {
+            self.waiting = Some(WaitingRows::default());
+        }
         Ok(())
     }
 
@@ -327,13 +346,27 @@ impl<'p> Pass<'p> {
         self.first_printed.get_or_insert(row.index);
         if let Some(held) = &mut self.held {
             held.push(row);
-        } else if let Err(error) = self.out.row(&row) {
+        } else if let Err(error) = self.print(row) {
             self.failed = Some(error);
         }
     }
 
     fn print_held_rows(&mut self) -> Result<(), Error> {
-        self.held.take().iter().flatten().try_for_each(|row| self.out.row(row))
+        self.held.take().into_iter().flatten().try_for_each(|row| self.print(row))
+    }
+
+    fn print(&mut self, row: LogRow) -> Result<(), Error> {
+        let Some(waiting) = &mut self.waiting else { return self.out.row(&row) };
+        waiting.push(row);
+        if waiting.is_ready() { self.print_waiting_rows() } else { Ok(()) }
+    }
+
+    fn print_waiting_rows(&mut self) -> Result<(), Error> {
+        let Some(WaitingRows { rows, heading }) = self.waiting.take() else { return Ok(()) };
+        if let Some(heading) = heading {
+            self.command.output.text(&heading)?;
+        }
+        rows.iter().try_for_each(|row| self.out.row(row))
     }
 
     /// Forgets the entries that were listed so far. All their rows must still be held.
@@ -459,6 +492,7 @@ impl<'p> Pass<'p> {
         if let Some(error) = self.failed.take() {
             return Err(error);
         }
+        self.print_waiting_rows()?;
         self.out.finish()?;
         self.report();
         if let Some(first) = self.unsure.first() {

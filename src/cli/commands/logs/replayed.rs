@@ -15,6 +15,7 @@ use raftscope::types::Index;
 use super::counts::{self, DeferredNotes};
 use super::{LogsCommand, Pass};
 use crate::cli::args::selection::Selection;
+use crate::cli::args::source::json_log;
 use crate::cli::output::terminal::Reporter;
 
 /// A trial of the rules ends once it holds this many rows, so that a long table takes little memory and begins soon.
@@ -105,6 +106,9 @@ impl ListedLog {
             if has_counts || is_replay_asked_for {
                 replay.warn_of_mismatches(reporter);
             }
+        }
+        if has_counts || is_replay_asked_for {
+            json_log::note_unused(replay, reporter);
         }
         if has_counts {
             counts::note_limits(replay, listing.pass.first_printed, reporter);

@@ -150,12 +150,16 @@ impl RowDecoder {
             Err(_) if record.kind == LogType::Command && command.is_none() => {
                 Some("the command has no byte".to_owned())
             }
+            Err(_) if self.for_table && command.is_some() && record.data.len() == 1 => {
+                Some("the entry has no Body".to_owned())
+            }
             Err(e) => Some(format!("the body cannot be decoded: {e}")),
         };
         let facts = self.for_table.then(|| facts.unwrap_or_else(|| carried::facts(record).0));
         let jobs = facts.as_ref().map(|facts| facts.jobs.as_slice()).unwrap_or_default();
         let change = jobs.first().zip(changes).and_then(|(job, changes)| changes.status_change(job));
         let status = change.or_else(|| status_of_first(jobs).map(|status| format!("\"{status}\"")));
+        let refusal = changes.and_then(KnownChanges::refusal);
         LogRow {
             log_type: record.kind,
             term: record.term,
@@ -169,7 +173,7 @@ impl RowDecoder {
             error,
             size: record.data.len(),
             job: named(jobs),
-            status: status.unwrap_or_default(),
+            status: Vec::from_iter(status.as_deref().into_iter().chain(refusal)).join(" "),
             carries: facts.as_ref().map(carried_ids).unwrap_or_default(),
             salvaged,
             counts: RowCounts::default(),

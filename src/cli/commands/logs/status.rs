@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raftscope::filter::JobFact;
 use raftscope::fsm::id::Word;
-use raftscope::fsm::outcome::CountMove;
+use raftscope::fsm::outcome::{CountMove, Outcome};
 use raftscope::replay::Replayed;
 use raftscope::replay::reconstruct::CountedEntry;
 use raftscope::types::JobKey;
@@ -28,6 +28,16 @@ impl<'e> KnownChanges<'e> {
                 let (_, changed) = entry.changed_jobs().into_iter().find(|(key, _)| is_same(job, key))?;
                 change(changed.status_before.word()?, changed.view.as_ref().map(|view| &view.status))
             }
+        }
+    }
+
+    /// Returns the mark of an entry that Nomad does not apply, or applies only in part.
+    pub fn refusal(self) -> Option<&'static str> {
+        let KnownChanges::Replayed(entry) = self else { return None };
+        match entry.step.outcome {
+            Outcome::Refused(_) | Outcome::Crashed(_) => Some("(refused)"),
+            Outcome::PartiallyApplied(_) => Some("(partly refused)"),
+            _ => None,
         }
     }
 

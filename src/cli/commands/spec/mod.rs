@@ -63,7 +63,7 @@ was run with -var, it prints JSON for `nomad job run -json` and says why.
 The output contains the job's secrets, because the job would not run without them. The submitter's tokens are left out."
 )]
 pub struct SpecCommand {
-    /// JOB is a job's name, as in `web` or `shop/web`. PATH is a server's data directory, a copy of its log, a backup, or
+    /// JOB is a job's name, as in `web` or `shop/web`. PATH is a server's data directory, a copy of its log, a log in JSON, a backup, or
     /// a ledger that was written with --keep-specs. It defaults to the current directory.
     #[arg(value_name = "JOB PATH")]
     operands: Vec<PathBuf>,

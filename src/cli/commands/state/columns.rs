@@ -36,7 +36,8 @@ pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
     let index = replay.reached.index;
     let time = EntryTime::at(&*replay.evidence.log, index)?;
     let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
-    output.text(&format!("The state {time}after entry {index}\n\n"))
+    let scope = if replay.evidence.log.excerpt().is_some() { " of the excerpt" } else { "" };
+    output.text(&format!("The state {time}after entry {index}{scope}\n\n"))
 }
 
 /// Rows leave out what does not apply, so any of them can have a further column.

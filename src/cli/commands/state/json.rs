@@ -5,6 +5,7 @@ use std::io::Write;
 use raftscope::entry::json_text::{self, Object};
 use raftscope::error::Error;
 use raftscope::evidence::coverage::CoverageRow;
+use raftscope::evidence::excerpt::Excerpt;
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::jq::Reach;
 use raftscope::questions::diff::TableRows;
@@ -15,6 +16,27 @@ use crate::cli::output::format::Output;
 
 /// Hands the rows of a table as JSON, their secrets hidden, to a function, one after the other.
 type EachJson<'j> = dyn FnMut(&TableRows, &mut dyn FnMut(&[u8]) -> Result<(), Error>) -> Result<(), Error> + 'j;
+
+/// Keeps a document from passing for the whole state of a server.
+#[derive(Clone, Copy, Default)]
+pub struct StateLimits<'l> {
+    pub coverage: &'l [CoverageRow],
+    pub excerpt: Option<&'l Excerpt>,
+}
+
+impl StateLimits<'_> {
+    /// Returns the keys that follow the tables, with their JSON. Each is a list, as a table is.
+    fn lists(self) -> serde_json::Result<Vec<(&'static str, String)>> {
+        let mut lists = Vec::new();
+        if !self.coverage.is_empty() {
+            lists.push((CoverageRow::LIST, serde_json::to_string(self.coverage)?));
+        }
+        if let Some(excerpt) = self.excerpt {
+            lists.push(("Excerpt", serde_json::to_string(&[excerpt])?));
+        }
+        Ok(lists)
+    }
+}
 
 pub fn print_lines(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
     let mut out = JsonWriter::new(&output.style, output.stdout());
@@ -36,7 +58,7 @@ pub fn print_lines(output: &Output, tables: &[TableRows], printer: &mut TablePri
 pub fn print(
     output: &Output,
     tables: &[TableRows],
-    coverage: &[CoverageRow],
+    limits: StateLimits<'_>,
     printer: &mut TablePrinter<'_>,
 ) -> Result<(), Error> {
     let reach = output.style.jq.as_ref().map_or(&Reach::Everything, |jq| &jq.reach);
@@ -53,7 +75,7 @@ pub fn print(
         printer.json(*table, rows, |row| out.document(&[start.as_bytes(), row, b"]}"].concat()))?;
         return out.flush();
     }
-    print_document(output, tables, coverage, &mut |(table, rows), take| {
+    print_document(output, tables, limits, &mut |(table, rows), take| {
         if is_read(*table) { printer.json(*table, rows, take) } else { Ok(printer.skip(*table, rows)?) }
     })
 }
@@ -61,22 +83,22 @@ pub fn print(
 pub fn print_document(
     output: &Output,
     tables: &[TableRows],
-    coverage: &[CoverageRow],
+    limits: StateLimits<'_>,
     each_json: &mut EachJson<'_>,
 ) -> Result<(), Error> {
     let style = &output.style;
     if style.jq.is_none() {
-        return write_document(tables, coverage, style, each_json, &mut output.stdout());
+        return write_document(tables, limits, style, each_json, &mut output.stdout());
     }
     let mut json = Vec::new();
-    write_document(tables, coverage, style, each_json, &mut json)?;
+    write_document(tables, limits, style, each_json, &mut json)?;
     render::document(style, &json, output.stdout())
 }
 
 /// One object of lists of rows, written row by row: a state can be larger than the memory.
 fn write_document(
     tables: &[TableRows],
-    coverage: &[CoverageRow],
+    limits: StateLimits<'_>,
     style: &Style,
     each_json: &mut EachJson<'_>,
     out: &mut dyn Write,
@@ -107,9 +129,9 @@ fn write_document(
         write!(out, "{last_break}]").map_err(Error::Output)?;
         (before, end) = (",", if pretty { "\n}\n" } else { "}\n" });
     }
-    if !coverage.is_empty() {
-        let rows = serde_json::to_string(coverage).map_err(|error| Error::Internal(error.to_string()))?;
-        write!(out, "{before}{table_break}\"{}\":{space}{rows}", CoverageRow::LIST).map_err(Error::Output)?;
+    for (key, rows) in limits.lists().map_err(|error| Error::Internal(error.to_string()))? {
+        write!(out, "{before}{table_break}\"{key}\":{space}{rows}").map_err(Error::Output)?;
+        before = ",";
         end = if pretty { "\n}\n" } else { "}\n" };
     }
     write!(out, "{end}").and_then(|()| out.flush()).map_err(Error::Output)

@@ -23,12 +23,14 @@ use raftscope::words::counted;
 
 pub use choice::RowChoice;
 use counts::KnownCounts;
+use json::StateLimits;
 
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::job_operand::JobOperands;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::{LiveFlag, LiveNeed};
 use crate::cli::args::source::options::CommandLine;
 use crate::cli::args::source::partial;
@@ -39,7 +41,7 @@ use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
 
 const OPERANDS: &str = "JOB selects one job and its children, as in `web` or `shop/web`. PATH is a server's data \
-                        directory, a copy of its log, a backup, a printed state or a debug bundle; \
+                        directory, a copy of its log, a log in JSON, a backup, a printed state or a debug bundle; \
                         it defaults to the current directory";
 
 /// Print the whole state of the server at one moment.
@@ -73,6 +75,8 @@ pub struct StateCommand {
     live: LiveFlag,
     #[command(flatten)]
     replay: ReplayFlags,
+    #[command(flatten)]
+    _excerpt: ExcerptFlag,
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
@@ -143,7 +147,11 @@ impl StateCommand {
             }
             Format::Csv => columns::print_csv(&self.output, &wanted, printer)?,
             Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
-            _ => json::print(&self.output, &wanted, &limited_tables(&tables, replay.state()), printer)?,
+            _ => {
+                let coverage = limited_tables(&tables, replay.state());
+                let limits = StateLimits { coverage: &coverage, excerpt: replay.evidence.log.excerpt() };
+                json::print(&self.output, &wanted, limits, printer)?;
+            }
         }
         if self.output.style.format == Format::Table {
             let claims = claims::of_rows(&wanted, &replay)?;
@@ -270,7 +278,7 @@ impl StateCommand {
         let tables: Vec<TableRows> = tables.iter().map(|table| (*table, Vec::new())).collect();
         match self.output.style.format {
             Format::Table | Format::Csv | Format::Ndjson => Ok(()),
-            _ => json::print_document(&self.output, &tables, &[], &mut |_, _| Ok(())),
+            _ => json::print_document(&self.output, &tables, StateLimits::default(), &mut |_, _| Ok(())),
         }
     }
 }

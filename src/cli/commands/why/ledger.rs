@@ -11,6 +11,7 @@ use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::types::JobKey;
+use raftscope::words::entry_and_term;
 use raftscope::words::times::TimeStyle;
 use serde::Serialize;
 
@@ -145,7 +146,7 @@ fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
     let time = entry.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
     let by = Some(namesakes.distinct(&entry.by, &entry.accessor)).filter(|by| !by.is_empty());
     let by = by.map(|by| format!(", sent by {by}")).unwrap_or_default();
-    lines.push(format!("{time}entry {}, term {}: {}{by}", entry.index, entry.term, short(&entry.entry)));
+    lines.push(format!("{time}{}: {}{by}", entry_and_term(entry.index, entry.term), short(&entry.entry)));
     for count in &entry.counters {
         let [pending, running, dead] = count.after.as_array();
         let parent = job_name(&JobKey::new(&*count.namespace, &*count.parent));

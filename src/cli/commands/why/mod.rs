@@ -32,6 +32,7 @@ use crate::cli::args::flags::TypeNames;
 use crate::cli::args::operands::OperandForm;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::args::source::live_past::PastQuestion;
 use crate::cli::args::source::options::CommandLine;
@@ -79,6 +80,8 @@ pub struct WhyCommand {
     live: LiveFlag,
     #[command(flatten)]
     replay: ReplayFlags,
+    #[command(flatten)]
+    _excerpt: ExcerptFlag,
     #[command(flatten)]
     output: Output,
 }
@@ -283,6 +286,11 @@ impl WhyCommand {
         let broken = auditor.counts_broken_by(at, replay.state());
         reporter.describe_end(replay);
         let Some(entry) = &probe.entry else {
+            if evidence.log.excerpt().is_some() && replay.reached.is_sure() {
+                return Err(Error::OutOfEvidence(format!(
+                    "the excerpt has no entry {at}; `raftscope logs` lists its entries"
+                )));
+            }
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
             return Err(Error::OutOfEvidence(format!("the replay does not come to entry {at}{why}")));
         };

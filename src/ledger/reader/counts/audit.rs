@@ -12,6 +12,7 @@ use super::{StoredCounts, findings, last_state, term_at};
 use crate::audit::Audited;
 use crate::audit::answer::AuditAnswer;
 use crate::audit::answer::broken::BrokenCount;
+use crate::audit::answer::json_log::JsonLogScope;
 use crate::audit::answer::scope::{AuditScope, CheckedJobs, FinalSummary};
 use crate::audit::answer::selection::{AuditedEvidence, WholeAudit};
 use crate::audit::answer::tally::AuditedEntries;
@@ -109,8 +110,11 @@ impl StoredCounts<'_> {
         let checked = Some(ledger.query(|_| self.checked_jobs(&report, plan.filter))?);
         let entries = Some(ledger.query(|conn| self.entry_tally(conn, &report))?);
         let reconstructed = self.reconstructed.clone();
-        let scope = AuditScope { checked, coverage: None, entries, reconstructed, omissions };
-        Ok(AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..AuditAnswer::new(report) })
+        let scope = AuditScope { checked, entries, reconstructed, omissions, ..AuditScope::default() };
+        let mut answer =
+            AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..AuditAnswer::new(report) };
+        answer.limit_to(JsonLogScope::of_ledger(ledger.excerpt()), plan);
+        Ok(answer)
     }
 
     /// The audit that wrote an entry without a state has counted it.

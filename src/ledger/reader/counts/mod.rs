@@ -56,7 +56,7 @@ impl LedgerFile {
         let reached = self.query(|conn| last_state(conn, to))?;
         let mut gaps = self.query(|conn| entries_without_counts(conn, base, reached))?;
         gaps.retain(|gap| gap.touches(from, to));
-        if reached < to {
+        if reached < to && self.excerpt().is_none() {
             gaps.push(gap_after(reached, to));
         }
         for gap in span.gaps.into_iter().filter(|gap| gap.first_index > base) {

@@ -1,0 +1,75 @@
+//! A log whose gaps are deliberate, because somebody has filtered it or written it by hand.
+//!
+//! An `ExcerptLog` does not report the indexes that it lacks, so a replay goes on as if those entries changed nothing.
+//! `replay/excerpt/` works out what else the replay has to assume.
+
+use std::ops::{ControlFlow, RangeInclusive};
+
+use serde::{Deserialize, Serialize};
+
+use super::json::JsonFacts;
+use super::{DamageKind, EvidenceError, Log, LogSink, Scanned};
+use crate::types::{Index, IndexSpan, JobKey, Term};
+
+/// The rows that an excerpt only assumes point to this index, which no entry has.
+pub(crate) const ASSUMED_ROWS: Index = Index(0);
+
+/// What the replay of an excerpt assumes. The fields are keys in JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Excerpt {
+    pub entries: u64,
+    /// The number of indexes before the last entry that have no entry.
+    pub ignored_entries: u64,
+    /// The parents that have a child before their own first registration. Their counts begin at zero.
+    pub assumed_parents: Vec<JobKey>,
+    pub assumed_namespaces: Vec<String>,
+    pub assumed_node_pools: Vec<String>,
+    /// The elections whose own entries are missing, in order.
+    pub elections: Vec<UnseenElection>,
+    /// This identifies the entries, whatever their white space.
+    pub checksum: String,
+}
+
+/// An election that lies somewhere between two entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnseenElection {
+    /// The term that the election began.
+    pub term: Term,
+    pub after_index: Index,
+    pub before_index: Index,
+}
+
+pub(crate) struct ExcerptLog {
+    pub log: Box<dyn Log>,
+    pub excerpt: Excerpt,
+    /// The payload at [`ASSUMED_ROWS`].
+    pub assumed_rows: Vec<u8>,
+}
+
+impl Log for ExcerptLog {
+    fn bounds(&self) -> IndexSpan {
+        self.log.bounds()
+    }
+
+    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        self.log.scan(range, &mut |scanned| match &scanned {
+            // Text that cannot be read has an offset, and a doubt has no indexes. Nobody has left those out on purpose.
+            Scanned::Damaged(gap) if gap.kind == DamageKind::Gap && gap.offset.is_none() && gap.first.is_some() => {
+                ControlFlow::Continue(())
+            }
+            _ => sink(scanned),
+        })
+    }
+
+    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        if index == ASSUMED_ROWS { Ok(Some(self.assumed_rows.clone())) } else { self.log.data(index) }
+    }
+
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        self.log.json_facts()
+    }
+
+    fn excerpt(&self) -> Option<&Excerpt> {
+        Some(&self.excerpt)
+    }
+}

@@ -1,0 +1,248 @@
+//! Goes through a JSON log once, notes where each entry is, and accounts for every object that is not used.
+
+use std::io;
+
+use serde_json::Value;
+
+use super::head::{self, Head};
+use super::lines::FileLines;
+use super::split::{self, ObjectFault};
+use super::{EntryText, JsonFacts, begins_with_bracket, has_entry};
+use crate::evidence::file::File;
+use crate::evidence::log::{Damage, Remarks};
+use crate::types::Index;
+
+/// More places that cannot be read are not told apart.
+const MOST_LOST: usize = 1000;
+
+/// At most this many remarks of one kind name their place.
+const MOST_NAMED: usize = 3;
+
+/// Text that cannot be read, and may have been an entry.
+#[derive(Debug)]
+pub(super) struct LostText {
+    /// The index of the entry before it in the file, or 0.
+    pub after: Index,
+    pub damage: Damage,
+    /// True if the text has the key for an entry's type.
+    is_entry: bool,
+}
+
+pub(super) struct JsonContents {
+    pub facts: JsonFacts,
+    /// In the order of the file.
+    pub lost: Vec<LostText>,
+    pub remarks: Remarks,
+}
+
+/// Returns `None` if nothing in the file is meant to be an entry.
+pub(super) fn read(file: &File) -> io::Result<Option<JsonContents>> {
+    let mut reader = ContentsReader::new(file);
+    split::objects(file, |offset, object| match object {
+        Ok(text) => reader.add_object(offset, text),
+        Err(fault) => reader.add_broken(offset, fault),
+    })?;
+    if !reader.entries.is_empty() {
+        return reader.finish().map(Some);
+    }
+    let first_entry = reader.lost.into_iter().find(|lost| lost.is_entry).map(|lost| lost.damage.detail);
+    match first_entry.or(reader.at_index_zero).or(reader.first_too_long) {
+        Some(why) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("no entry can be read: {why}"))),
+        None => Ok(None),
+    }
+}
+
+struct ContentsReader<'f> {
+    file: &'f File,
+    lines: FileLines,
+    /// In the order of the file, until `finish` sorts them.
+    entries: Vec<EntryText>,
+    lost: Vec<LostText>,
+    /// The number of objects that are not entries, and the offset of the first.
+    strangers: Option<(u64, u64)>,
+    at_index_zero: Option<String>,
+    first_too_long: Option<String>,
+    has_times: bool,
+    begins_with_command: bool,
+    remarks: Remarks,
+}
+
+impl<'f> ContentsReader<'f> {
+    fn new(file: &'f File) -> Self {
+        ContentsReader {
+            file,
+            lines: FileLines::new(file.clone()),
+            entries: Vec::new(),
+            lost: Vec::new(),
+            strangers: None,
+            at_index_zero: None,
+            first_too_long: None,
+            has_times: false,
+            begins_with_command: false,
+            remarks: Remarks::default(),
+        }
+    }
+
+    fn add_object(&mut self, offset: u64, text: &[u8]) {
+        match Head::parse(text) {
+            Ok(head) if head.index > Index(0) => self.add_entry(offset, text, &head),
+            Ok(_) => {
+                let advice = "Index is 0, so that entry is left out; number the entries from 1";
+                self.at_index_zero.get_or_insert_with(|| format!("{}: {advice}", self.lines.place(offset)));
+            }
+            Err(error) if error.is_data() && !is_like_entry(text) => {
+                let (count, _) = self.strangers.get_or_insert((0, offset));
+                *count += 1;
+            }
+            Err(_) if self.lost.len() >= MOST_LOST => {}
+            Err(error) if error.is_data() => {
+                let why = head::wrong_key(text).unwrap_or_else(|| head::without_position(&error));
+                self.add_lost(offset, format!("{}: {why}", self.lines.place(offset)), true);
+            }
+            Err(error) => {
+                let place = match error.line() as u64 {
+                    0 | 1 => self.lines.place(offset),
+                    line => format!("line {}", self.lines.number(offset) + line - 1),
+                };
+                let detail = format!("{place}: invalid JSON ({})", head::without_position(&error));
+                self.add_lost(offset, detail, has_entry(text));
+            }
+        }
+    }
+
+    fn add_entry(&mut self, offset: u64, text: &[u8], head: &Head<'_>) {
+        self.has_times |= head.appended_at.is_some();
+        if head.index == Index(1) {
+            self.begins_with_command = head.is_command();
+            if self.entries.is_empty() {
+                // Whatever else precedes entry 1 is stray text.
+                self.lost.retain(|lost| lost.is_entry);
+            }
+        }
+        self.entries.push(EntryText { index: head.index, offset, len: text.len() as u32 });
+    }
+
+    fn add_broken(&mut self, offset: u64, fault: ObjectFault) {
+        if self.lost.len() >= MOST_LOST {
+            return;
+        }
+        let detail = format!("line {}: {}", self.lines.number(offset), fault.words(offset));
+        if fault == ObjectFault::TooLong {
+            self.first_too_long.get_or_insert_with(|| detail.clone());
+        }
+        let start = self.file.read_up_to(offset, 256).unwrap_or_default();
+        let first_line = start.split(|byte| *byte == b'\n').next().unwrap_or_default();
+        self.add_lost(offset, detail, fault == ObjectFault::BreaksOff && has_entry(first_line));
+    }
+
+    fn add_lost(&mut self, offset: u64, detail: String, is_entry: bool) {
+        let after = self.entries.last().map(|entry| entry.index).unwrap_or_default();
+        let damage = Damage { offset: Some(offset), ..Damage::somewhere(detail) };
+        self.lost.push(LostText { after, damage, is_entry });
+    }
+
+    fn finish(mut self) -> io::Result<JsonContents> {
+        if !begins_with_bracket(&self.file.read_up_to(0, 4096)?) {
+            self.remarks.notes.push("ignoring the text before the first entry".into());
+        }
+        match self.strangers {
+            Some((1, offset)) => {
+                let place = self.lines.place(offset);
+                self.remarks.notes.push(format!("{place}: ignoring an object without Index, CommandType or LogType"));
+            }
+            Some((count, offset)) => {
+                let place = self.lines.place(offset);
+                self.remarks
+                    .notes
+                    .push(format!("ignoring {count} objects that are not log entries; the first is in {place}"));
+            }
+            None => {}
+        }
+        self.remarks.doubts.extend(self.at_index_zero.take());
+        if !self.entries.is_sorted_by(|a, b| a.index <= b.index) {
+            self.remarks.notes.push("the entries in the file are out of order, so they were sorted by index".into());
+            self.entries.sort_by_key(|entry| entry.index);
+        }
+        self.remove_repeats()?;
+        self.account_for_lost();
+        let ContentsReader { lines, entries, lost, has_times, begins_with_command, remarks, .. } = self;
+        let facts = JsonFacts { lines, entries, has_times, begins_with_command };
+        Ok(JsonContents { facts, lost, remarks })
+    }
+
+    /// Keeps the first entry of each index. The entries must be sorted.
+    fn remove_repeats(&mut self) -> io::Result<()> {
+        let mut repeated = 0;
+        let mut conflicts = Vec::new();
+        for same_index in self.entries.chunk_by(|a, b| a.index == b.index) {
+            let [first, later @ ..] = same_index else { continue };
+            for other in later {
+                if self.have_same_content(first, other)? {
+                    repeated += 1;
+                } else {
+                    conflicts.push((*first, *other));
+                }
+            }
+        }
+        match repeated {
+            0 => {}
+            1 => self.remarks.notes.push("1 entry is a copy of an earlier one, and is read only once".into()),
+            _ => self
+                .remarks
+                .notes
+                .push(format!("{repeated} entries are copies of earlier ones, and are read only once")),
+        }
+        for (first, other) in conflicts.iter().take(MOST_NAMED) {
+            let (kept, dropped) = (self.lines.place(first.offset), self.lines.place(other.offset));
+            self.remarks.doubts.push(format!(
+                "{dropped}: index {} already belongs to another entry, in {kept}; only the first is read",
+                first.index
+            ));
+        }
+        if conflicts.len() > MOST_NAMED {
+            self.remarks.doubts.push(format!("in all, {} entries have the index of another one", conflicts.len()));
+        }
+        self.entries.dedup_by_key(|entry| entry.index);
+        Ok(())
+    }
+
+    /// Returns true if two entries differ at most in white space and in the order of their keys.
+    fn have_same_content(&self, one: &EntryText, other: &EntryText) -> io::Result<bool> {
+        /// Parsing takes many times the size of the text, and no real entry is this large.
+        const LARGEST_PARSED: usize = 4 << 20;
+        let one = self.file.read_up_to(one.offset, one.len as usize)?;
+        let other = self.file.read_up_to(other.offset, other.len as usize)?;
+        if one == other || one.len().max(other.len()) > LARGEST_PARSED {
+            return Ok(one == other);
+        }
+        match (serde_json::from_slice::<Value>(&one), serde_json::from_slice::<Value>(&other)) {
+            (Ok(one), Ok(other)) => Ok(one == other),
+            _ => Ok(false),
+        }
+    }
+
+    /// A scan reports lost text together with the indexes that are missing after it. This remarks on the text that a
+    /// scan can pass over, because it precedes the first entry, or because no index is missing there.
+    fn account_for_lost(&mut self) {
+        let has_index = |index: Index| self.entries.binary_search_by_key(&index, |entry| entry.index).is_ok();
+        let unreported = self.lost.iter().filter(|lost| lost.after == Index(0) || has_index(lost.after.next()));
+        let (entries, others): (Vec<&LostText>, Vec<&LostText>) = unreported.partition(|lost| lost.is_entry);
+        for lost in entries.iter().take(MOST_NAMED) {
+            self.remarks.notes.push(format!("{}; that entry is left out", lost.damage.detail));
+        }
+        for lost in others.iter().take(MOST_NAMED) {
+            self.remarks.notes.push(format!("{}; ignoring that text", lost.damage.detail));
+        }
+        match entries.iter().filter(|lost| has_index(lost.after.next())).count() {
+            0 => {}
+            1 => self.remarks.doubts.push("1 entry of the file cannot be read".into()),
+            count => self.remarks.doubts.push(format!("{count} entries of the file cannot be read")),
+        }
+    }
+}
+
+/// Returns true if an object has any key that only entries have. Another of its keys may be damaged.
+fn is_like_entry(text: &[u8]) -> bool {
+    let has = |key: &[u8]| memchr::memmem::find(text, key).is_some();
+    has_entry(text) || has(b"\"Index\"") || has(b"\"Term\"")
+}

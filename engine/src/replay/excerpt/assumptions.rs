@@ -1,0 +1,192 @@
+//! Finds what the entries of an excerpt take for granted, and makes the state that its replay starts from.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use serde_json::{Value, json};
+
+use crate::entry::body::job::JobBody;
+use crate::entry::body::misc::NamedBody;
+use crate::entry::message::Message;
+use crate::entry::wire::{Wire, wire_struct};
+use crate::error::Error;
+use crate::evidence::excerpt::{ASSUMED_ROWS, Excerpt, ExcerptLog, UnseenElection};
+use crate::evidence::json::encode::encode;
+use crate::evidence::msgpack::Reader;
+use crate::evidence::{Log, LogType, Record};
+use crate::fsm::Fsm;
+use crate::fsm::rules::Rules;
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::types::{ChildId, Index, JobKey, LaunchKind, Position, Term};
+
+/// A payload begins with its type, and that of a job's registration suits the assumed rows.
+const JOB_REGISTER: u8 = 4;
+
+wire_struct! {
+    /// The body at [`ASSUMED_ROWS`].
+    AssumedRows {
+        jobs: Vec<JobBody<'a>> = "Jobs",
+        namespaces: Vec<NamedBody<'a>> = "Namespaces",
+        node_pools: Vec<NamedBody<'a>> = "NodePools",
+    }
+}
+
+/// Reads the log once, and returns it as an excerpt.
+pub(super) fn find(log: Box<dyn Log>) -> Result<ExcerptLog, Error> {
+    let mut survey = ExcerptSurvey::new();
+    log.entries(Index(1)..=Index(u64::MAX), &mut |record| survey.add(&record))?;
+    let mut assumed_rows = vec![JOB_REGISTER];
+    encode(survey.assumed_rows().to_string().as_bytes(), false, &mut assumed_rows)
+        .map_err(|error| Error::Internal(error.to_string()))?;
+    Ok(ExcerptLog { log, excerpt: survey.finish(), assumed_rows })
+}
+
+/// Returns the state before the first entry. It has only the built-in rows, unless the log is an excerpt.
+pub(in crate::replay) fn first_state(log: &dyn Log, rules: &Rules) -> State {
+    let mut fsm = Fsm::new(rules.clone());
+    if log.excerpt().is_some()
+        && let Ok(Some(payload)) = log.data(ASSUMED_ROWS)
+        && let Ok(rows) = AssumedRows::read(&mut Reader::at(&payload, 1))
+    {
+        for (table, names) in [(TableName::Namespaces, &rows.namespaces), (TableName::NodePools, &rows.node_pools)] {
+            for body in names {
+                fsm.presuppose_row(table, &body.name, Some(body.at));
+            }
+        }
+        for body in &rows.jobs {
+            fsm.presuppose_job_from(&JobKey::new(&*body.namespace, &*body.id), body);
+        }
+    }
+    fsm.into_state()
+}
+
+/// The names in one table that the entries have created, and those that they have used without doing so.
+struct UsedNames {
+    known: HashSet<String>,
+    assumed: BTreeSet<String>,
+}
+
+impl UsedNames {
+    fn new(built_in: &[&str]) -> Self {
+        UsedNames { known: built_in.iter().map(ToString::to_string).collect(), assumed: BTreeSet::new() }
+    }
+
+    fn create(&mut self, rows: &[NamedBody<'_>]) {
+        self.known.extend(rows.iter().map(|row| row.name.to_string()));
+    }
+
+    fn require(&mut self, name: &str) {
+        if !name.is_empty() && !self.known.contains(name) {
+            self.known.insert(name.to_owned());
+            self.assumed.insert(name.to_owned());
+        }
+    }
+
+    fn bodies(&self) -> Vec<Value> {
+        self.assumed.iter().map(|name| json!({"Name": name})).collect()
+    }
+}
+
+struct ExcerptSurvey {
+    entries: u64,
+    last: Position,
+    checksum: crc64fast::Digest,
+    elections: Vec<UnseenElection>,
+    namespaces: UsedNames,
+    node_pools: UsedNames,
+    /// A parent stays here after its purge, because the excerpt then shows that it does not exist.
+    registered: HashSet<JobKey>,
+    assumed_parents: BTreeMap<JobKey, LaunchKind>,
+}
+
+impl ExcerptSurvey {
+    fn new() -> Self {
+        ExcerptSurvey {
+            entries: 0,
+            last: (Index(0), Term(0)),
+            checksum: crc64fast::Digest::new(),
+            elections: Vec::new(),
+            namespaces: UsedNames::new(&["default"]),
+            node_pools: UsedNames::new(&["default", "all"]),
+            registered: HashSet::new(),
+            assumed_parents: BTreeMap::new(),
+        }
+    }
+
+    fn add(&mut self, record: &Record<'_>) {
+        self.entries += 1;
+        for number in [record.index.0, record.term.0, record.hash()] {
+            self.checksum.write(&number.to_be_bytes());
+        }
+        self.add_term(record);
+        if record.kind != LogType::Command {
+            return;
+        }
+        match Message::read(record.data) {
+            Some(Ok(Message::NamespaceUpsert(request))) => self.namespaces.create(&request.namespaces),
+            Some(Ok(Message::NodePoolUpsert(request))) => self.node_pools.create(&request.pools),
+            Some(Ok(Message::JobRegister(request))) => {
+                if let Some(job) = &request.job {
+                    self.add_job(job);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A leader begins its term with an empty entry. Any other first entry of a term can be later than the election.
+    fn add_term(&mut self, record: &Record<'_>) {
+        let (after_index, earlier_term) = self.last;
+        let follows_gap = after_index.next() < record.index;
+        if earlier_term > Term(0) && record.term > earlier_term && follows_gap && record.kind != LogType::Noop {
+            self.elections.push(UnseenElection { term: record.term, after_index, before_index: record.index });
+        }
+        self.last = (record.index, record.term.max(earlier_term));
+    }
+
+    fn add_job(&mut self, job: &JobBody<'_>) {
+        let namespace = if job.namespace.is_empty() { "default" } else { &job.namespace };
+        self.namespaces.require(namespace);
+        self.node_pools.require(&job.node_pool);
+        self.registered.insert(JobKey::new(namespace, &*job.id));
+        let parent = JobKey::new(namespace, &*job.parent_id);
+        if !parent.id.is_empty() && self.registered.insert(parent.clone()) {
+            // A periodic parent would refuse a child whose ID has no time.
+            let launch = ChildId::with_parent(&job.id, &job.parent_id).filter(|child| child.launch_second.is_some());
+            self.assumed_parents.insert(parent, launch.map_or(LaunchKind::Dispatch, |child| child.kind));
+        }
+    }
+
+    fn assumed_rows(&self) -> Value {
+        let jobs = Vec::from_iter(self.assumed_parents.iter().map(|(parent, kind)| parent_body(parent, *kind)));
+        json!({"Jobs": jobs, "Namespaces": self.namespaces.bodies(), "NodePools": self.node_pools.bodies()})
+    }
+
+    fn finish(self) -> Excerpt {
+        let (last, _) = self.last;
+        Excerpt {
+            entries: self.entries,
+            ignored_entries: last.0.saturating_sub(self.entries),
+            assumed_parents: self.assumed_parents.into_keys().collect(),
+            assumed_namespaces: self.namespaces.assumed.into_iter().collect(),
+            assumed_node_pools: self.node_pools.assumed.into_iter().collect(),
+            elections: self.elections,
+            checksum: format!("{:016x}", self.checksum.sum64()),
+        }
+    }
+}
+
+fn parent_body(parent: &JobKey, kind: LaunchKind) -> Value {
+    let (periodic, parameterized) = match kind {
+        LaunchKind::Periodic => (json!({"Enabled": true}), Value::Null),
+        LaunchKind::Dispatch => (Value::Null, json!({})),
+    };
+    json!({
+        "Namespace": parent.namespace,
+        "ID": parent.id,
+        "Name": parent.id,
+        "Type": "batch",
+        "Periodic": periodic,
+        "ParameterizedJob": parameterized,
+    })
+}

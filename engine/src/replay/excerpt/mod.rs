@@ -1,0 +1,42 @@
+//! Replays a filtered or hand-written log as if its missing entries changed nothing (docs/internals/evidence.md).
+//!
+//! The state machine stays as Nomad's is, and two steps come before it. `assumptions` finds the rows that the entries
+//! need and do not create, and the replay starts from a state with those rows. `narrow` removes from an entry the parts
+//! that are about objects outside the excerpt, for which Nomad would refuse all of it.
+
+mod assumptions;
+mod narrow;
+
+use std::mem;
+
+use super::ReplaySource;
+use super::notes::Notes;
+use crate::error::Error;
+use crate::evidence::NoLog;
+use crate::evidence::window::StoreKind;
+use crate::types::Index;
+
+pub(super) use assumptions::first_state;
+pub(super) use narrow::apply;
+
+impl ReplaySource {
+    /// Treats the log as an excerpt. Fails unless it is a log in JSON.
+    #[doc(hidden)]
+    pub fn ignore_gaps(&mut self, mut notes: impl Notes) -> Result<(), Error> {
+        let evidence = &mut self.evidence;
+        if evidence.window.store != StoreKind::Json {
+            let kind = if evidence.window.store == StoreKind::Snapshot { "a state" } else { "a server's own log" };
+            return Err(Error::Usage(format!(
+                "--ignore-gaps needs a filtered or hand-written log in JSON, but {} is {kind}; leave the option out",
+                evidence.window.path
+            )));
+        }
+        if !mem::take(&mut evidence.snapshots).is_empty() {
+            notes.note("--ignore-gaps does not use the snapshots beside the log");
+        }
+        self.proven = Index(0);
+        let log = mem::replace(&mut evidence.log, Box::new(NoLog));
+        evidence.log = Box::new(assumptions::find(log)?);
+        Ok(())
+    }
+}

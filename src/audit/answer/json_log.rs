@@ -1,0 +1,93 @@
+//! Records what limits the audit of a log in JSON, which somebody may have filtered or typed.
+
+use serde::Serialize;
+
+use super::AuditAnswer;
+use crate::audit::finding::Rule;
+use crate::audit::report::{AuditPlan, AuditReport};
+use crate::evidence::excerpt::Excerpt;
+use crate::filter::JobFact;
+use crate::replay::Replay;
+use crate::types::JobKey;
+use crate::words::{capitalized, json_log};
+
+/// The fields are keys in the JSON of `audit`. The default suits all other evidence.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct JsonLogScope {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub excerpt: Option<Excerpt>,
+    /// The parents that never appear, although their children do.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    missing_parents: Vec<JobKey>,
+    /// A clause for each entry that had no effect.
+    #[serde(skip)]
+    pub(crate) without_effect: Vec<String>,
+    /// True if no server has such a log, so that no newer copy can show whether an entry was committed.
+    #[serde(skip)]
+    pub(crate) is_edited: bool,
+    /// True if only an assumed parent makes the report incomplete.
+    #[serde(skip)]
+    pub(crate) lacks_only_parent: bool,
+}
+
+impl JsonLogScope {
+    /// The replay must have reached the end of its range.
+    pub(crate) fn after_replay(replay: &Replay) -> Self {
+        let log = &replay.evidence.log;
+        let unused = replay.unused_entries();
+        let is_typed = log.json_facts().is_some_and(|json| json.begins_with_command) || replay.chosen.is_guess();
+        JsonLogScope {
+            excerpt: log.excerpt().cloned(),
+            missing_parents: unused.missing_parents.keys().cloned().collect(),
+            without_effect: json_log::without_effect(unused),
+            is_edited: is_typed || log.excerpt().is_some(),
+            lacks_only_parent: false,
+        }
+    }
+
+    pub(crate) fn of_ledger(excerpt: Option<&Excerpt>) -> Self {
+        JsonLogScope { excerpt: excerpt.cloned(), is_edited: excerpt.is_some(), ..JsonLogScope::default() }
+    }
+
+    /// Returns the lines that follow the totals of the report.
+    pub(crate) fn sentences(&self, report: &AuditReport) -> Vec<String> {
+        let mut clauses = self.without_effect.clone();
+        if let Some(excerpt) = &self.excerpt {
+            clauses.extend(json_log::assumptions(excerpt));
+            clauses.extend(elections_before_faults(excerpt, report));
+            if report.faults.iter().any(|fault| fault.remedy.is_some()) {
+                clauses.push("the repair was checked only for the jobs in the excerpt".to_owned());
+            }
+        }
+        clauses.iter().map(|clause| format!("{}.", capitalized(clause))).collect()
+    }
+}
+
+/// A fault names the election before it only if its entry is known. This places the others.
+fn elections_before_faults(excerpt: &Excerpt, report: &AuditReport) -> Vec<String> {
+    let causes = report.faults.iter().flat_map(|fault| &fault.causes).map(|cause| &cause.first);
+    let terms =
+        Vec::from_iter(causes.filter(|cause| cause.rule == Rule::RegisterWithStatus).map(|cause| cause.at.term));
+    let elections = excerpt.elections.iter().filter(|election| terms.contains(&election.term));
+    Vec::from_iter(elections.map(|election| {
+        format!(
+            "this bug usually follows a leader election; that of term {} was between entries {} and {}",
+            election.term, election.after_index, election.before_index
+        )
+    }))
+}
+
+impl AuditAnswer {
+    /// An assumed parent's counts can have been wrong from the start, so an audit that asks for it cannot be clean.
+    pub(crate) fn limit_to(&mut self, mut scope: JsonLogScope, plan: &AuditPlan<'_>) {
+        let is_asked_for = |parent: &JobKey| {
+            plan.filter.asks_for(&JobFact { parent: Some((*parent.id).into()), ..JobFact::of(parent) })
+        };
+        if scope.excerpt.as_ref().is_some_and(|excerpt| excerpt.assumed_parents.iter().any(is_asked_for)) {
+            scope.lacks_only_parent = self.report.complete;
+            self.report.complete = false;
+            self.report.judge_again(plan.fail_on);
+        }
+        self.scope.json_log = scope;
+    }
+}

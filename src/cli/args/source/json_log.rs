@@ -1,0 +1,82 @@
+//! `--ignore-gaps`, and what commands say of a log in JSON.
+
+use std::path::Path;
+
+use clap::Args;
+use raftscope::evidence::Evidence;
+use raftscope::evidence::excerpt::Excerpt;
+use raftscope::replay::Replay;
+use raftscope::shell::quote;
+use raftscope::words::json_log;
+
+use super::options::CommandLine;
+use crate::cli::output::terminal::Reporter;
+
+pub const OPTION: &str = "ignore-gaps";
+
+/// These commands have the option.
+const COMMANDS: [&str; 6] = ["audit", "state", "logs", "timeline", "why", "find"];
+
+/// The source reads this option from the command line, so the command has nothing to pass on.
+#[derive(Args, Debug, Default)]
+#[command(next_help_heading = "Evidence")]
+pub struct ExcerptFlag {
+    /// Replay a filtered or hand-written log in JSON as if its missing entries changed nothing.
+    #[arg(id = "ignore_gaps", long = OPTION)]
+    _is_set: bool,
+}
+
+/// Returns the refusal of an option that cannot go with `--ignore-gaps`.
+pub(super) fn conflict(line: &CommandLine) -> Option<String> {
+    const CONFLICTS: [(&str, &str); 4] = [
+        ("backup", "an excerpt is replayed without a snapshot or a backup"),
+        ("follow", "only a server's own log can be followed"),
+        ("salvage", "only a server's own log can be salvaged"),
+        ("committed-only", "an excerpt cannot show which entries were committed"),
+    ];
+    let (other, reason) = CONFLICTS.iter().find(|(other, _)| line.has(OPTION) && line.has(other))?;
+    Some(format!("--{OPTION} and --{other} exclude each other: {reason}"))
+}
+
+/// Says what was assumed, even with `--quiet`. The answer of `audit` has those sentences itself.
+pub(super) fn state_assumptions(excerpt: &Excerpt, line: &CommandLine, reporter: &Reporter) {
+    if line.command != "audit" {
+        for clause in json_log::assumptions(excerpt) {
+            reporter.warn_always(&clause);
+        }
+    }
+}
+
+pub(super) fn note_losses(evidence: &Evidence, reporter: &Reporter) {
+    if let Some(json) = evidence.log.json_facts()
+        && reporter.is_verbose()
+    {
+        for loss in json.losses() {
+            reporter.note(loss);
+        }
+    }
+}
+
+/// Returns advice for a log in JSON that lacks entries, unless a snapshot takes the replay past the last of them.
+pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, line: &CommandLine) -> Option<String> {
+    let last_missing = evidence.log.json_facts()?.last_missing()?;
+    let is_bridged = evidence.snapshots.iter().any(|snapshot| snapshot.info().index >= last_missing);
+    if line.has(OPTION) || is_bridged {
+        return None;
+    }
+    let mut advice = String::new();
+    let beside = path.with_file_name("snapshots");
+    if path.is_file() && beside.is_dir() && !line.has("backup") {
+        advice = format!("to use the snapshots beside the log, add `--backup {}`; ", quote(&beside.to_string_lossy()));
+    }
+    let remedy = if COMMANDS.contains(&line.command.as_str()) { "add" } else { "give it to `raftscope audit` with" };
+    Some(format!("{advice}if you filtered this log or wrote it by hand, {remedy} --{OPTION}"))
+}
+
+/// Names the entries that a replay could not use, for a command whose answer does not show them.
+pub fn note_unused(replay: &Replay, reporter: &Reporter) {
+    let unused = replay.unused_entries();
+    for clause in json_log::without_effect(unused).into_iter().chain(json_log::undecodable(unused)) {
+        reporter.note(clause);
+    }
+}

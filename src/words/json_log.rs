@@ -1,0 +1,73 @@
+//! Says what the replay of a log in JSON has assumed, and which of its entries it could not use.
+//!
+//! Each text is a clause without a capital or a full stop, so that it suits both a warning and a verdict.
+
+use std::collections::BTreeMap;
+
+use super::{counted, first_of, short_job_name};
+use crate::evidence::excerpt::Excerpt;
+use crate::replay::UnusedEntries;
+use crate::shell::quote;
+use crate::types::Index;
+
+/// A list names at most this many objects or entries.
+const NAMED: usize = 3;
+
+pub fn assumptions(excerpt: &Excerpt) -> Vec<String> {
+    let missing = match excerpt.ignored_entries {
+        0 => "no entry is missing".to_owned(),
+        1 => "the missing entry changed nothing".to_owned(),
+        _ => "the missing entries changed nothing".to_owned(),
+    };
+    let mut clauses = vec![format!("this answer is for an excerpt: --ignore-gaps assumes that {missing}")];
+    for (noun, names) in [("namespace", &excerpt.assumed_namespaces), ("node pool", &excerpt.assumed_node_pools)] {
+        match names.as_slice() {
+            [] => {}
+            [name] => clauses.push(format!("the {noun} {name} is assumed to exist")),
+            _ => clauses.push(format!("the {noun}s {} are assumed to exist", first_of(names, NAMED))),
+        }
+    }
+    let parents = Vec::from_iter(excerpt.assumed_parents.iter().map(short_job_name));
+    let (noun, job) = match parents.as_slice() {
+        [] => return clauses,
+        [only] => ("parent", quote(only)),
+        _ => ("parents", "JOB".into()),
+    };
+    clauses.push(format!(
+        "the excerpt does not begin with the {noun} {}, so the counts are assumed to start at zero, and a purge or a \
+         reconcile may be missing; export the log with `raftscope logs --json {job}`, which keeps them",
+        first_of(&parents, NAMED)
+    ));
+    clauses
+}
+
+/// Describes the refused entries, and the children that no parent counts.
+pub fn without_effect(unused: &UnusedEntries) -> Vec<String> {
+    let mut clauses = with_reasons(&unused.refused, "was refused", "were refused");
+    for (parent, child) in unused.missing_parents.iter().take(NAMED) {
+        clauses.push(format!(
+            "entry {child} registers a child of {}, but that parent never appears, so its children are not counted; \
+             register it first, or add --ignore-gaps to assume it",
+            short_job_name(parent)
+        ));
+    }
+    if let more @ 1.. = unused.missing_parents.len().saturating_sub(NAMED) {
+        clauses.push(format!("the log also lacks {}", counted(more, "other parent")));
+    }
+    clauses
+}
+
+pub fn undecodable(unused: &UnusedEntries) -> Vec<String> {
+    with_reasons(&unused.undecodable, "cannot be decoded", "cannot be decoded")
+}
+
+fn with_reasons(entries: &BTreeMap<Index, String>, singular: &str, plural: &str) -> Vec<String> {
+    // One more clause takes no more room than the count that would replace it.
+    let named = if entries.len() > NAMED + 1 { NAMED } else { entries.len() };
+    let first = entries.iter().take(named);
+    let mut clauses = Vec::from_iter(first.map(|(index, why)| format!("entry {index} {singular}: {why}")));
+    if entries.len() > named {
+        clauses.push(format!("{} more entries {plural}; `raftscope audit --all` lists them", entries.len() - named));
+    }
+    clauses
+}

@@ -1,0 +1,216 @@
+//! `--ignore-gaps` replays a filtered or hand-written log, and every answer says what it has assumed.
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::typed_logs::{child, parent, registration, write_log};
+use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+
+const ASSUMED: &str = "--ignore-gaps assumes that the missing entries changed nothing";
+
+fn sample() -> String {
+    fixture("hand-written/log.ndjson")
+}
+
+fn path_in(folder: &TempDir, name: &str) -> String {
+    folder.path().join(name).to_str().unwrap().to_owned()
+}
+
+/// Saves what `logs` prints of a log with these arguments.
+fn export(folder: &TempDir, arguments: &[&str]) -> String {
+    let path = path_in(folder, "export.json");
+    std::fs::write(&path, run_to(0, &[&["logs", "--json"], arguments].concat()).stdout).unwrap();
+    path
+}
+
+/// Returns the kind, the counter, the entry and the value of each finding about a parent.
+fn findings_of(audit: &Value, namespace: &Value, parent: &Value) -> Vec<String> {
+    let faults = audit["faults"].as_array().unwrap().iter();
+    let own = faults.filter(|fault| fault["namespace"] == *namespace && fault["parent"] == *parent);
+    let findings = own.flat_map(|fault| fault["findings"].as_array().unwrap());
+    findings.map(|found| json!([found["kind"], found["counter"], found["index"], found["value"]]).to_string()).collect()
+}
+
+#[test]
+fn the_export_of_a_parent_has_the_findings_of_the_whole_log() {
+    let folder = TempDir::new().unwrap();
+    let whole = fixture("compacted/eight-parents/whole.tar.xz");
+    let truth = run(&["audit", "--all", "--json", &whole]).json();
+    let faults = truth["faults"].as_array().unwrap();
+    let in_other_namespace = faults.iter().find(|fault| fault["namespace"] != "default").unwrap();
+    for fault in [&faults[0], in_other_namespace] {
+        let (namespace, parent) = (&fault["namespace"], &fault["parent"]);
+        let job = format!("job:{}/{}", namespace.as_str().unwrap(), parent.as_str().unwrap());
+        let answer = run(&["audit", "--all", "--json", "--ignore-gaps", &export(&folder, &[&job, &whole])]).json();
+        assert_eq!(findings_of(&answer, namespace, parent), findings_of(&truth, namespace, parent), "{job}");
+    }
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn each_export_of_horizontal_hey_shows_entry_1609() {
+    let folder = TempDir::new().unwrap();
+    let log = fixture("horizontal_hey");
+    let selections: [&[&str]; 3] = [
+        &["--filter", "type=JobRegister", "horizontal_hey"],
+        &["horizontal_hey"],
+        &["--filter", "parent=horizontal_hey"],
+    ];
+    for selection in selections {
+        let excerpt = export(&folder, &[selection, &[&log]].concat());
+        let text = run_to(1, &["audit", "--ignore-gaps", &excerpt]).stdout;
+        assert!(text.contains("Running is -18, should be 0") && text.contains("entry 1609 (term 3"), "{text}");
+    }
+}
+
+#[test]
+fn the_verdict_is_about_the_end_of_the_excerpt_and_an_election_lies_between_two_entries() {
+    let text = run_to(1, &["audit", "--ignore-gaps", &sample()]).stdout;
+    for words in ["cron: Running is -1", "wrong at the end of the excerpt", "between entries 20 and 30", ASSUMED] {
+        assert!(text.contains(words), "{words}\n{text}");
+    }
+    assert!(!text.contains("was at entry") && !text.contains("newer copy"), "{text}");
+    let audit = run_to(1, &["audit", "--ignore-gaps", "--json", &sample()]).json();
+    check_schema("audit", &audit);
+    assert_eq!(audit["faults"][0]["leader_change"], Value::Null);
+    assert_eq!(audit["excerpt"]["elections"], json!([{"term": 3, "after_index": 20, "before_index": 30}]));
+}
+
+#[test]
+fn every_command_and_format_says_what_was_assumed() {
+    let lines: [(i32, &[&str]); 10] = [
+        (1, &["audit", "--format", "csv"]),
+        (1, &["audit", "--format", "sarif"]),
+        (1, &["audit", "--format", "junit"]),
+        (0, &["audit", "--quiet", "--until", "25", "--rules", "1.0.4"]),
+        (0, &["state", "--quiet"]),
+        (0, &["logs", "--quiet"]),
+        (0, &["logs", "--filter", "parent=cron"]),
+        (0, &["timeline", "--json"]),
+        (0, &["why", "30"]),
+        (0, &["find", ".JobSummaries[].Children.Running < 0"]),
+    ];
+    for (code, line) in lines {
+        let ran = run_to(code, &[line, &["--ignore-gaps", &sample()]].concat());
+        assert!(ran.stdout.contains(ASSUMED) || ran.stderr.contains(ASSUMED), "{line:?}\n{}", ran.stderr);
+    }
+}
+
+#[test]
+fn nothing_is_assumed_without_the_option_but_it_is_suggested() {
+    for (code, line) in [(3, &["audit"][..]), (0, &["audit", "--quiet", "--allow-incomplete"]), (3, &["logs"])] {
+        let ran = run_to(code, &[line, &[&sample()]].concat());
+        assert!(ran.stderr.contains("add --ignore-gaps"), "{line:?}\n{}", ran.stderr);
+    }
+}
+
+#[test]
+fn other_evidence_is_refused() {
+    refused(&["audit", "--ignore-gaps", &fixture("horizontal_hey")], &["--ignore-gaps", "JSON"]);
+    refused(&["state", "--ignore-gaps", &fixture("compacted/purge/older.snap")], &["--ignore-gaps", "JSON"]);
+    refused(&["logs", "--ignore-gaps", "--backup", ".", &sample()], &["exclude each other"]);
+}
+
+#[test]
+fn an_assumed_parent_is_no_good_news() {
+    let folder = TempDir::new().unwrap();
+    let job = json!({"ID": "etl/dispatch-1", "ParentID": "etl", "Namespace": "shop", "NodePool": "gpu"});
+    let log = write_log(&folder, &[registration(7, job)]);
+    let text = run_to(3, &["audit", "--ignore-gaps", "--rules", "1.11.3", &log]).stdout;
+    for words in ["namespace shop is assumed", "node pool gpu is assumed", "raftscope logs --json shop/etl"] {
+        assert!(text.contains(words), "{words}\n{text}");
+    }
+    let state = run_to(0, &["state", "--ignore-gaps", "--rules", "1.11.3", &log]).json();
+    check_schema("state", &state);
+    assert_eq!(state["Jobs"][0]["ID"], "etl");
+    assert_eq!(state["JobSummaries"][0]["Children"], json!({"Pending": 1, "Running": 0, "Dead": 0}));
+}
+
+#[test]
+fn a_collection_is_applied_to_the_jobs_that_exist() {
+    let folder = TempDir::new().unwrap();
+    let jobs = json!({"default.other": {"Purge": true}, "default.cron/periodic-20": {"Purge": true}});
+    let collection = json!({"Index": 30, "CommandType": "JobBatchDeregisterRequestType", "Body": {"Jobs": jobs}});
+    let log = write_log(&folder, &[parent(10), child(20, ""), collection]);
+    assert_eq!(run_to(0, &["state", "--ignore-gaps", "--jq", "[.Jobs[].ID]", &log]).json(), json!(["cron"]));
+}
+
+#[test]
+fn a_plan_of_another_job_still_preempts_a_child() {
+    let folder = TempDir::new().unwrap();
+    let plan = |index, body| json!({"Index": index, "CommandType": "ApplyPlanResultsRequestType", "Body": body});
+    let alloc = |id, job| json!({"ID": id, "Namespace": "default", "JobID": job, "TaskGroup": "main", "EvalID": "e", "DesiredStatus": "run"});
+    let job = json!({"ID": "cron/periodic-20", "TaskGroups": [{"Name": "main"}]});
+    let own = json!({"Job": job, "AllocsUpdated": [alloc("a", "cron/periodic-20")]});
+    let foreign = json!({
+        "Job": {"ID": "web"},
+        "EvalID": "unknown",
+        "AllocsUpdated": [alloc("b", "web")],
+        "AllocsPreempted": [{"ID": "a"}, {"ID": "outside"}],
+    });
+    let log = write_log(&folder, &[parent(10), child(20, ""), plan(30, own), plan(40, foreign)]);
+    let state = run_to(0, &["state", "--ignore-gaps", "--rules", "1.0.4", "--jq", "[.Allocs[].DesiredStatus]", &log]);
+    assert_eq!(state.json(), json!(["evict"]));
+}
+
+#[test]
+fn text_that_cannot_be_read_is_no_deliberate_gap() {
+    let folder = TempDir::new().unwrap();
+    let mut broken = child(20, "running");
+    broken["Index"] = "20".into();
+    let log = write_log(&folder, &[parent(10), broken, child(30, "")]);
+    let text = run_to(3, &["audit", "--ignore-gaps", "--rules", "1.0.4", &log]).stdout;
+    assert!(text.contains("line 2: Index must be a whole number"), "{text}");
+}
+
+#[test]
+fn an_unknown_type_keeps_its_index_beside_a_gap() {
+    let folder = TempDir::new().unwrap();
+    let unknown = |index| json!({"Index": index, "Term": null, "CommandType": "Register"});
+    let log = write_log(&folder, &[unknown(5), parent(10), unknown(30)]);
+    let audit = run_to(3, &["audit", "--ignore-gaps", "--json", &log]).json();
+    let indexes = Vec::from_iter(audit["findings"].as_array().unwrap().iter().map(|finding| &finding["index"]));
+    assert_eq!(indexes, [5, 30]);
+}
+
+#[test]
+fn the_history_of_a_job_lists_no_gaps() {
+    let text = run_to(0, &["why", "--ignore-gaps", "cron", &sample()]).stdout;
+    assert!(text.contains("launched periodic-200") && !text.contains("not in this log"), "{text}");
+    assert!(!text.contains("unproven"), "{text}");
+}
+
+#[test]
+fn the_size_of_a_gap_costs_nothing() {
+    let folder = TempDir::new().unwrap();
+    let log = write_log(&folder, &[parent(1), child(10_u64.pow(9), ""), child(10_u64.pow(15), "running")]);
+    let ledger = path_in(&folder, "ledger.db");
+    for line in [&["--ignore-gaps", "--prove", "--db", &ledger, &log][..], &[&ledger]] {
+        let audit = run_to(1, &[&["audit", "--json"], line].concat()).json();
+        assert_eq!(audit["faults"][0]["since"]["index"], 10_u64.pow(15));
+    }
+}
+
+#[test]
+fn a_ledger_remembers_its_excerpt_and_takes_no_other_evidence() {
+    let folder = TempDir::new().unwrap();
+    let ledger = path_in(&folder, "excerpt.db");
+    for _ in 0..2 {
+        run_to(1, &["audit", "--ignore-gaps", "--db", &ledger, &sample()]);
+    }
+    let text = run_to(1, &["audit", &ledger]).stdout;
+    assert!(text.contains(ASSUMED) && text.contains("between entries 20 and 30"), "{text}");
+    run_to(0, &["timeline", "--until", "25", &ledger]);
+    assert!(run_to(3, &["report", "-o", "-", &ledger]).stdout.contains(ASSUMED));
+    assert!(run_to(0, &["timeline", &ledger]).stderr.contains(ASSUMED));
+
+    let whole = write_log(&folder, &[parent(1), child(2, "")]);
+    let other = path_in(&folder, "whole.db");
+    run_to(0, &["audit", "--rules", "1.0.4", "--db", &other, &whole]);
+    let sample = sample();
+    let mixtures: [&[&str]; 3] =
+        [&[&ledger, &whole], &[&ledger, &whole, "--ignore-gaps"], &[&other, &sample, "--ignore-gaps"]];
+    for line in mixtures {
+        assert!(run_to(2, &[&["audit", "--db"], line].concat()).stderr.contains("name another file"));
+    }
+}

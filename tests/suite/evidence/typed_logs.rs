@@ -1,0 +1,139 @@
+//! No entry of a log in JSON is dropped without a word, and a message names the key and the line of a mistake.
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::commands::{Output, fixture, run_to};
+
+pub(super) fn registration(index: u64, job: Value) -> Value {
+    let namespace = job["Namespace"].as_str().unwrap_or("default").to_owned();
+    json!({"Index": index, "CommandType": "JobRegisterRequestType", "Body": {"Namespace": namespace, "Job": job}})
+}
+
+pub(super) fn parent(index: u64) -> Value {
+    registration(index, json!({"ID": "cron", "Type": "batch", "Periodic": {"Enabled": true}}))
+}
+
+pub(super) fn child(index: u64, status: &str) -> Value {
+    let id = format!("cron/periodic-{index}");
+    registration(index, json!({"ID": id, "ParentID": "cron", "Type": "batch", "Status": status}))
+}
+
+fn write_text(folder: &TempDir, text: &str) -> String {
+    let path = folder.path().join("log.ndjson");
+    std::fs::write(&path, text).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+pub(super) fn write_log(folder: &TempDir, entries: &[Value]) -> String {
+    write_text(folder, &String::from_iter(entries.iter().map(|entry| format!("{entry}\n"))))
+}
+
+fn audit(code: i32, entries: &[Value]) -> Output {
+    let folder = TempDir::new().unwrap();
+    run_to(code, &["audit", "--all", "--rules", "1.0.4", &write_log(&folder, entries)])
+}
+
+#[track_caller]
+fn assert_says(ran: &Output, words: &str) {
+    let text = Vec::from_iter(ran.stdout.split_whitespace().chain(ran.stderr.split_whitespace())).join(" ");
+    assert!(text.contains(words), "{words:?} is not in\n{}{}", ran.stdout, ran.stderr);
+}
+
+#[test]
+fn index_0_is_refused_aloud() {
+    assert_says(&audit(3, &[parent(0), child(1, "")]), "line 1: Index is 0");
+}
+
+#[test]
+fn a_refused_entry_is_in_the_verdict_and_marked_in_the_table() {
+    let folder = TempDir::new().unwrap();
+    let log = write_log(&folder, &[parent(1), child(2, "Running")]);
+    assert_says(&run_to(0, &["audit", "--rules", "1.0.4", &log]), "Every checked count is right.");
+    assert_says(&run_to(0, &["audit", "--rules", "1.0.4", &log]), "Entry 2 was refused");
+    assert_says(&run_to(0, &["state", "--rules", "1.0.4", &log]), "entry 2 was refused");
+    assert_says(&run_to(0, &["logs", "--filter", "parent=cron", &log]), "\"Running\" (refused)");
+}
+
+#[test]
+fn a_parent_that_never_appears_is_in_the_verdict() {
+    assert_says(&audit(0, &[child(1, "running")]), "a child of cron, but that parent never appears");
+}
+
+#[test]
+fn copies_are_one_entry_and_other_content_names_its_index() {
+    let folder = TempDir::new().unwrap();
+    let mut reordered = parent(1);
+    reordered.sort_all_objects();
+    let log = write_text(&folder, &format!("{}\n{reordered:#}\n", parent(1)));
+    assert_says(&run_to(0, &["audit", "--rules", "1.0.4", &log]), "1 entry is a copy");
+
+    let ran = audit(3, &[parent(1), child(2, ""), child(3, ""), child(2, "running")]);
+    assert_says(&ran, "line 4: index 2 already belongs to another entry, in line 2");
+    assert!(!ran.stdout.contains("entry 4"), "{}", ran.stdout);
+}
+
+#[test]
+fn a_mistake_names_its_key_and_its_line() {
+    let with = |key: &str, value: Value| {
+        let mut entry = child(2, "");
+        entry[key] = value;
+        entry
+    };
+    let groups = json!({"Job": {"TaskGroups": [{"Count": 1}, {"Count": "2"}]}});
+    for (entry, words) in [
+        (with("Body", Value::Null), "line 2: the entry has no Body"),
+        (with("Body", json!({"Job": {"Periodic": true}})), "line 2: Body.Job.Periodic holds a boolean"),
+        (with("Body", groups), "line 2: Body.Job.TaskGroups[1].Count holds"),
+        (with("CommandType", "Register".into()), "line 2: unknown CommandType \"Register\""),
+        (with("Term", "2".into()), "line 2: Term must be a whole number"),
+    ] {
+        let ran = audit(3, &[parent(1), entry]);
+        assert_says(&ran, words);
+        assert!(!ran.stdout.contains("crashes") && !ran.stdout.contains("term 0"), "{}", ran.stdout);
+    }
+}
+
+#[test]
+fn an_entry_without_an_index_is_missed_although_no_index_is() {
+    let unnumbered = json!({"CommandType": "JobRegisterRequestType", "Body": {}});
+    assert_says(&audit(3, &[parent(1), unnumbered, child(2, "")]), "line 2: the entry has no Index");
+}
+
+#[test]
+fn a_request_without_a_namespace_names_that_key() {
+    let mut entry = child(2, "");
+    entry["Body"]["Namespace"].take();
+    assert_says(&audit(0, &[parent(1), entry]), "the key Body.Namespace is missing");
+}
+
+#[test]
+fn a_typed_log_gets_no_needless_advice() {
+    let folder = TempDir::new().unwrap();
+    let log = write_log(&folder, &[parent(1), child(2, "running")]);
+    let ran = run_to(1, &["audit", &log]);
+    assert_eq!((ran.stderr.as_str(), ran.stdout.matches("--rules").count()), ("", 1));
+    assert!(!ran.stdout.contains("newer copy"), "{}", ran.stdout);
+    assert_says(&run_to(1, &["audit", "-v", &log]), "does not preserve binary values");
+}
+
+#[test]
+fn snapshots_beside_the_log_are_suggested() {
+    let folder = TempDir::new().unwrap();
+    std::fs::create_dir(folder.path().join("snapshots")).unwrap();
+    assert_says(&run_to(3, &["audit", &write_log(&folder, &[parent(5)])]), "to use the snapshots beside the log");
+}
+
+#[cfg(unix)]
+#[test]
+fn an_ignored_pipe_gets_a_note() {
+    use std::process::{Command, Stdio};
+
+    let notes = |arguments: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        let ran = command.args(arguments).current_dir(fixture("hand-written")).stdin(Stdio::piped()).output().unwrap();
+        String::from_utf8(ran.stderr).unwrap()
+    };
+    assert!(notes(&["audit"]).contains("give `-` as PATH"));
+    assert!(!notes(&["audit", "."]).contains("give `-` as PATH"));
+}
