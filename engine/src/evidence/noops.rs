@@ -5,6 +5,8 @@
 
 use std::ops::RangeInclusive;
 
+use super::excerpt::Excerpt;
+use super::json::JsonFacts;
 use super::{Evidence, EvidenceError, Log, LogSink, NoLog};
 use crate::types::{Index, IndexSpan};
 
@@ -22,6 +24,14 @@ struct LogWithNoops {
 }
 
 impl Log for LogWithNoops {
+    fn json_facts(&self) -> Option<&JsonFacts> {
+        self.log.json_facts()
+    }
+
+    fn excerpt(&self) -> Option<&Excerpt> {
+        self.log.excerpt()
+    }
+
     fn may_have_noop_in(&self, range: RangeInclusive<Index>) -> bool {
         let next = self.noops.get(self.noops.partition_point(|noop| noop < range.start()));
         next.is_some_and(|noop| range.contains(noop))

@@ -293,9 +293,9 @@ pub(super) fn resume(
         }
         if let Some((_, index, _)) = snapshot {
             let first = reached.index.next();
-            hole.detail += &format!(
-                "; what entries {first} to {index} did is unknown, and the replay goes on from the snapshot at {index}"
-            );
+            let lost = if first == index { format!("entry {index}") } else { format!("entries {first} to {index}") };
+            hole.detail +=
+                &format!("; what {lost} did is unknown, and the replay goes on from the snapshot at {index}");
         }
         subscribers.iter_mut().for_each(|s| s.damage(&hole));
         let end = snapshot.as_ref().map_or(last, |(_, index, _)| *index);

@@ -17,6 +17,14 @@ pub(crate) struct ReconstructedRange {
     pub last_index: Index,
 }
 
+impl ReconstructedRange {
+    /// Returns `5 to 9`, or `5` for a single entry.
+    fn indexes(&self) -> String {
+        let ReconstructedRange { first_index, last_index } = self;
+        if first_index == last_index { first_index.to_string() } else { format!("{first_index} to {last_index}") }
+    }
+}
+
 impl ReconstructedRanges {
     /// Returns the ranges that have a parent, and that overlap the range of the replay.
     pub fn in_replay(replay: &Replay) -> Self {
@@ -47,11 +55,14 @@ impl ReconstructedRanges {
 
     /// Returns a clause for a note.
     pub fn clause(&self) -> Option<String> {
-        let ranges =
-            Vec::from_iter(self.0.iter().map(|range| format!("{} to {}", range.first_index, range.last_index)));
+        let ranges = Vec::from_iter(self.0.iter().map(ReconstructedRange::indexes));
+        let noun = match self.0.as_slice() {
+            [only] if only.first_index == only.last_index => "entry",
+            _ => "entries",
+        };
         (!ranges.is_empty()).then(|| {
             format!(
-                "for entries {}, only the counts of children were reconstructed, and only where the evidence proves them",
+                "for {noun} {}, only the counts of children were reconstructed, and only where the evidence proves them",
                 list(&ranges, "and")
             )
         })

@@ -30,7 +30,7 @@ const MAIN_OPTIONS: &[(&str, &str)] = &[
     ("logs", "since until namespace filter limit follow resolve ignore-gaps tz format json jq"),
     (
         "audit",
-        "all prove fail-on exit-zero allow-incomplete ignore-gaps until rules follow live namespace baseline write-baseline \
+        "all prove fail-on exit-zero allow-incomplete until rules follow live namespace baseline write-baseline \
          db format",
     ),
     ("why", "live namespace backup ignore-gaps tz format"),

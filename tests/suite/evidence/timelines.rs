@@ -103,7 +103,7 @@ fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
             assert_eq!(on(form), timeline, "{form}");
         }
         let piped = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-            .args(["timeline", "--format", "ndjson", "-"])
+            .args(["timeline", "-v", "--format", "ndjson", "-"])
             .stdin(File::open(plain).unwrap())
             .output()
             .unwrap();

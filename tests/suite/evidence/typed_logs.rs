@@ -118,6 +118,12 @@ fn a_typed_log_gets_no_needless_advice() {
 }
 
 #[test]
+fn a_single_entry_is_no_range() {
+    let ran = audit(3, &[parent(1), child(3, "")]);
+    assert_says(&ran, "for entry 3, only the counts");
+}
+
+#[test]
 fn snapshots_beside_the_log_are_suggested() {
     let folder = TempDir::new().unwrap();
     std::fs::create_dir(folder.path().join("snapshots")).unwrap();

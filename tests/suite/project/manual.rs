@@ -222,6 +222,7 @@ fn scene() -> tempfile::TempDir {
         ("copy.tar.gz", "night-1/server.tar.gz"),
         ("backup.snap", "reports/two-backups/monday.snap"),
         ("monday.snap", "reports/two-backups/monday.snap"),
+        ("excerpt.json", "hand-written/log.ndjson"),
         ("state.json", "servers/production/snapshot-state.json"),
         ("nomad-debug.tar.gz", "servers/prints-and-bundles/1.11.3/debug-default.tgz"),
     ] {

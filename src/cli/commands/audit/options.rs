@@ -22,7 +22,8 @@ use crate::cli::output::format::{Output, formats};
 ///
 /// A summary counts the allocations of each group, and the children of a periodic or parameterized job. `audit` replays
 /// the log, and checks those counts after every entry. It also reports entries that crash a server, and snapshots that
-/// disagree with the log. With JOB, it explains each count that `nomad job status` shows.
+/// disagree with the log. With JOB, it explains each count that `nomad job status` shows. For a filtered or
+/// hand-written log in JSON, add --ignore-gaps.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
