@@ -293,8 +293,10 @@ fn logs_keep_the_term_the_index_the_status_and_the_counts_at_80_columns() {
     assert_eq!(cells[..3], ["3", "1609", "JobRegister"]);
     assert!(cells[3].ends_with("-1610940918"), "{row}");
     assert_eq!(cells[4..], ["\"running\"", "1", "-1", "12", "✗"]);
-    let table = Vec::from_iter(text.lines().filter(|line| !line.starts_with("note: ")));
-    assert_eq!(table.len(), 2 + 146, "the heading, the day, and one line for each entry");
+    let mut lines = text.lines().filter(|line| !line.starts_with("note: "));
+    assert_eq!(lines.next(), Some("A count of horizontal_hey goes negative at entry 1609, marked ✗."));
+    let table = Vec::from_iter(lines.skip(1));
+    assert_eq!(table.len(), 1 + 146, "the heading and one line for each entry, but no day without times");
     assert!(table.iter().all(|line| line.width() <= 80 && !line.contains("horizontal_hey")), "{text}");
 }
 
