@@ -28,7 +28,7 @@ impl AuditedEntries {
             // The gaps of an excerpt are deliberate, so only text that cannot be read makes entries missing.
             let lost = replay.holdings.holes.iter().filter(|hole| hole.first <= replay.range.1);
             let missing = lost.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
-            return EntryTally { replayed: applied, counted: 0, missing, ends_without_state: false };
+            return AuditedEntries { replayed: applied, counted: 0, missing, ends_without_state: false };
         }
         let reconstruction = replay.reconstruction();
         let stretches = &reconstruction.stretches;
