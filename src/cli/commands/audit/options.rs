@@ -12,6 +12,7 @@ use raftscope::restarts::threshold::Amount;
 use crate::cli::args::ask::NamespaceFlag;
 use crate::cli::args::selection::Selection;
 use crate::cli::args::source::flags::ReplayFlags;
+use crate::cli::args::source::json_log::ExcerptFlag;
 use crate::cli::args::source::live::LiveFlag;
 use crate::cli::commands::follow::metrics::MetricsFlags;
 use crate::cli::legacy::audit::OldAuditFlags;
@@ -21,7 +22,8 @@ use crate::cli::output::format::{Output, formats};
 ///
 /// A summary counts the allocations of each group, and the children of a periodic or parameterized job. `audit` replays
 /// the log, and checks those counts after every entry. It also reports entries that crash a server, and snapshots that
-/// disagree with the log. With JOB, it explains each count that `nomad job status` shows.
+/// disagree with the log. With JOB, it explains each count that `nomad job status` shows. For a filtered or
+/// hand-written log in JSON, add --ignore-gaps.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
@@ -45,7 +47,7 @@ use crate::cli::output::format::{Output, formats};
 )]
 pub struct AuditCommand {
     /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
-    /// directory, a copy of its log, a backup, a printed state, a debug bundle or a ledger; it defaults to the current
+    /// directory, a copy of its log, a log in JSON, a backup, a printed state, a debug bundle or a ledger; it defaults to the current
     /// directory. Given several servers of a cluster, `audit` checks the most up-to-date log, and takes older entries
     /// and snapshots from the others.
     #[arg(value_name = "JOB PATH")]
@@ -89,6 +91,8 @@ pub struct AuditCommand {
     #[command(flatten)]
     pub(super) replay: ReplayFlags,
     #[command(flatten)]
+    _excerpt: ExcerptFlag,
+    #[command(flatten)]
     pub(super) selection: Selection,
     #[command(flatten)]
     pub(super) output: Output,
@@ -114,6 +118,7 @@ impl AuditCommand {
             live: LiveFlag::default(),
             namespace: NamespaceFlag::default(),
             replay,
+            _excerpt: ExcerptFlag::default(),
             selection,
             output,
             metrics: MetricsFlags::default(),
