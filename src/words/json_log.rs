@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::{counted, first_of, short_job_name};
 use crate::evidence::excerpt::Excerpt;
-use crate::replay::UnusedEntries;
+use crate::replay::{Replay, UnusedEntries};
 use crate::shell::quote;
 use crate::types::Index;
 
@@ -34,20 +34,22 @@ pub fn assumptions(excerpt: &Excerpt) -> Vec<String> {
         _ => ("parents", "JOB".into()),
     };
     clauses.push(format!(
-        "the excerpt does not begin with the {noun} {}, so the counts are assumed to start at zero, and a purge or a \
-         reconcile may be missing; export the log with `raftscope logs --json {job}`, which keeps them",
+        "the excerpt does not begin with the {noun} {}, so the counts are assumed to start at zero; if you exported \
+         it, use `raftscope logs --json {job}`, which keeps the parent, its purges and the reconciles",
         first_of(&parents, NAMED)
     ));
     clauses
 }
 
 /// Describes the refused entries, and the children that no parent counts.
-pub fn without_effect(unused: &UnusedEntries) -> Vec<String> {
+pub fn without_effect(replay: &Replay) -> Vec<String> {
+    let unused = replay.unused_entries();
+    let option = if replay.evidence.log.excerpt().is_some() { "" } else { ", or add --ignore-gaps to assume it" };
     let mut clauses = with_reasons(&unused.refused, "was refused", "were refused");
     for (parent, child) in unused.missing_parents.iter().take(NAMED) {
         clauses.push(format!(
             "entry {child} registers a child of {}, but that parent never appears, so its children are not counted; \
-             register it first, or add --ignore-gaps to assume it",
+             register it first{option}",
             short_job_name(parent)
         ));
     }

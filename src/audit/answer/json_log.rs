@@ -39,7 +39,7 @@ impl JsonLogScope {
         JsonLogScope {
             excerpt: log.excerpt().cloned(),
             missing_parents: unused.missing_parents.keys().cloned().collect(),
-            without_effect: json_log::without_effect(unused),
+            without_effect: json_log::without_effect(replay),
             is_edited: is_typed || log.excerpt().is_some(),
             lacks_only_parent: false,
         }

@@ -127,6 +127,10 @@ impl Ledger {
         bodies: &'b dyn Bodies,
         types: MessageTypes,
     ) -> Result<LedgerWriter<'b>, LedgerError> {
+        if i64::try_from(replay.last().0).is_err() {
+            let refusal = format!("index {} is too large for SQLite, whose largest is {}", replay.last(), i64::MAX);
+            return Err(self.failed(std::io::Error::other(refusal).into()));
+        }
         let rules = [&[replay.chosen.rules.name()], &*replay.altered].concat().join(", ");
         let mut writer = self.writer_of(replay.evidence.log.excerpt(), rules, types)?;
         let run = &mut writer.run;

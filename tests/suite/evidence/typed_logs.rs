@@ -46,6 +46,35 @@ fn index_0_is_refused_aloud() {
 }
 
 #[test]
+fn an_entry_with_mistyped_keys_is_not_dropped_without_a_word() {
+    let mut noop = child(2, "running");
+    noop["LogType"] = "LogNoop".into();
+    for (entry, words) in [
+        (noop, "line 2: the entry has a CommandType, so its LogType must be LogCommand"),
+        (json!({"index": 2, "commandType": "JobRegisterRequestType"}), "line 2: the entry has no Index"),
+        (json!({"Index": 2, "LogType": "LogCommand", "Commandtype": "x"}), "line 2: the entry is a LogCommand, but"),
+    ] {
+        assert_says(&audit(3, &[parent(1), entry]), words);
+    }
+    assert_says(&audit(3, &[parent(0), child(0, ""), child(1, "")]), "line 2: Index is 0");
+
+    let folder = TempDir::new().unwrap();
+    let quiet = run_to(0, &["audit", "--quiet", "--rules", "1.0.4", &write_log(&folder, &[child(1, "")])]);
+    assert_says(&quiet, "that parent never appears");
+}
+
+#[test]
+fn a_ledger_refuses_an_index_that_sqlite_cannot_hold() {
+    let folder = TempDir::new().unwrap();
+    let log = write_log(&folder, &[parent(1), child(1 << 63, "")]);
+    let ledger = folder.path().join("ledger.db");
+    assert_says(
+        &run_to(2, &["audit", "--ignore-gaps", "--db", ledger.to_str().unwrap(), &log]),
+        "too large for SQLite",
+    );
+}
+
+#[test]
 fn a_refused_entry_is_in_the_verdict_and_marked_in_the_table() {
     let folder = TempDir::new().unwrap();
     let log = write_log(&folder, &[parent(1), child(2, "Running")]);

@@ -46,7 +46,7 @@ pub(super) fn read(file: &File) -> io::Result<Option<JsonContents>> {
         return reader.finish().map(Some);
     }
     let first_entry = reader.lost.into_iter().find(|lost| lost.is_entry).map(|lost| lost.damage.detail);
-    match first_entry.or(reader.at_index_zero).or(reader.first_too_long) {
+    match first_entry.or(reader.at_index_zero.into_iter().next()).or(reader.first_too_long) {
         Some(why) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("no entry can be read: {why}"))),
         None => Ok(None),
     }
@@ -60,7 +60,8 @@ struct ContentsReader<'f> {
     lost: Vec<LostText>,
     /// The number of objects that are not entries, and the offset of the first.
     strangers: Option<(u64, u64)>,
-    at_index_zero: Option<String>,
+    /// A sentence for each of the first entries with the index 0.
+    at_index_zero: Vec<String>,
     first_too_long: Option<String>,
     has_times: bool,
     begins_with_command: bool,
@@ -75,7 +76,7 @@ impl<'f> ContentsReader<'f> {
             entries: Vec::new(),
             lost: Vec::new(),
             strangers: None,
-            at_index_zero: None,
+            at_index_zero: Vec::new(),
             first_too_long: None,
             has_times: false,
             begins_with_command: false,
@@ -87,8 +88,12 @@ impl<'f> ContentsReader<'f> {
         match Head::parse(text) {
             Ok(head) if head.index > Index(0) => self.add_entry(offset, text, &head),
             Ok(_) => {
-                let advice = "Index is 0, so that entry is left out; number the entries from 1";
-                self.at_index_zero.get_or_insert_with(|| format!("{}: {advice}", self.lines.place(offset)));
+                let advice = match self.at_index_zero.len() {
+                    ..MOST_NAMED => "Index is 0, so that entry is left out; number the entries from 1",
+                    MOST_NAMED => "Index is 0, so that entry and all later ones with that index are left out",
+                    _ => return,
+                };
+                self.at_index_zero.push(format!("{}: {advice}", self.lines.place(offset)));
             }
             Err(error) if error.is_data() && !is_like_entry(text) => {
                 let (count, _) = self.strangers.get_or_insert((0, offset));
@@ -158,7 +163,7 @@ impl<'f> ContentsReader<'f> {
             }
             None => {}
         }
-        self.remarks.doubts.extend(self.at_index_zero.take());
+        self.remarks.doubts.append(&mut self.at_index_zero);
         if !self.entries.is_sorted_by(|a, b| a.index <= b.index) {
             self.remarks.notes.push("the entries in the file are out of order, so they were sorted by index".into());
             self.entries.sort_by_key(|entry| entry.index);
@@ -241,8 +246,9 @@ impl<'f> ContentsReader<'f> {
     }
 }
 
-/// Returns true if an object has any key that only entries have. Another of its keys may be damaged.
+/// Returns true if an object has any key that only entries have, in upper or lower case. Another of its keys may be damaged.
 fn is_like_entry(text: &[u8]) -> bool {
-    let has = |key: &[u8]| memchr::memmem::find(text, key).is_some();
-    has_entry(text) || has(b"\"Index\"") || has(b"\"Term\"")
+    let text = text.to_ascii_lowercase();
+    let keys = ["\"index\"", "\"term\"", "\"logtype\"", "\"commandtype\""];
+    keys.iter().any(|key| memchr::memmem::find(&text, key.as_bytes()).is_some())
 }

@@ -58,18 +58,21 @@ impl<'a> Head<'a> {
         let mut is_batch = false;
         if kind == LogType::Command {
             let Some(command) = &self.command_type else {
-                return match (&self.error, self.body) {
-                    (Some(error), _) => Err(format!("the entry was already printed with an error: {error}")),
-                    (None, Some(_)) => Err("the entry has a Body, but no CommandType".into()),
-                    // The payload is empty, as it was in the log.
-                    (None, None) => Ok(kind),
-                };
+                return Err(match &self.error {
+                    Some(error) => format!("the entry was already printed with an error: {error}"),
+                    None => "the entry is a LogCommand, but has no CommandType".into(),
+                });
             };
             let Some(number) = command.message_type(numbers) else {
                 return Err(format!("unknown CommandType {}; use a name that `logs --json` prints", command.quoted()));
             };
             is_batch = number == BATCH_DEREGISTER;
             data.push(number | if self.ignore_unknown_type_flag == Some(true) { 0x80 } else { 0 });
+        } else if self.command_type.is_some() {
+            return Err(format!(
+                "the entry has a CommandType, so its LogType must be LogCommand and not {}",
+                kind.name()
+            ));
         }
         if let Some(body) = self.body {
             encode::encode(body.get().as_bytes(), is_batch, data)

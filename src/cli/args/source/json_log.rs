@@ -76,7 +76,7 @@ pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, line: &CommandLin
 /// Names the entries that a replay could not use, for a command whose answer does not show them.
 pub fn note_unused(replay: &Replay, reporter: &Reporter) {
     let unused = replay.unused_entries();
-    for clause in json_log::without_effect(unused).into_iter().chain(json_log::undecodable(unused)) {
+    for clause in json_log::without_effect(replay).into_iter().chain(json_log::undecodable(unused)) {
         reporter.note(clause);
     }
 }

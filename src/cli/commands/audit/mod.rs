@@ -68,8 +68,8 @@ impl AuditCommand {
         if !is_silent {
             self.print(&answer, preview.as_ref(), reporter)?;
         }
-        if reporter.is_quiet() && exit == Exit::Success && answer.scoped_verdict().scope.json_log.excerpt.is_some() {
-            // A quiet success drops its warnings, but must not hide what it has assumed.
+        if reporter.is_quiet() && exit == Exit::Success {
+            // A quiet success drops its warnings, but must not hide what it has assumed or left out of a log in JSON.
             for sentence in answer.scoped_verdict().json_limits() {
                 reporter.immediate().warn(sentence);
             }
