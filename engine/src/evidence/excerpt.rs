@@ -30,6 +30,12 @@ pub struct Excerpt {
     pub checksum: String,
 }
 
+impl Excerpt {
+    pub fn last_index(&self) -> Index {
+        Index(self.entries.saturating_add(self.ignored_entries))
+    }
+}
+
 /// An election that lies somewhere between two entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnseenElection {

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use crate::audit::words::number;
+use crate::audit::words::verdict::entries;
 use crate::replay::Replay;
 use crate::replay::base::Base;
 use crate::types::Index;
@@ -16,6 +17,9 @@ pub(crate) struct AuditedEntries {
     pub counted: u64,
     /// The entries that are missing or unusable. A snapshot stands in for those before the log begins.
     pub missing: u64,
+    /// The last entry that was replayed or counted.
+    #[serde(skip)]
+    pub last: Index,
     /// True if counted entries follow the last state.
     #[serde(skip)]
     pub ends_without_state: bool,
@@ -25,10 +29,10 @@ impl AuditedEntries {
     /// The replay must have reached the end of its range, and have applied `applied` entries on the way.
     pub fn of_replay(replay: &Replay, applied: u64) -> Self {
         if replay.evidence.log.excerpt().is_some() {
-            // The gaps of an excerpt are deliberate, so only text that cannot be read makes entries missing.
-            let lost = replay.holdings.holes.iter().filter(|hole| hole.first <= replay.range.1);
-            let missing = lost.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
-            return AuditedEntries { replayed: applied, counted: 0, missing, ends_without_state: false };
+            // The gaps of an excerpt are deliberate, so only each text that cannot be read is a missing entry.
+            let missing = replay.holdings.holes.iter().filter(|hole| hole.first <= replay.range.1).count() as u64;
+            let last = replay.reached.index;
+            return AuditedEntries { replayed: applied, counted: 0, missing, last, ends_without_state: false };
         }
         let reconstruction = replay.reconstruction();
         let stretches = &reconstruction.stretches;
@@ -43,25 +47,26 @@ impl AuditedEntries {
         let holes = replay.holdings.holes.iter().filter(|hole| start < hole.first && hole.last <= end);
         let restores = holes.filter(|hole| !hole.is_damage && replay.evidence.restore_explains_gap(hole.last));
         let restored: u64 = restores.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
+        let last_counted = reconstruction.after(replay.reached.index).last().map(|stretch| stretch.end.index);
         AuditedEntries {
             replayed,
             counted,
             missing: end.0.saturating_sub(start.0).saturating_sub(replayed + counted + restored),
-            ends_without_state: !reconstruction.after(replay.reached.index).is_empty(),
+            last: last_counted.unwrap_or(replay.reached.index),
+            ends_without_state: last_counted.is_some(),
         }
     }
 
     /// Returns a clause about the entries that were not replayed, if there are any.
     pub fn clause(&self) -> Option<String> {
-        let counted = match self.counted {
-            1 => "1 entry was only counted".to_owned(),
-            entries => format!("{} entries were only counted", number(entries as usize)),
-        };
-        match self.missing {
-            0 if self.counted == 0 => None,
-            0 => Some(counted),
-            1 => Some(format!("{counted}, and 1 is missing")),
-            entries => Some(format!("{counted}, and {} are missing", number(entries as usize))),
+        let counted =
+            format!("{} {} only counted", entries(self.counted), if self.counted == 1 { "was" } else { "were" });
+        let is_missing = if self.missing == 1 { "is missing" } else { "are missing" };
+        match (self.counted, self.missing) {
+            (0, 0) => None,
+            (0, missing) => Some(format!("{} {is_missing}", entries(missing))),
+            (_, 0) => Some(counted),
+            (_, missing) => Some(format!("{counted}, and {} {is_missing}", number(missing as usize))),
         }
     }
 }

@@ -61,8 +61,14 @@ impl ScopedVerdict<'_> {
     }
 
     /// Returns the words for the moment that the verdict is about.
-    fn end(&self) -> &'static str {
-        if self.scope.json_log.excerpt.is_some() { "at the end of the excerpt" } else { "now" }
+    fn end(&self) -> String {
+        match (&self.scope.json_log.excerpt, self.scope.entries) {
+            (Some(excerpt), Some(entries)) if entries.last < excerpt.last_index() => {
+                format!("after entry {} of the excerpt", entries.last)
+            }
+            (Some(_), _) => "at the end of the excerpt".to_owned(),
+            (None, _) => "now".to_owned(),
+        }
     }
 
     /// Returns a clause for each thing that the evidence shows only in part.
@@ -97,12 +103,12 @@ impl ScopedVerdict<'_> {
             1 => "1 job is".to_owned(),
             jobs => format!("{} jobs are", number(jobs)),
         };
-        let when = match report.evidence.stopped_at {
-            Some(_) if self.scope.entries.is_some_and(|entries| entries.ends_without_state) => {
-                "now, unless a missing entry made a repair".to_owned()
+        let when = match (report.evidence.stopped_at, self.scope.entries) {
+            (Some(_), Some(entries)) if entries.ends_without_state => {
+                format!("after entry {}, unless an entry that could not be replayed made a repair", entries.last)
             }
-            Some(last) => format!("after entry {last}, where the replay ended"),
-            None => self.end().to_owned(),
+            (Some(last), _) => format!("after entry {last}, where the replay ended"),
+            (None, _) => self.end(),
         };
         let harmless = if report.has_only_harmless_faults() { ", which is harmless" } else { "" };
         format!("{jobs} counted wrong {when}{harmless}.")
@@ -216,6 +222,9 @@ impl ScopedVerdict<'_> {
         let read = match evidence.partial_source() {
             // The lists of a running cluster do not show which release its servers run.
             Some(PartialSource::Live) => return format!("The cluster was checked at entry {index}."),
+            _ if replayed == 0 && evidence.entries > 0 => {
+                return format!("No entry had a state, so the counts follow the rules of Nomad {}.", self.version());
+            }
             _ if replayed > 0 || evidence.base.kind != "snapshot" => entries(replayed),
             Some(source) => format!("The {source} at entry {index}"),
             None => format!("The snapshot at entry {index}"),
@@ -283,6 +292,6 @@ impl ScopedVerdict<'_> {
     }
 }
 
-fn entries(count: u64) -> String {
+pub(in crate::audit) fn entries(count: u64) -> String {
     if count == 1 { "1 entry".to_owned() } else { format!("{} entries", number(count as usize)) }
 }

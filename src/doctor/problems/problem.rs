@@ -254,7 +254,7 @@ impl Problem {
     /// Sets the durations; an open problem lasts until `now`.
     pub(crate) fn measure(&mut self, now: Mark) {
         let end = self.until.unwrap_or(now);
-        self.seconds = end.since(self.since).map(|nanos| nanos.max(0) / SECOND);
+        self.seconds = seconds_of_period(self.since, self.until, now);
         self.shortfall = self.lowest(None).map(|lowest| ProblemShortfall {
             working: lowest.capacity.working,
             wanted: lowest.capacity.wanted,
@@ -270,4 +270,12 @@ impl Problem {
             degraded_seconds: whole.min(times.degraded / SECOND),
         });
     }
+}
+
+/// Returns `None` if the length is unknown. A wrong count can begin after `now`, among entries that were only counted.
+pub(in crate::doctor) fn seconds_of_period(since: Mark, until: Option<Mark>, now: Mark) -> Option<i64> {
+    if until.is_none() && since.index > now.index {
+        return None;
+    }
+    Some(until.unwrap_or(now).since(since)?.max(0) / SECOND)
 }

@@ -15,7 +15,7 @@ use crate::doctor::checks::{CheckFamily, CheckId};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::headline::{Account, ViewHeadline};
 use crate::doctor::problems::hint::ProblemHint;
-use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words};
+use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words, seconds_of_period};
 use crate::doctor::problems::repair::ProblemRepair;
 use crate::health::Mark;
 use crate::health::thresholds::FIRST_ATTEMPT;
@@ -212,7 +212,7 @@ impl Mark {
 
 impl ViewPeriod {
     fn new(since: Mark, until: Option<Mark>, clock: ViewClock) -> Self {
-        let seconds = until.unwrap_or(clock.now).since(since).map(|nanos| nanos.max(0) / SECOND);
+        let seconds = seconds_of_period(since, until, clock.now);
         ViewPeriod { since, until, earliest_end: None, may_have_continued: false, seconds }
     }
 

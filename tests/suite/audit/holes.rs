@@ -81,6 +81,7 @@ fn a_count_from_before_a_hole_does_not_pass_for_the_last() {
     let log = recorded.part(|index| !(55..=70).contains(&index), &[]);
     let fault = &report(1, &["prod/export", path(&log)])["faults"][0];
     assert_eq!(json!([fault["wrong_now"], fault["counters"]]), json!([true, {}]));
+    assert!(!text(1, &["doctor", path(&log)]).contains("for less than a second"));
     assert!(text(1, &["audit", "--until", "140", path(&log)]).contains("counted wrong after entry 140, unless"));
 }
 

@@ -122,11 +122,13 @@ impl StoredCounts<'_> {
         let unreplayed = "SELECT count(*) FROM entry WHERE idx > ? AND idx <= ? AND outcome = 'unknown'";
         let count_after = |first| conn.value::<i64>(unreplayed, indexes([first, self.to]));
         let gaps = self.ledger.gaps.iter().filter(|gap| gap.first_index <= self.to);
+        let ends_without_state = count_after(self.reached)?.is_some_and(|entries| entries > 0);
         Ok(AuditedEntries {
             replayed: report.evidence.entries,
             counted: count_after(Index(0))?.unwrap_or_default().unsigned_abs(),
             missing: gaps.map(|gap| gap.last_index.min(self.to).0 - gap.first_index.0 + 1).sum(),
-            ends_without_state: count_after(self.reached)?.is_some_and(|entries| entries > 0),
+            last: if ends_without_state { self.to } else { self.reached },
+            ends_without_state,
         })
     }
 
