@@ -15,6 +15,7 @@ use serde_json::value::RawValue;
 use crate::entry::json_text::members;
 use crate::error::Error;
 use crate::jq::Program;
+use crate::types::Term;
 use crate::words::times;
 
 pub mod csv;
@@ -146,6 +147,12 @@ impl Cell {
 
     pub fn time(time: Option<Timestamp>) -> Self {
         Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), tone: Tone::Plain, time }
+    }
+
+    /// Leaves an unknown term empty, as that of an entry in JSON can be.
+    #[doc(hidden)]
+    pub fn term(term: Term) -> Self {
+        if term > Term(0) { term.into() } else { Cell::default() }
     }
 }
 

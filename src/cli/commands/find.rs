@@ -50,7 +50,7 @@ struct Hit {
 static FIELDS: &[Field<Hit>] = &[
     Field::text("Time", "").shown(|hit| Cell::time(hit.at.time.map(|at| at.time))),
     Field::number("Index", "index"),
-    Field::number("Term", "term").spare(),
+    Field::number("Term", "term").spare().shown(|hit| Cell::term(hit.at.term)),
     Field::text("Entry", "entry").shown(|hit| short(&hit.at.entry).into()),
     Field::text("Table", "table"),
     Field::text("Row", "row"),

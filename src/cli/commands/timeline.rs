@@ -56,7 +56,7 @@ const fn fields(has_children: bool) -> [Field<ListedRow>; 14] {
     [
         Field::text("Time", "").spare().shown(|ListedRow { row, .. }| Cell::time(row.time.map(|at| at.time))),
         Field::number("Index", "index"),
-        Field::number("Term", "term"),
+        Field::number("Term", "term").shown(|ListedRow { row, .. }| Cell::term(row.term)),
         Field::hidden("time"),
         Field::text("Entry", "entry").spare().shown(|ListedRow { row, .. }| short(&row.entry).into()),
         Field::hidden("namespace"),

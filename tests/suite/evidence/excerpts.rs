@@ -77,6 +77,22 @@ fn the_verdict_is_about_the_end_of_the_excerpt_and_an_election_lies_between_two_
 }
 
 #[test]
+fn a_verdict_before_the_last_entry_is_not_about_the_end() {
+    let folder = TempDir::new().unwrap();
+    let ledger = path_in(&folder, "ledger.db");
+    let early = run_to(0, &["audit", "--ignore-gaps", "--rules", "1.0.4", "--until", "25", "--db", &ledger, &sample()]);
+    for answer in [early, run_to(0, &["audit", &ledger])] {
+        assert!(answer.stdout.contains("No wrong count was found after entry 2"), "{}", answer.stdout);
+    }
+}
+
+#[test]
+fn logs_takes_the_rules_for_a_parent() {
+    let table = |rules| run_to(0, &["logs", "--ignore-gaps", "--rules", rules, "--filter", "parent=cron", &sample()]);
+    assert!(table("1.0.4").stdout.contains(" -1 ") && !table("1.0.3").stdout.contains(" -1 "));
+}
+
+#[test]
 fn every_command_and_format_says_what_was_assumed() {
     let lines: [(i32, &[&str]); 10] = [
         (1, &["audit", "--format", "csv"]),

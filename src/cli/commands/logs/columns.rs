@@ -6,14 +6,13 @@ use raftscope::fsm::row::Children;
 use raftscope::questions::info::type_label;
 use raftscope::render::table::Clip;
 use raftscope::render::{Cell, Field, Tone};
-use raftscope::types::Term;
 
 use super::counts::MARK;
 use super::row::LogRow;
 use crate::cli::commands::timeline::count_cell;
 
 const TIME: Field<LogRow> = Field::text("Time", "").shown(|row| Cell::time(row.time));
-const TERM: Field<LogRow> = Field::number("Term", "Term").shown(term);
+const TERM: Field<LogRow> = Field::number("Term", "Term").shown(|row| Cell::term(row.term));
 const INDEX: Field<LogRow> = Field::number("Index", "Index").shown(|row| row.index.into());
 const COMMAND: Field<LogRow> = Field::text("Command", "CommandType").clipped(Clip::End).shown(command);
 const PARENT: Field<LogRow> = Field::text("Parent", "").clipped(Clip::Middle).shown(parent);
@@ -64,11 +63,6 @@ const fn with_counts(parent: Field<LogRow>) -> [Field<LogRow>; 14] {
         BYTES,
         CARRIES,
     ]
-}
-
-/// A log in JSON can lack the term.
-fn term(row: &LogRow) -> Cell {
-    if row.term > Term(0) { row.term.into() } else { Cell::default() }
 }
 
 fn command(row: &LogRow) -> Cell {

@@ -346,11 +346,8 @@ impl DeferredNotes {
         DeferredNotes { notes: Vec::new(), is_verbose: reporter.is_verbose() }
     }
 
-    pub fn report(&mut self, replay: &Replay, reporter: &Reporter) {
+    pub fn report(&mut self, reporter: &Reporter) {
         take(&mut self.notes).iter().for_each(|note| reporter.note(note));
-        if self.is_verbose && !replay.chosen.also_possible.is_empty() {
-            reporter.note("`logs` takes --rules together with --resolve");
-        }
     }
 }
 

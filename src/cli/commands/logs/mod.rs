@@ -81,8 +81,8 @@ pub struct LogsCommand {
     /// job or namespace, find these entries without this option.
     #[arg(long)]
     resolve: bool,
-    /// For --resolve, replay as this version of Nomad, such as 1.0.4.
-    #[arg(long, value_name = "VERSION", requires = "resolve")]
+    /// For --resolve or a filter by job, replay as this version of Nomad, such as 1.0.4.
+    #[arg(long, value_name = "VERSION")]
     rules: Vec<RulesName>,
     /// Also print the entries that the log has dropped, if their bytes are still in the file. These are older copies,
     /// removed or replaced entries, and entries on damaged pages. They are marked, and printed after the log.
@@ -113,6 +113,9 @@ impl LogsCommand {
         let flags = ReplayFlags { committed_only: false, ..self.replay_flags() };
         let request = SourceRequest::new(line, &flags, &self.operands.operands, OperandForm::Job);
         let source = request.resolve(&mut self.selection, reporter)?;
+        if !self.rules.is_empty() && (self.salvage || !self.needs_replay()) {
+            return Err(Error::Usage("--rules needs a replay; add --resolve, or a filter by job".into()));
+        }
         if self.follow || self.salvage {
             self.look_up_job(&source, reporter)?;
         }

@@ -101,7 +101,7 @@ impl ListedLog {
         }
         if needs_entries || replay.reached.index > base {
             if has_counts && !is_replay_asked_for {
-                self.notes.report(replay, reporter);
+                self.notes.report(reporter);
             }
             if has_counts || is_replay_asked_for {
                 replay.warn_of_mismatches(reporter);
