@@ -81,8 +81,14 @@ fn a_count_from_before_a_hole_does_not_pass_for_the_last() {
     let log = recorded.part(|index| !(55..=70).contains(&index), &[]);
     let fault = &report(1, &["prod/export", path(&log)])["faults"][0];
     assert_eq!(json!([fault["wrong_now"], fault["counters"]]), json!([true, {}]));
-    assert!(!text(1, &["doctor", path(&log)]).contains("for less than a second"));
     assert!(text(1, &["audit", "--until", "140", path(&log)]).contains("counted wrong after entry 140, unless"));
+}
+
+#[test]
+fn doctor_gives_no_length_to_a_fault_that_began_after_its_last_state() {
+    let log = RecordedLog::open("compacted/eight-parents/whole.tar.xz").part(|index| index != 70, &[]);
+    let answer = text(1, &["doctor", path(&log)]);
+    assert!(answer.contains("entry 108") && !answer.contains("for less than a second"), "{answer}");
 }
 
 #[test]
@@ -221,10 +227,10 @@ fn find_warns_that_an_earlier_entry_may_match() {
 
 #[test]
 fn the_chart_shades_unknown_counts() {
-    let log = purge().part(|index| index != 67, &[69, 70]);
+    let log = purge().part(|index| !(64..=67).contains(&index), &[69, 70]);
     let page = log.path().join("report.html");
     raftscope(["report", "-o", page.to_str().unwrap(), path(&log)]);
     let page = std::fs::read_to_string(page).unwrap();
     assert!(page.contains("the counts are unknown from entry 25 to 60"));
-    assert!(page.contains("the counts are unknown from entry 67 to 68"));
+    assert!(page.contains("the counts are unknown from entry 64 to 66"));
 }
