@@ -23,7 +23,7 @@ pub struct UnusedEntries {
     pub undecodable: BTreeMap<Index, String>,
     /// The first child's entry for each parent that never appears.
     pub missing_parents: BTreeMap<JobKey, Index>,
-    /// The jobs that an entry has removed, apart from launched children that are no parents.
+    /// The jobs that an entry has removed, apart from launched children that are not parents themselves.
     removed: HashSet<JobKey>,
 }
 

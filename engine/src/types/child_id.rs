@@ -22,7 +22,7 @@ impl LaunchKind {
         }
     }
 
-    /// Returns the kind of a child's [`name`](ChildId::name), of which the beginning is enough.
+    /// Returns the kind of a child's [`name`](ChildId::name). The beginning of the name is enough.
     pub fn of_name(name: &str) -> Option<Self> {
         [LaunchKind::Periodic, LaunchKind::Dispatch].into_iter().find(|kind| name.starts_with(kind.marker()))
     }

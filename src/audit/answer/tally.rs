@@ -13,9 +13,9 @@ use crate::types::Index;
 pub(crate) struct AuditedEntries {
     /// The entries that were applied to a state.
     pub replayed: u64,
-    /// The entries without a state, of which only the counts of children were examined.
+    /// The entries without a state. The audit has checked only their counts of children.
     pub counted: u64,
-    /// The entries that are missing or unusable. A snapshot stands in for those before the log begins.
+    /// The entries that are missing or unusable. Those before the log count only if it has no snapshot.
     pub missing: u64,
     /// The last entry that was replayed or counted.
     #[serde(skip)]

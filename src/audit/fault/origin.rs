@@ -61,7 +61,7 @@ pub(crate) struct OlderCopy {
     pub faults: HashMap<JobKey, Fault>,
 }
 
-/// The older copies of one audit, each of which is applied once.
+/// The older copies of one audit. Each copy is applied once.
 #[derive(Default)]
 pub(crate) struct OlderCopies {
     waiting: Vec<OlderCopy>,
