@@ -85,8 +85,8 @@ pub struct Audit<'b> {
     pub restarts: Option<(Collector, Amount)>,
     /// A restore that no entry has followed yet.
     undated_restore: Option<Index>,
-    /// The range can end at a restore, and so before the entry that dates it.
-    restore_times: BTreeMap<Index, EntryTime>,
+    /// The index of each restore, with its time if a readable entry follows. The range can end before that entry.
+    restores: BTreeMap<Index, Option<EntryTime>>,
     audited: Audited,
     forgotten: ForgottenFindings,
     pending: PendingChanges,
@@ -111,15 +111,15 @@ impl<'b> Audit<'b> {
             lacks_base: matches!(replay.base, Base::Nothing(_)),
             time: base.and_then(|snapshot| clock::taken_at(snapshot.info())),
             proven: replay.proven,
-            restore_times: restore::times(replay),
+            restores: restore::times(replay),
             commit_signs: CommitSigns::of(replay),
             forecast: RemedyForecast::new(replay.chosen.rules.version),
             restarts: min_running.map(|least| (Collector::default(), least)),
             ..Audit::new(types).naming_senders(bodies)
         };
         audit.findings.first_unreplayed = replay.first_unreplayed();
-        audit.findings.is_json = replay.evidence.log.json_facts().is_some();
-        audit.findings.is_excerpt = replay.evidence.log.excerpt().is_some();
+        audit.findings.is_json = replay.evidence.log.facts().json.is_some();
+        audit.findings.is_excerpt = replay.evidence.log.facts().excerpt.is_some();
         audit
     }
 

@@ -116,7 +116,7 @@ impl EvidenceSummary {
     }
 }
 
-fn is_restore(hole: &Hole, replay: &Replay) -> bool {
+pub(super) fn is_restore(hole: &Hole, replay: &Replay) -> bool {
     !hole.is_damage && replay.evidence.restore_explains_gap(hole.last)
 }
 

@@ -23,10 +23,10 @@ pub(super) fn indexes(replay: &Replay) -> impl Iterator<Item = Index> {
     replay.holdings.holes.iter().map(|hole| hole.last).filter(|index| replay.evidence.restored_at(*index))
 }
 
-/// Returns the time of each restore that a readable entry already follows.
-pub(super) fn times(replay: &Replay) -> BTreeMap<Index, EntryTime> {
+/// Returns every restore, with its time if a readable entry already follows it.
+pub(super) fn times(replay: &Replay) -> BTreeMap<Index, Option<EntryTime>> {
     let evidence = &replay.evidence;
-    indexes(replay).filter_map(|index| Some((index, EntryTime::at(&*evidence.log, index.next()).ok()??))).collect()
+    indexes(replay).map(|index| (index, EntryTime::at(&*evidence.log, index.next()).ok().flatten())).collect()
 }
 
 /// Gives the restore at `index` its time. The leader appends an entry right after it; the one before can be much older.

@@ -30,7 +30,7 @@ impl Audit<'_> {
 
     /// Returns the state at `snapshot`, unless a restore after the entry `last` has made it part of another history.
     fn unless_restored<'s>(&self, last: Index, snapshot: Index, state: &'s State) -> Option<&'s State> {
-        let next_restore = self.restore_times.range(last.next()..).next();
+        let next_restore = self.restores.range(last.next()..).next();
         if next_restore.is_some_and(|(index, _)| *index <= snapshot) { None } else { Some(state) }
     }
 
@@ -44,7 +44,7 @@ impl Audit<'_> {
 
     fn count_stretch(&mut self, stretch: &CountedStretch, next_state: Option<&State>) {
         self.cross_gap(stretch.start.index, next_state);
-        if self.restore_times.contains_key(&stretch.start.index) {
+        if self.restores.contains_key(&stretch.start.index) {
             self.children.replace_counts(&stretch.start, &mut self.findings);
         }
         self.commit_signs.skip_to(stretch.start.index);

@@ -1,5 +1,7 @@
 //! Passes each state and each entry of a replay to the detectors.
 
+use std::sync::Arc;
+
 use super::detect::children::ChildrenDetector;
 use super::detect::detectors;
 use super::fault::FaultEnd;
@@ -10,6 +12,7 @@ use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime, entry_name};
 use crate::replay::committed::{self};
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, Term};
 use crate::words::counted;
@@ -121,7 +124,7 @@ impl Subscriber for Audit<'_> {
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        let at = EntryRef { time: self.restore_times.get(&restored.index).copied(), ..restore::entry(&restored) };
+        let at = EntryRef { time: self.restores.get(&restored.index).copied().flatten(), ..restore::entry(&restored) };
         let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         for finding in lasting {
             finding.close(&at);
@@ -132,10 +135,17 @@ impl Subscriber for Audit<'_> {
         self.detectors = detectors();
         self.children = ChildrenDetector::default();
         self.lacks_base = false;
+        self.findings.senders.base(restored.state);
         self.start(restored.state, &at);
         if let Some((collector, _)) = &mut self.restarts {
             collector.restore(restored);
         }
+    }
+
+    fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {
+        let first_counted = reconstruction.stretches.first().map(|stretch| stretch.start.index.next());
+        self.findings.first_unreplayed = self.findings.first_unreplayed.or(first_counted);
+        self.reconstruction = reconstruction.clone();
     }
 
     fn damage(&mut self, damage: &Damage) {
@@ -171,7 +181,6 @@ impl Audit<'_> {
     }
 
     fn start(&mut self, state: &State, at: &EntryRef) {
-        self.findings.senders.base(state);
         self.commit_signs.skip_to(at.index);
         self.forecast.forget_jobs();
         if !self.lacks_base {

@@ -106,7 +106,7 @@ pub struct UnlistedServer {
 
 impl UnlistedServer {
     pub fn find(evidence: &Evidence) -> Result<Option<Self>, EvidenceError> {
-        let Some(node_id) = evidence.log.node_id().and_then(as_uuid) else { return Ok(None) };
+        let Some(node_id) = evidence.log.facts().node_id.and_then(as_uuid) else { return Ok(None) };
         let Some(configuration) = newest_configuration(evidence)? else { return Ok(None) };
         for server in &configuration.servers {
             // With raft protocol 2, a server's ID is its address, which can be this server's.

@@ -26,6 +26,7 @@ use crate::history::{ActHistory, SummedUp};
 use crate::ledger::{Durability, FindingBatch, Ledger, LedgerSummary, LedgerWriter, ReportedFindings, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term, Version};
@@ -441,6 +442,10 @@ impl Subscriber for Recorder<'_> {
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.refreshed(evidence));
         self.pacing.note_snapshots(evidence);
+    }
+
+    fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {
+        self.writer.reconstructed(reconstruction);
     }
 
     fn is_done(&self) -> bool {

@@ -44,7 +44,7 @@ pub fn assumptions(excerpt: &Excerpt) -> Vec<String> {
 /// Describes the refused entries, and the children that no parent counts.
 pub fn without_effect(replay: &Replay) -> Vec<String> {
     let unused = replay.unused_entries();
-    let option = if replay.evidence.log.excerpt().is_some() { "" } else { ", or add --ignore-gaps to assume it" };
+    let option = if replay.evidence.log.facts().excerpt.is_some() { "" } else { ", or add --ignore-gaps to assume it" };
     let mut clauses = with_reasons(&unused.refused, "was refused", "were refused");
     for (parent, child) in unused.missing_parents.iter().take(NAMED) {
         clauses.push(format!(

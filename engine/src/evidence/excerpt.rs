@@ -7,8 +7,7 @@ use std::ops::{ControlFlow, RangeInclusive};
 
 use serde::{Deserialize, Serialize};
 
-use super::json::JsonFacts;
-use super::{DamageKind, EvidenceError, Log, LogSink, Scanned};
+use super::{DamageKind, EvidenceError, Log, LogFacts, LogSink, Scanned};
 use crate::types::{Index, IndexSpan, JobKey, Term};
 
 /// The rows that an excerpt only assumes point to this index, which no entry has.
@@ -71,11 +70,7 @@ impl Log for ExcerptLog {
         if index == ASSUMED_ROWS { Ok(Some(self.assumed_rows.clone())) } else { self.log.data(index) }
     }
 
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        self.log.json_facts()
-    }
-
-    fn excerpt(&self) -> Option<&Excerpt> {
-        Some(&self.excerpt)
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts { excerpt: Some(&self.excerpt), json: self.log.facts().json, ..LogFacts::default() }
     }
 }

@@ -14,7 +14,7 @@ use super::file::File;
 use super::joined::{GapFill, JoinedLog};
 use super::json::{self, JsonFacts, JsonLog, TypeNumber};
 use super::listed::print;
-use super::log::{EvidenceError, Log, LogSink, NoLog, Remarks};
+use super::log::{EvidenceError, Log, LogFacts, LogSink, NoLog, Remarks};
 use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
@@ -66,16 +66,13 @@ impl Log for LocatedLog {
         self.log.data(index)
     }
 
-    fn node_id(&self) -> Option<&str> {
-        self.node_id.as_deref()
-    }
-
-    fn search_warnings(&self) -> &[String] {
-        &self.warnings
-    }
-
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        self.json_facts.as_deref()
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts {
+            json: self.json_facts.as_deref(),
+            node_id: self.node_id.as_deref(),
+            search_warnings: &self.warnings,
+            ..LogFacts::default()
+        }
     }
 }
 

@@ -140,62 +140,43 @@ pub trait Log: Send + Sync {
     /// The payload of one entry, as in [`Record::data`]; `None` where the log does not hold it.
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError>;
 
-    /// True if `--skip` has replaced this entry with an empty one, which would otherwise look like an election.
+    /// A log that wraps another one passes on those of its facts that still hold.
     #[doc(hidden)]
-    fn is_skipped(&self, _index: Index) -> bool {
-        false
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts::default()
     }
+}
 
-    /// Returns false if the range is known to have no empty entry, without reading it.
-    #[doc(hidden)]
-    fn may_have_noop_in(&self, _range: RangeInclusive<Index>) -> bool {
-        true
-    }
-
+/// What is known of a log beside its entries.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct LogFacts<'l> {
+    /// This is `None` unless the entries were read from JSON.
+    pub json: Option<&'l JsonFacts>,
+    /// What a replay assumes, if the user has said that the gaps of this log are deliberate.
+    pub excerpt: Option<&'l Excerpt>,
+    /// The entries that `--skip` has replaced with empty ones, which would otherwise look like elections.
+    pub skipped: &'l [Index],
+    /// The indexes of all empty entries in order, if a pass over the log has noted them.
+    pub noops: Option<&'l [Index]>,
     /// The text of the file `node-id` in the log's data directory. A log that is altered or followed has none.
-    #[doc(hidden)]
-    fn node_id(&self) -> Option<&str> {
-        None
-    }
+    pub node_id: Option<&'l str>,
+    /// The reasons why the user may have meant other evidence in the same folder.
+    pub search_warnings: &'l [String],
+}
 
-    /// Says why the user may have meant other evidence in the same folder. An altered or followed log has no warnings.
-    #[doc(hidden)]
-    fn search_warnings(&self) -> &[String] {
-        &[]
-    }
-
-    /// Returns `None` unless the entries were read from JSON.
-    #[doc(hidden)]
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        None
-    }
-
-    /// Returns what a replay assumes, if the user has said that the gaps of this log are deliberate.
-    #[doc(hidden)]
-    fn excerpt(&self) -> Option<&Excerpt> {
-        None
+impl LogFacts<'_> {
+    /// Returns false if the range is known to have no empty entry, without reading it.
+    pub(crate) fn may_have_noop_in(&self, range: &RangeInclusive<Index>) -> bool {
+        let Some(noops) = self.noops else { return true };
+        let next = noops.get(noops.partition_point(|noop| noop < range.start()));
+        next.is_some_and(|noop| range.contains(noop))
     }
 }
 
 impl<P: Deref<Target: Log> + Send + Sync> Log for P {
-    fn may_have_noop_in(&self, range: RangeInclusive<Index>) -> bool {
-        (**self).may_have_noop_in(range)
-    }
-
-    fn node_id(&self) -> Option<&str> {
-        (**self).node_id()
-    }
-
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        (**self).json_facts()
-    }
-
-    fn excerpt(&self) -> Option<&Excerpt> {
-        (**self).excerpt()
-    }
-
-    fn is_skipped(&self, index: Index) -> bool {
-        (**self).is_skipped(index)
+    fn facts(&self) -> LogFacts<'_> {
+        (**self).facts()
     }
 
     fn bounds(&self) -> IndexSpan {

@@ -86,6 +86,8 @@ use store::Store;
 
 #[doc(hidden)]
 pub use listed::answers;
+#[doc(hidden)]
+pub use log::LogFacts;
 pub use log::{
     Damage, DamageKind, EvidenceError, Log, LogSink, LogType, NoLog, Record, Remarks, Scanned, at_or_after,
     check_empty, damage_outside, last_entry as last_entry_of,

@@ -5,9 +5,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::excerpt::Excerpt;
-use super::json::JsonFacts;
-use super::{Evidence, EvidenceError, Log, LogSink, NoLog};
+use super::{Evidence, EvidenceError, Log, LogFacts, LogSink, NoLog};
 use crate::types::{Index, IndexSpan};
 
 impl Evidence {
@@ -24,17 +22,8 @@ struct LogWithNoops {
 }
 
 impl Log for LogWithNoops {
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        self.log.json_facts()
-    }
-
-    fn excerpt(&self) -> Option<&Excerpt> {
-        self.log.excerpt()
-    }
-
-    fn may_have_noop_in(&self, range: RangeInclusive<Index>) -> bool {
-        let next = self.noops.get(self.noops.partition_point(|noop| noop < range.start()));
-        next.is_some_and(|noop| range.contains(noop))
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts { noops: Some(&self.noops), ..self.log.facts() }
     }
 
     fn bounds(&self) -> IndexSpan {
@@ -47,17 +36,5 @@ impl Log for LogWithNoops {
 
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
         self.log.data(index)
-    }
-
-    fn is_skipped(&self, index: Index) -> bool {
-        self.log.is_skipped(index)
-    }
-
-    fn node_id(&self) -> Option<&str> {
-        self.log.node_id()
-    }
-
-    fn search_warnings(&self) -> &[String] {
-        self.log.search_warnings()
     }
 }

@@ -2,8 +2,7 @@
 
 use std::ops::{ControlFlow, RangeInclusive};
 
-use super::json::JsonFacts;
-use super::{Damage, Evidence, EvidenceError, Log, LogSink, Scanned, at_or_after};
+use super::{Damage, Evidence, EvidenceError, Log, LogFacts, LogSink, Scanned, at_or_after};
 use crate::types::{Index, IndexSpan};
 
 impl Evidence {
@@ -52,8 +51,8 @@ impl OmittingLog {
 }
 
 impl Log for OmittingLog {
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        self.log.json_facts()
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts { json: self.log.facts().json, ..LogFacts::default() }
     }
 
     fn bounds(&self) -> IndexSpan {

@@ -76,7 +76,7 @@ impl Evidence {
 
     fn restore(&self, index: Index) -> Option<Restore> {
         // Any gap of an excerpt can come before an empty entry.
-        if self.log.excerpt().is_some() {
+        if self.log.facts().excerpt.is_some() {
             return None;
         }
         let empty = self.empty_entry_after(index)?;
@@ -106,7 +106,7 @@ impl Evidence {
     /// `None` if `index` has an entry, or if a gap or another term comes first.
     fn empty_entry_after(&self, index: Index) -> Option<EmptyEntry> {
         let range = index..=Index(index.0.saturating_add(MOST_WAITING));
-        if !self.log.may_have_noop_in(range.clone()) {
+        if !self.log.facts().may_have_noop_in(&range) {
             return None;
         }
         let (mut expected, mut first_term, mut found) = (index.next(), None, None);

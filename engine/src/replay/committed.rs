@@ -70,7 +70,7 @@ pub fn unproven_before_gaps(evidence: &Evidence) -> Vec<RangeInclusive<Index>> {
 /// The last entry before each gap with an election in it. A snapshot after the log also leaves a gap.
 pub(super) fn doubtful_ends(evidence: &Evidence) -> Vec<Index> {
     // The gaps of an excerpt do not show that a server missed entries.
-    if evidence.log.excerpt().is_some() {
+    if evidence.log.facts().excerpt.is_some() {
         return Vec::new();
     }
     let terms = &evidence.window.terms;

@@ -25,7 +25,7 @@ impl<'e> LogLookup<'e> {
     }
 
     pub fn is_excerpt(&self) -> bool {
-        self.log.excerpt().is_some()
+        self.log.facts().excerpt.is_some()
     }
 }
 
@@ -40,7 +40,7 @@ impl EvidenceLookup for LogLookup<'_> {
     }
 
     fn explain(&self, record: &Record<'_>, error: DecodeError) -> Option<String> {
-        self.log.json_facts()?.explain(record.index, record.data, error)
+        self.log.facts().json?.explain(record.index, record.data, error)
     }
 
     fn may_be_enterprise(&self) -> bool {

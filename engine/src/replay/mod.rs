@@ -236,30 +236,16 @@ impl ReplaySource {
         let oldest = match holdings.oldest_up_to(&evidence, end.unwrap_or(last)) {
             Some(oldest) => oldest,
             None if extent == ReplayExtent::Entries => Base::Nothing(last),
-            None => {
-                let first = evidence.log.bounds().map_or(last, |(first, _)| first);
-                let text =
-                    format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
-                if !plan.from_nothing {
-                    let advice = match evidence.log.json_facts() {
-                        Some(_) => "give the server's snapshots folder or a backup with --backup",
-                        None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
-                    };
-                    return Err(Error::OutOfEvidence(format!(
-                        "{text}; {advice}, or start from nothing with --allow-incomplete"
-                    )));
-                }
-                notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
-                Base::Nothing(first.prev())
-            }
+            None => base_without_state(&evidence, plan, last, &mut notes)?,
         };
         let first_entry = holdings.bounds.map_or(last, |(first, _)| first);
         let least = match (oldest, plan.purpose) {
-            _ if extent == ReplayExtent::Entries => first_entry.min(oldest.index()),
-            (Base::Nothing(index), _) => index.next(),
-            (_, Purpose::State) => holdings.reachable().first().map_or(oldest.index(), |run| run.0),
-            _ if extent == ReplayExtent::Counts => first_entry.min(oldest.index()),
-            _ => oldest.index(),
+            (Base::Nothing(index), _) if extent != ReplayExtent::Entries => index.next(),
+            (_, Purpose::State) if extent != ReplayExtent::Entries => {
+                holdings.reachable().first().map_or(oldest.index(), |run| run.0)
+            }
+            _ if extent == ReplayExtent::States => oldest.index(),
+            _ => first_entry.min(oldest.index()),
         };
         if let Some(end) = end.filter(|end| *end < least && holdings.run_start(*end).is_some()) {
             return Err(holdings.before_base(end, least));
@@ -305,7 +291,7 @@ impl ReplaySource {
         let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
         let mut replay = Replay {
             submissions: SubmissionTrail::at_base(fsm.state(), index),
-            unused: UnusedEntries::new(evidence.log.json_facts().is_some(), !matches!(base, Base::Nothing(_))),
+            unused: UnusedEntries::new(evidence.log.facts().json.is_some(), !matches!(base, Base::Nothing(_))),
             fsm,
             reached: Reached { index, term, passed: Vec::from_iter(missing_at_end.clone()), ..Reached::default() },
             evidence: Arc::new(evidence),
@@ -331,6 +317,27 @@ impl ReplaySource {
         replay.check_backup(notes)?;
         Ok(Some(replay))
     }
+}
+
+/// Returns the base of a log whose first entry no snapshot precedes. Fails unless the plan allows that.
+fn base_without_state(
+    evidence: &Evidence,
+    plan: &ReplayPlan,
+    last: Index,
+    mut notes: impl Notes,
+) -> Result<Base, Error> {
+    let path = &evidence.window.path;
+    let first = evidence.log.bounds().map_or(last, |(first, _)| first);
+    let text = format!("{path}: the log begins at index {first}, and no snapshot has the state before that entry");
+    if !plan.from_nothing {
+        let advice = match evidence.log.facts().json {
+            Some(_) => "give the server's snapshots folder or a backup with --backup",
+            None => "copy the server's snapshots folder as well, give a backup with --backup FILE",
+        };
+        return Err(Error::OutOfEvidence(format!("{text}; {advice}, or start from nothing with --allow-incomplete")));
+    }
+    notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
+    Ok(Base::Nothing(first.prev()))
 }
 
 /// Reads the log for its holes, for the signs of its version and for the caller's `preview`, as far as those are needed.

@@ -34,7 +34,7 @@ pub(super) fn holdings_with(
     mut notes: impl Notes,
 ) -> Result<Holdings, EvidenceError> {
     let mut held = Holdings { bounds: evidence.log.bounds(), ..Holdings::default() };
-    if evidence.log.excerpt().is_some() {
+    if evidence.log.facts().excerpt.is_some() {
         // The entries before an excerpt count as if they had changed nothing, like those in its gaps.
         held.bounds = held.bounds.map(|(_, last)| (Index(1), last));
     }

@@ -16,6 +16,7 @@ use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch, differences};
 use crate::replay::lookup::LogLookup;
 use crate::replay::net::Net;
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{ahead, excerpt, unreplayed};
 use crate::types::{Index, Position, Term};
 
@@ -106,6 +107,10 @@ pub trait Subscriber {
 
     /// A followed log has changed. Older evidence lacks the new terms and snapshots, and holds deleted files open.
     fn refreshed(&mut self, _evidence: &Arc<Evidence>) {}
+
+    /// A followed log has a new hole. These counts of the entries after it replace the replay's earlier reconstruction.
+    #[doc(hidden)]
+    fn reconstructed(&mut self, _reconstruction: &Arc<Reconstruction>) {}
 
     /// True when this subscriber needs no more entries. The replay then ends, for the other subscribers as well.
     fn is_done(&self) -> bool {
@@ -314,7 +319,7 @@ pub(super) fn resume(
 /// The entries between a state and a log that begins later. A scan of the log does not miss them.
 pub(super) fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<Damage> {
     let (from, (first, _)) = (state.next(), log.bounds()?);
-    if first <= from || last < from || log.excerpt().is_some() {
+    if first <= from || last < from || log.facts().excerpt.is_some() {
         return None;
     }
     let gap = Damage::missing(Some(from), Some(first.prev()));

@@ -12,9 +12,7 @@ use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::redact::Redactor;
 use crate::error::Error;
-use crate::evidence::excerpt::Excerpt;
-use crate::evidence::json::JsonFacts;
-use crate::evidence::{Evidence, EvidenceError, Log, LogSink, LogType, NoLog, Record, Scanned};
+use crate::evidence::{Evidence, EvidenceError, Log, LogFacts, LogSink, LogType, NoLog, Record, Scanned};
 use crate::replay::notes::Notes;
 use crate::replay::range::LogMoment;
 use crate::types::{Index, IndexSpan};
@@ -69,6 +67,7 @@ pub struct Altered<L> {
     last: Index,
     /// The payloads that entries have instead of their own; `None` for a noop of raft's, which keeps only the index.
     changes: BTreeMap<Index, Option<Vec<u8>>>,
+    skipped: Vec<Index>,
     /// What was altered, a phrase each, in the order in which it was asked for: `skip 5`.
     pub told: Vec<String>,
 }
@@ -76,7 +75,7 @@ pub struct Altered<L> {
 impl<L: Log> Altered<L> {
     /// The log as it is.
     pub fn new(log: L) -> Self {
-        Altered { log, last: Index(u64::MAX), changes: BTreeMap::new(), told: Vec::new() }
+        Altered { log, last: Index(u64::MAX), changes: BTreeMap::new(), skipped: Vec::new(), told: Vec::new() }
     }
 
     /// The log as it was when it ended at `last`.
@@ -91,6 +90,7 @@ impl<L: Log> Altered<L> {
             return Err(Error::Usage(format!("--skip {index}: the entry is altered by another option already")));
         }
         self.changes.insert(index, None);
+        self.skipped.push(index);
         self.told.push(format!("skip {index}"));
         Ok(())
     }
@@ -141,16 +141,9 @@ impl<L: Log> Altered<L> {
 }
 
 impl<L: Log> Log for Altered<L> {
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        self.log.json_facts()
-    }
-
-    fn excerpt(&self) -> Option<&Excerpt> {
-        self.log.excerpt()
-    }
-
-    fn is_skipped(&self, index: Index) -> bool {
-        self.changes.get(&index) == Some(&None)
+    fn facts(&self) -> LogFacts<'_> {
+        let LogFacts { json, excerpt, .. } = self.log.facts();
+        LogFacts { json, excerpt, skipped: &self.skipped, ..LogFacts::default() }
     }
 
     fn bounds(&self) -> IndexSpan {

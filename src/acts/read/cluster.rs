@@ -34,12 +34,12 @@ impl ActReader<'_> {
 
     /// True if `--skip` has emptied this entry.
     pub fn is_skipped(&self, index: Index) -> bool {
-        self.evidence.as_ref().is_some_and(|evidence| evidence.log.is_skipped(index))
+        self.evidence.as_ref().is_some_and(|evidence| evidence.log.facts().skipped.contains(&index))
     }
 
     /// Accounts for the indexes without an entry up to `index`, where the state is `state`.
     pub(super) fn skip_to(&mut self, index: Index, term: Term, state: Option<&State>) {
-        let is_excerpt = self.evidence.as_ref().is_some_and(|evidence| evidence.log.excerpt().is_some());
+        let is_excerpt = self.evidence.as_ref().is_some_and(|evidence| evidence.log.facts().excerpt.is_some());
         if index <= self.at.index || is_excerpt {
             return;
         }

@@ -35,12 +35,12 @@ impl JsonLogScope {
     pub(crate) fn after_replay(replay: &Replay) -> Self {
         let log = &replay.evidence.log;
         let unused = replay.unused_entries();
-        let is_typed = log.json_facts().is_some_and(|json| json.begins_with_command) || replay.chosen.is_guess();
+        let is_typed = log.facts().json.is_some_and(|json| json.begins_with_command) || replay.chosen.is_guess();
         JsonLogScope {
-            excerpt: log.excerpt().cloned(),
+            excerpt: log.facts().excerpt.cloned(),
             missing_parents: unused.missing_parents.keys().cloned().collect(),
             without_effect: json_log::without_effect(replay),
-            is_edited: is_typed || log.excerpt().is_some(),
+            is_edited: is_typed || log.facts().excerpt.is_some(),
             lacks_only_parent: false,
         }
     }

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::audit::report::is_restore;
 use crate::audit::words::number;
 use crate::audit::words::verdict::entries;
 use crate::replay::Replay;
@@ -28,7 +29,7 @@ pub(crate) struct AuditedEntries {
 impl AuditedEntries {
     /// The replay must have reached the end of its range, and have applied `applied` entries on the way.
     pub fn of_replay(replay: &Replay, applied: u64) -> Self {
-        if replay.evidence.log.excerpt().is_some() {
+        if replay.evidence.log.facts().excerpt.is_some() {
             // The gaps of an excerpt are deliberate, so only each text that cannot be read is a missing entry.
             let missing = replay.holdings.holes.iter().filter(|hole| hole.first <= replay.range.1).count() as u64;
             let last = replay.reached.index;
@@ -45,7 +46,7 @@ impl AuditedEntries {
         let end = replay.range.1;
         // A restore takes indexes at which no entry ever was.
         let holes = replay.holdings.holes.iter().filter(|hole| start < hole.first && hole.last <= end);
-        let restores = holes.filter(|hole| !hole.is_damage && replay.evidence.restore_explains_gap(hole.last));
+        let restores = holes.filter(|hole| is_restore(hole, replay));
         let restored: u64 = restores.map(|hole| hole.last.0 - hole.first.0 + 1).sum();
         let last_counted = reconstruction.after(replay.reached.index).last().map(|stretch| stretch.end.index);
         AuditedEntries {

@@ -11,8 +11,7 @@ use jiff::Timestamp;
 use raftscope::entry::encode;
 use raftscope::entry::message_type::{MAX_NUMBER, MessageTypes};
 use raftscope::error::Error;
-use raftscope::evidence::json::JsonFacts;
-use raftscope::evidence::{Evidence, EvidenceError, Log, LogSink, LogType, NoLog, Record, Scanned};
+use raftscope::evidence::{Evidence, EvidenceError, Log, LogFacts, LogSink, LogType, NoLog, Record, Scanned};
 use raftscope::types::{Index, IndexSpan, Position, Term};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -182,8 +181,8 @@ impl ExtendedLog {
 }
 
 impl Log for ExtendedLog {
-    fn json_facts(&self) -> Option<&JsonFacts> {
-        self.log.json_facts()
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts { json: self.log.facts().json, ..LogFacts::default() }
     }
 
     fn bounds(&self) -> IndexSpan {

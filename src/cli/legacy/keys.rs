@@ -66,6 +66,6 @@ impl<'e> WhyDocument<'e> {
     ) -> Result<Self, Error> {
         let mut appended_at = None;
         log.entries(at..=at, &mut |record| appended_at = record.appended_at)?;
-        Ok(WhyDocument { explanation, appended_at, broken_counts, excerpt: log.excerpt().cloned() })
+        Ok(WhyDocument { explanation, appended_at, broken_counts, excerpt: log.facts().excerpt.cloned() })
     }
 }

@@ -132,7 +132,7 @@ impl Ledger {
             return Err(self.failed(std::io::Error::other(refusal).into()));
         }
         let rules = [&[replay.chosen.rules.name()], &*replay.altered].concat().join(", ");
-        let mut writer = self.writer_of(replay.evidence.log.excerpt(), rules, types)?;
+        let mut writer = self.writer_of(replay.evidence.log.facts().excerpt, rules, types)?;
         let run = &mut writer.run;
         let rebuild = RebuildWriter::find(run, replay);
         writer.rebuild = run.ledger.checked(rebuild)?;

@@ -211,7 +211,7 @@ fn the_json_of_raft_logs_gives_the_entries_of_the_raft_db_but_for_bytes() {
     ] {
         let (json, db) = (open(&fixture(json)), open(&fixture(db)));
         assert_eq!(json.log.bounds(), db.log.bounds());
-        let losses = json.log.json_facts().unwrap().losses();
+        let losses = json.log.facts().json.unwrap().losses();
         assert!(losses.iter().any(|note| note.contains("AppendedAt")), "{losses:?}");
         let (json_rows, db_rows) = (rows(&json), rows(&db));
         let mut different = std::collections::BTreeSet::new();

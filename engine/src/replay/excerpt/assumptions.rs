@@ -44,7 +44,7 @@ pub(super) fn find(log: Box<dyn Log>) -> Result<ExcerptLog, Error> {
 /// Returns the state before the first entry. It has only the built-in rows, unless the log is an excerpt.
 pub(in crate::replay) fn first_state(log: &dyn Log, rules: &Rules) -> State {
     let mut fsm = Fsm::new(rules.clone());
-    if log.excerpt().is_some()
+    if log.facts().excerpt.is_some()
         && let Ok(Some(payload)) = log.data(ASSUMED_ROWS)
         && let Ok(rows) = AssumedRows::read(&mut Reader::at(&payload, 1))
     {

@@ -239,7 +239,8 @@ impl Follower {
         replay.proven = self.tail.proven;
         self.bodies.read_from(&replay.evidence);
         subscribers.iter_mut().for_each(|subscriber| subscriber.refreshed(&replay.evidence));
-        self.has_waited = !self.has_waited && holes.iter().any(|hole| !replay.evidence.restored_at(hole.last));
+        let has_lost_entries = holes.iter().any(|hole| !replay.evidence.restored_at(hole.last));
+        self.has_waited = !self.has_waited && has_lost_entries;
         if self.has_waited {
             return Ok(FollowStep::Idle);
         }
@@ -253,6 +254,9 @@ impl Follower {
         }
         if !holes.is_empty() {
             self.tail.mirror().hold_snapshots_from(heard);
+        }
+        if has_lost_entries && let Some(reconstruction) = replay.reconstruct_ahead(last) {
+            subscribers.iter_mut().for_each(|subscriber| subscriber.reconstructed(&reconstruction));
         }
         let mut all: Vec<&mut dyn Subscriber> = Vec::from_iter(is_inferred.then_some(&mut self.version as _));
         all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));

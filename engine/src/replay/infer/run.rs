@@ -72,7 +72,7 @@ impl Inference<'_> {
         let mut probe = Probe::new(all_rules, rules.version, first);
 
         let at = base.map_or(last, Base::index);
-        let entries = self.evidence.log.excerpt().map_or(last.0 - at.0, |excerpt| excerpt.entries);
+        let entries = self.evidence.log.facts().excerpt.map_or(last.0 - at.0, |excerpt| excerpt.entries);
         let end = if entries > LONG_LOG { last.min(self.survey.last_witness) } else { last };
         if let Some(base) = base
             && at < end

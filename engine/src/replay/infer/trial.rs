@@ -58,7 +58,7 @@ pub(in crate::replay) fn infer_lazily(
     let survey = Survey::of(evidence, log)?;
     let mut inference = Inference { evidence, holdings, survey: &survey, snapshots };
     // A trial needs entries with consecutive indexes.
-    let era = if evidence.log.excerpt().is_some() { None } else { survey.only_intact_era() };
+    let era = if evidence.log.facts().excerpt.is_some() { None } else { survey.only_intact_era() };
     let Some(era) = era else { return Ok((inference.finish(None)?, None)) };
     let mut run = inference.begin(era, era.first..=holdings.last().unwrap_or_default())?;
     // A backup is checked against later entries before the replay starts, and that needs the final rules.

@@ -86,7 +86,21 @@ impl Replay {
     /// The counts are reconstructed only once, so the anchor is used only if nobody has asked for them before.
     #[doc(hidden)]
     pub fn reconstruction_with(&self, anchor: Option<&CountAnchor>) -> Arc<Reconstruction> {
-        self.reconstruction.get_or_init(|| Arc::new(self.reconstruct(anchor))).clone()
+        let reconstruct =
+            || self.reconstruct(stateless_ranges(&self.holdings, self.base, self.range.1), self.range.1, anchor);
+        self.reconstruction.get_or_init(|| Arc::new(reconstruct())).clone()
+    }
+
+    /// Counts the entries that a new hole leaves without a state, up to the entry `last` of a followed log. Returns
+    /// `None` if the replay has no state, or if nobody has asked for its counts.
+    pub(super) fn reconstruct_ahead(&mut self, last: Index) -> Option<Arc<Reconstruction>> {
+        if matches!(self.base, Base::Nothing(_)) {
+            return None;
+        }
+        self.reconstruction.take()?;
+        let mut ranges = stateless_ranges(&self.holdings, Base::Snapshot(self.reached.index), last);
+        ranges.retain(|range| *range.entries.end() > self.reached.index);
+        Some(self.reconstruction.get_or_init(|| Arc::new(self.reconstruct(ranges, last, None))).clone())
     }
 
     /// Returns the first entry of the log that has no state to be applied to.
@@ -100,14 +114,13 @@ impl Replay {
         Some(hole.last.next())
     }
 
-    fn reconstruct(&self, anchor: Option<&CountAnchor>) -> Reconstruction {
-        let last = self.range.1;
+    fn reconstruct(&self, ranges: Vec<StatelessRange>, last: Index, anchor: Option<&CountAnchor>) -> Reconstruction {
         let mut reconstruction = Reconstruction::default();
         // An excerpt has no unbroken runs to count.
-        if self.evidence.log.excerpt().is_some() {
+        if self.evidence.log.facts().excerpt.is_some() {
             return reconstruction;
         }
-        for range in stateless_ranges(&self.holdings, self.base, last) {
+        for range in ranges {
             let mut stretches = self.count_range(&range, anchor);
             let (first, end) = range.entries.into_inner();
             if first > self.base.index() && (end > last || !range.has_snapshot) {

@@ -15,7 +15,7 @@ fn is_checked_by(line: &CommandLine) -> bool {
 
 /// A quiet success would hide that the wrong log may have been read.
 pub(super) fn warn_of_search(evidence: &Evidence, reporter: &Reporter) {
-    for warning in evidence.log.search_warnings() {
+    for warning in evidence.log.facts().search_warnings {
         reporter.warn_always(warning);
     }
 }

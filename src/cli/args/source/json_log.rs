@@ -48,7 +48,7 @@ pub(super) fn state_assumptions(excerpt: &Excerpt, line: &CommandLine, reporter:
 }
 
 pub(super) fn note_losses(evidence: &Evidence, reporter: &Reporter) {
-    if let Some(json) = evidence.log.json_facts()
+    if let Some(json) = evidence.log.facts().json
         && reporter.is_verbose()
     {
         for loss in json.losses() {
@@ -59,7 +59,7 @@ pub(super) fn note_losses(evidence: &Evidence, reporter: &Reporter) {
 
 /// Returns advice for a log in JSON that lacks entries, unless a snapshot takes the replay past the last of them.
 pub(super) fn advice_on_gaps(evidence: &Evidence, path: &Path, line: &CommandLine) -> Option<String> {
-    let last_missing = evidence.log.json_facts()?.last_missing()?;
+    let last_missing = evidence.log.facts().json?.last_missing()?;
     let is_bridged = evidence.snapshots.iter().any(|snapshot| snapshot.info().index >= last_missing);
     if line.has(OPTION) || is_bridged {
         return None;

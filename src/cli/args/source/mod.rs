@@ -382,7 +382,7 @@ impl EvidenceSource {
         if self.line.has(json_log::OPTION) {
             opened.ignore_gaps(reporter)?;
         }
-        if let Some(excerpt) = opened.evidence.log.excerpt() {
+        if let Some(excerpt) = opened.evidence.log.facts().excerpt {
             json_log::state_assumptions(excerpt, &self.line, reporter);
         }
         opened.altered.extend(alterations.apply(&mut opened.evidence, reporter)?);

@@ -10,7 +10,7 @@ use raftscope::entry::message_type::number_of;
 use raftscope::error::Error;
 use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::window::{StoreKind, TermSpan};
-use raftscope::evidence::{Damage, EvidenceError, Log, LogSink, LogType, NoLog, Record, Scanned};
+use raftscope::evidence::{Damage, EvidenceError, Log, LogFacts, LogSink, LogType, NoLog, Record, Scanned};
 use raftscope::replay::{Replay, ReplaySource, committed};
 use raftscope::types::{Index, IndexSpan, Term};
 
@@ -131,8 +131,8 @@ impl SalvagedLog {
 }
 
 impl Log for SalvagedLog {
-    fn node_id(&self) -> Option<&str> {
-        self.live.node_id()
+    fn facts(&self) -> LogFacts<'_> {
+        LogFacts { node_id: self.live.facts().node_id, ..LogFacts::default() }
     }
 
     fn bounds(&self) -> IndexSpan {

@@ -57,7 +57,7 @@ pub(super) struct ParentCounts<'f> {
     seen: BTreeSet<JobKey>,
     /// The index of the entry or the snapshot that first showed a negative count of each parent.
     negative_since: BTreeMap<JobKey, Index>,
-    reconstruction: Arc<Reconstruction>,
+    pub reconstruction: Arc<Reconstruction>,
     /// The end of the last stretch that was searched for negative counts.
     last_searched: Index,
     /// The reconstructed entry that first took a count of each parent below zero.

@@ -128,7 +128,7 @@ impl LogsCommand {
         let mut out = self.output.rows(columns::ENTRIES);
         let evidence = self.open(&source, reporter)?;
         // A plain listing does not miss the entries before its first.
-        let last_missing = evidence.log.json_facts().and_then(|json| json.last_missing_between_entries());
+        let last_missing = evidence.log.facts().json.and_then(|json| json.last_missing_between_entries());
         let has_gaps = last_missing.is_some_and(|index| !evidence.restore_explains_gap(index));
         let mut listed = ListedLog::new(&self, evidence, reporter);
         if has_gaps || self.needs_replay() {

@@ -7,6 +7,7 @@ use raftscope::evidence::{Evidence, Record};
 use raftscope::filter::attribution::Attribution;
 use raftscope::filter::attribution::roster::JobRoster;
 use raftscope::replay::range::Range;
+use raftscope::replay::reconstruct::Reconstruction;
 use raftscope::replay::{
     Purpose, Rebased, Replay, ReplayExtent, ReplaySource, Replayed, StartOptions, Subscriber, TrialOutcome,
 };
@@ -227,6 +228,13 @@ impl Subscriber for Listing<'_, '_> {
     fn rebase(&mut self, rebased: Rebased<'_>) {
         if let Some(counts) = &mut self.pass.counts {
             counts.continue_from_snapshot(rebased.state, rebased.index);
+        }
+    }
+
+    fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {
+        self.pass.reconstruction = reconstruction.clone();
+        if let Some(counts) = &mut self.pass.counts {
+            counts.reconstruction = reconstruction.clone();
         }
     }
 

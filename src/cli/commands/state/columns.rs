@@ -36,7 +36,7 @@ pub fn print_moment(output: &Output, replay: &Replay) -> Result<(), Error> {
     let index = replay.reached.index;
     let time = EntryTime::at(&*replay.evidence.log, index)?;
     let time = time.map(|at| format!("at {}, ", times::of_entry(at))).unwrap_or_default();
-    let scope = if replay.evidence.log.excerpt().is_some() { " of the excerpt" } else { "" };
+    let scope = if replay.evidence.log.facts().excerpt.is_some() { " of the excerpt" } else { "" };
     output.text(&format!("The state {time}after entry {index}{scope}\n\n"))
 }
 

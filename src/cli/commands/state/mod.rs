@@ -149,7 +149,7 @@ impl StateCommand {
             Format::Ndjson => json::print_lines(&self.output, &wanted, printer)?,
             _ => {
                 let coverage = limited_tables(&tables, replay.state());
-                let limits = StateLimits { coverage: &coverage, excerpt: replay.evidence.log.excerpt() };
+                let limits = StateLimits { coverage: &coverage, excerpt: replay.evidence.log.facts().excerpt };
                 json::print(&self.output, &wanted, limits, printer)?;
             }
         }

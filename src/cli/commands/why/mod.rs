@@ -286,7 +286,7 @@ impl WhyCommand {
         let broken = auditor.counts_broken_by(at, replay.state());
         reporter.describe_end(replay);
         let Some(entry) = &probe.entry else {
-            if evidence.log.excerpt().is_some() && replay.reached.is_sure() {
+            if evidence.log.facts().excerpt.is_some() && replay.reached.is_sure() {
                 return Err(Error::OutOfEvidence(format!(
                     "the excerpt has no entry {at}; `raftscope logs` lists its entries"
                 )));
