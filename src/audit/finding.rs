@@ -14,7 +14,7 @@ use crate::types::{Index, JobKey};
 use crate::words::names::named_enum;
 
 /// The value of `until_entry` if nothing shows whether the count was right after that entry.
-const UNKNOWN_RESULT: &str = "unknown";
+pub(crate) const UNKNOWN_RESULT: &str = "unknown";
 
 /// Declares a named enum whose default is its first variant. A variant's comment is its description in SARIF.
 macro_rules! finding_enum {
@@ -345,7 +345,7 @@ impl Finding {
     }
 
     /// Returns a copy with only the first entry of each later cause, because those lists can grow with every launch.
-    pub(super) fn brief_copy(&self) -> Self {
+    pub(crate) fn brief_copy(&self) -> Self {
         Finding {
             worsened: self.worsened.iter().map(|(cause, _)| (cause.clone(), vec![cause.at.index])).collect(),
             namespace: self.namespace.clone(),

@@ -84,7 +84,7 @@ impl Cause {
     }
 
     /// The status that the entry gave the child.
-    pub(super) fn child_status(&self) -> Option<&Arc<str>> {
+    pub(crate) fn child_status(&self) -> Option<&Arc<str>> {
         self.status.as_ref().filter(|_| matches!(self.mechanism(), Mechanism::Rule(_)))
     }
 }

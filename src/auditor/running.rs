@@ -79,7 +79,7 @@ impl<'a> Auditor<'a> {
             recorder.finish_batch(replay.state(), batch, &mut notes)?;
         }
         // A ledger that took these findings has applied the copies already.
-        older.apply::<Error>(&mut results.audited.faults, |_, _| Ok(()))?;
+        older.apply(&mut results.audited.faults);
         remedy::find(&mut results.audited.faults, replay);
         let mut answer = answer(results, &request, replay, notes);
         answer.scope.omissions = older.omissions;

@@ -10,12 +10,11 @@ use std::sync::Arc;
 use rusqlite::{Connection, Result as Sqlite};
 use serde::{Deserialize, Serialize};
 
-use super::handover::CountHandover;
 use super::job_ids::JobIds;
 use super::sql::{CachedQueries, index, json_in};
 use super::{LedgerError, LedgerProblem, file};
 use crate::audit::Audited;
-use crate::audit::fault::job_of;
+use crate::audit::fault::{Fault, job_of};
 use crate::audit::finding::{Finding, FindingKind};
 use crate::types::Index;
 
@@ -117,7 +116,7 @@ pub(super) fn mark_known(
     conn: &Connection,
     audited: &mut Audited,
     last: Index,
-    handover: &CountHandover,
+    continues_stored: impl Fn(&Fault) -> bool,
 ) -> Sqlite<()> {
     let OpenAlarms(mut known) = if audited.findings.is_empty() {
         OpenAlarms::read(conn, &JobIds::of(audited.faults.iter().map(|fault| fault.parent.clone())))?
@@ -127,9 +126,8 @@ pub(super) fn mark_known(
     for alarm in read_unreported(conn)? {
         known.remove(&alarm.subject);
     }
-    // What was wrong in the first snapshot after the ledger's end may have been so all the time.
     for fault in &mut audited.faults {
-        let is_old = fault.since.at.index <= last || (fault.since.at.is_state() && !handover.is_new(fault));
+        let is_old = fault.since.at.index <= last || (fault.since.at.is_state() && continues_stored(fault));
         fault.known = is_old && fault.findings.first().is_some_and(|first| known.contains_key(&first.into()));
     }
     for finding in &mut audited.findings {

@@ -140,7 +140,8 @@ CREATE TABLE fault (
     cause_by TEXT,             -- who sent that entry
     explanation TEXT,          -- the cause, for people
     causes TEXT NOT NULL,      -- JSON: all causes, the oldest first
-    leader_change TEXT         -- JSON: the last leader election before it
+    leader_change TEXT,        -- JSON: the last leader election before it
+    right_idx INTEGER          -- if entry is snapshot: an earlier index at which the counts are known to have been right
 );
 CREATE INDEX fault_by_idx ON fault (idx);
 CREATE INDEX fault_by_end ON fault (lasts, until_idx, job, namespace);

@@ -320,7 +320,7 @@ impl<'b> Recorder<'b> {
 
     /// Also renews the problems of the open faults, and returns those of the healed ones.
     fn write_findings(&mut self, mut batch: FindingBatch<'_>) -> Vec<Problem> {
-        self.writer.write_findings(&mut batch);
+        self.writer.write_findings(&mut batch, Some(self.nomad_version));
         if self.delivery == FindingDelivery::Returned {
             self.writer.take_as_reported(batch.audited);
         }

@@ -83,7 +83,7 @@ impl<'a> ReportJson<'a> {
 }
 
 #[derive(Serialize)]
-pub(crate) struct FaultJson<'a> {
+struct FaultJson<'a> {
     namespace: &'a str,
     parent: &'a str,
     wrong_now: bool,
@@ -103,11 +103,6 @@ pub(crate) struct FaultJson<'a> {
 
 impl<'a> FaultJson<'a> {
     fn new(fault: &'a Fault, children: &'a NegativeChildren) -> Self {
-        let findings = fault.findings.iter().map(|finding| FindingJson::new(finding, children)).collect();
-        FaultJson { findings, ..FaultJson::without_findings(fault) }
-    }
-
-    pub fn without_findings(fault: &'a Fault) -> Self {
         let unknown_from = fault.unknown_from();
         FaultJson {
             namespace: &fault.namespace,
@@ -122,7 +117,7 @@ impl<'a> FaultJson<'a> {
             leader_change: &fault.leader_change,
             remedy: &fault.remedy,
             known: fault.known,
-            findings: Vec::new(),
+            findings: fault.findings.iter().map(|finding| FindingJson::new(finding, children)).collect(),
         }
     }
 }

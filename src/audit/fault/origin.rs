@@ -76,26 +76,19 @@ impl OlderCopies {
         OlderCopies { waiting: copies, omissions: Vec::new() }
     }
 
-    /// Extends the faults that lack a beginning. `store` gets each extended fault, and the last entry of the copy that
-    /// extended it. A second call does nothing.
-    pub fn apply<E>(
-        &mut self,
-        faults: &mut [Fault],
-        mut store: impl FnMut(&Fault, Index) -> Result<(), E>,
-    ) -> Result<(), E> {
+    /// Extends the faults that lack a beginning, and returns true if there was one. A second call does nothing.
+    pub fn apply(&mut self, faults: &mut [Fault]) -> bool {
+        let earlier_omissions = self.omissions.len();
         for copy in std::mem::take(&mut self.waiting) {
             let mut has_extended = false;
             for fault in faults.iter_mut() {
-                if copy.extend(fault) {
-                    store(fault, copy.last)?;
-                    has_extended = true;
-                }
+                has_extended |= copy.extend(fault);
             }
             if has_extended {
                 self.omissions.push(copy.omission());
             }
         }
-        Ok(())
+        self.omissions.len() > earlier_omissions
     }
 }
 

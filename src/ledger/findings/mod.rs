@@ -1,22 +1,37 @@
 //! Saves what the audit found, as rows of `fault` and `finding`.
 //!
-//! `table.rs` describes the two tables, and `replacement.rs` brings their rows up to date. `recall.rs` gives a run's
-//! faults what only the ledger knows.
+//! ```text
+//! the run's rows + the ledger's rows + who has replayed what → the merged rows → the rows that differ are written
+//! ```
+//!
+//! | module | what it does |
+//! | --- | --- |
+//! | `rows` | It has the rows of both tables as values. |
+//! | `authority` | It says whose word counts at each index. |
+//! | `merge`, with `periods`, `turns` and `causes` | It merges the rows of one job, under the law of the parts. |
+//! | `store` | It reads and writes the tables. |
+//! | `recall` | It gives a run's faults what only the ledger knows. |
 
+mod authority;
+mod causes;
+mod merge;
+mod periods;
 mod recall;
-mod replacement;
-mod table;
+mod rows;
+mod store;
+mod turns;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use rusqlite::{Connection, Result, params};
+use rusqlite::{Connection, Result};
 
+pub(super) use self::authority::{Authority, Side, SideRange};
+pub(super) use self::merge::JobRows;
 pub(super) use self::recall::recall;
-use self::replacement::RowReplacement;
-use self::table::{FAULTS, FINDINGS, FoundRow, RowSubject};
+pub(super) use self::rows::{FaultRow, FindingRow};
+use self::store::TableChanges;
 use super::job_ids::JobIds;
-use super::sql::{CachedQueries, index, int, stored};
-use crate::audit::fault::Fault;
+use crate::audit::fault::job_of;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::origin::OlderCopies;
 use crate::audit::{Audited, ChangedFindings};
@@ -49,121 +64,73 @@ impl<'b> FindingBatch<'b> {
     }
 }
 
-/// The entries for which a run's findings replace the ledger's.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct AuditedSpan {
-    pub from: Index,
-    /// The ledger's findings about the entry `from` itself stay.
-    pub keeps_first: bool,
-    /// From this index on, the ledger's findings stay.
-    pub resumes: Option<Index>,
+/// What a run has seen, apart from its findings.
+pub(super) struct MergeScope<'s> {
+    pub authority: Authority,
+    /// The ledger's rows that had ended before this index stay as they are.
+    pub first: Index,
+    /// The run's findings about single entries are saved from this index on.
+    pub first_new: Index,
+    /// For each parent, the indexes without a state at which the run can tell whether its counts were wrong.
+    pub judged_at: &'s BTreeMap<JobKey, Vec<Index>>,
 }
 
-/// What is wrong on both sides of an end of a span becomes one row, with the earlier start and cause. The children counts
-/// of the `parents` have spans of their own.
-pub(super) fn replace(
+/// The rows about the counts of one job, or those that are not about counts.
+pub(super) struct MergedJob {
+    pub job: Option<JobKey>,
+    /// The ledger's rows, followed by the run's.
+    pub sources: JobRows,
+    pub merged: JobRows,
+    pub has_changed: bool,
+}
+
+impl MergedJob {
+    /// Returns the stored faults that turn out not to have begun when the ledger said.
+    pub fn refuted_faults(&self) -> impl Iterator<Item = &FaultRow> {
+        let stands = |stored: &FaultRow| self.merged.faults.iter().any(|fault| fault.contains(stored.since.at.index));
+        self.sources.faults.iter().filter(move |fault| fault.id.is_some() && !stands(fault))
+    }
+}
+
+/// Merges a batch with the ledger's rows of the same `jobs`, but writes nothing.
+pub(super) fn merge(
     conn: &Connection,
     batch: &FindingBatch<'_>,
-    common: AuditedSpan,
-    parents: &BTreeMap<JobKey, AuditedSpan>,
-) -> Result<()> {
-    // An older copy writes the beginning of a lasting fault again, but it is still the same fault.
-    let mut lasting: Vec<(i64, String, String, i64)> = Vec::new();
-    if common.resumes.is_some() {
-        lasting = conn.rows("SELECT id, namespace, job, idx FROM fault WHERE lasts = 1", [], |row| row.try_into())?;
-    }
-    let span_of = |row: &RowSubject| *row.counted_parent().and_then(|parent| parents.get(&parent)).unwrap_or(&common);
-    let own_spans = BTreeSet::from_iter(parents.values().copied().filter(|span| *span != common));
-    for span in own_spans.into_iter().chain([common]) {
-        let includes = &|row: &RowSubject| {
-            span_of(row) == span && batch.changed.is_none_or(|changed| changed.includes(row.counted_job().as_ref()))
-        };
-        replace_rows(
-            &RowReplacement { conn, span, includes, jobs: batch.job_ids(), rewrites_all: batch.changed.is_none() },
-            batch,
-        )?;
-        inherit_causes(conn, span.from)?;
-    }
-    for fault in lasting {
-        conn.run(
-            "UPDATE OR IGNORE fault SET id = ? WHERE lasts = 1 AND namespace = ? AND job = ? AND +idx <= ?",
-            fault,
-        )?;
-    }
-    Ok(())
-}
-
-/// Gives the rows that begin with a snapshot the earlier beginning that a run has found. They keep their IDs. Returns
-/// false, and changes nothing, if the ledger has no such row for the fault.
-pub(super) fn backdate(conn: &Connection, fault: &Fault, children: &NegativeChildren) -> Result<bool> {
-    let is_backdated = FAULTS.backdate(conn, &FoundRow::Fault(fault))? > 0;
-    if is_backdated {
-        add_findings_up_to(conn, fault, Index(u64::MAX), children)?;
-    }
-    Ok(is_backdated)
-}
-
-/// Stores the findings of a fault that began by the entry `last`, as far as the ledger lacks them or their beginnings.
-pub(super) fn add_findings_up_to(
-    conn: &Connection,
-    fault: &Fault,
-    last: Index,
-    children: &NegativeChildren,
-) -> Result<()> {
-    let sql = "SELECT DISTINCT idx FROM finding WHERE idx > ? AND entry = 'snapshot'";
-    let states = conn.rows(sql, [stored(fault.since.at.index)], |row| row.get(0).map(index))?;
-    for finding in fault.findings.iter().filter(|finding| finding.at.index <= last) {
-        let row = FoundRow::Finding(finding, children);
-        // Backdating reads all earlier rows, and can only change a row that begins with a state during this finding.
-        if states.iter().any(|state| row.start() < *state && row.outlasts(*state)) {
-            FINDINGS.backdate(conn, &row)?;
-        }
-        FINDINGS.add_if_missing(conn, &row)?;
-    }
-    inherit_causes(conn, fault.since.at.index)
-}
-
-fn replace_rows(replacement: &RowReplacement<'_>, batch: &FindingBatch<'_>) -> Result<()> {
-    let AuditedSpan { from, keeps_first, .. } = replacement.span;
-    let faults = batch.audited.faults.iter().map(FoundRow::Fault).filter(|fault| fault.outlasts(from));
-    replacement.apply(&FAULTS, faults)?;
-    let findings = batch.audited.all_findings().into_iter().filter(|finding| {
-        let is_kept = keeps_first && from > Index(0) && finding.at.index == from && finding.until.is_none();
-        !is_kept && finding.reaches(from)
-    });
-    replacement.apply(&FINDINGS, findings.map(|finding| FoundRow::Finding(finding, batch.children)))
-}
-
-/// A counter that goes negative has the cause of its drift, which another copy may have shown.
-fn inherit_causes(conn: &Connection, from: Index) -> Result<()> {
-    let cause = "cause_rule, cause_idx, cause_term, cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail";
-    let drift = format!(
-        "SELECT {cause} FROM finding WHERE kind = 'drift' AND value < 0 AND +idx <= n.idx
-            AND (lasts = 1 OR (lasts = 0 AND until_idx > n.idx))
-            AND (namespace, parent, counter) = (n.namespace, n.parent, n.counter)"
-    );
-    let inherit = format!(
-        "UPDATE finding AS n SET ({cause}) = ({drift})
-          WHERE idx >= ? AND kind = 'negative' AND cause_rule = 'base' AND EXISTS ({drift})
-            AND ({cause}) IS NOT ({drift})"
-    );
-    conn.run(&inherit, [stored(from)]).map(drop)
-}
-
-/// Fills in the faults that a migration derived from findings, if this run found them too.
-pub(super) fn complete(conn: &Connection, faults: &[Fault]) -> Result<()> {
-    let mut derived = conn.prepare("SELECT id, idx FROM fault WHERE counters = '{}' AND groups = '{}'")?;
-    let derived = derived.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect::<Result<Vec<(i64, i64)>>>()?;
-    let mut fill = conn.prepare(&format!(
-        "INSERT OR REPLACE INTO fault (id, {}) SELECT id, {} FROM fault, (SELECT ?1 AS f)
-          WHERE id = ?3 AND namespace = f ->> 'namespace' AND job = f ->> 'parent'
-            AND (lasts OR until_idx = f ->> '$.until.index')",
-        FAULTS.columns, FAULTS.row
-    ))?;
-    for (id, idx) in derived {
-        for fault in faults.iter().filter(|fault| int(fault.since.at.index.0) == idx) {
-            fill.execute(params![FoundRow::Fault(fault).json(), idx, id])?;
+    jobs: &JobIds,
+    scope: &MergeScope<'_>,
+) -> Result<Vec<MergedJob>> {
+    let JobRows { mut faults, mut findings } = store::read(conn, scope.first, jobs)?;
+    faults.extend(batch.audited.faults.iter().map(FaultRow::found));
+    for finding in batch.audited.all_findings() {
+        if finding.until.is_some() || finding.at.index >= scope.first_new {
+            findings.push(FindingRow::found(finding, batch.children));
         }
     }
-    Ok(())
+    let mut by_job: BTreeMap<Option<JobKey>, JobRows> = BTreeMap::new();
+    for fault in faults {
+        by_job.entry(Some(fault.job.clone())).or_default().faults.push(fault);
+    }
+    for row in findings {
+        by_job.entry(job_of(&row.finding)).or_default().findings.push(row);
+    }
+    by_job.retain(|job, _| batch.changed.is_none_or(|changed| changed.includes(job.as_ref())));
+    let merge_job = |(job, sources): (Option<JobKey>, JobRows)| {
+        let judged_at = job.as_ref().and_then(|job| scope.judged_at.get(job)).map_or(&[][..], Vec::as_slice);
+        let merged = merge::merge(&sources, judged_at, &scope.authority);
+        MergedJob { job, sources, merged, has_changed: false }
+    };
+    Ok(by_job.into_iter().map(merge_job).collect())
+}
+
+/// Writes the rows that the merging has changed, and notes for each job whether it has any.
+pub(super) fn write(conn: &Connection, jobs: &mut [MergedJob]) -> Result<()> {
+    let mut faults = TableChanges::default();
+    let mut findings = TableChanges::default();
+    for job in jobs {
+        store::add_dates(conn, &mut job.merged)?;
+        job.has_changed = faults.add(&job.sources.faults, &job.merged.faults);
+        job.has_changed |= findings.add(&job.sources.findings, &job.merged.findings);
+    }
+    faults.write::<FaultRow>(conn)?;
+    findings.write::<FindingRow>(conn)
 }

@@ -77,7 +77,7 @@ impl LedgerWriter<'_> {
     /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
     pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
         self.attempt(|writer| writer.write_waiting(None));
-        self.write_findings(&mut FindingBatch::whole(audited, &NegativeChildren::default()));
+        self.write_findings(&mut FindingBatch::whole(audited, &NegativeChildren::default()), None);
         self.take_as_reported(audited);
         let overwritten = self.run.removed.overwritten;
         self.commit(state, Durability::Flushed, ())?;

@@ -1,32 +1,35 @@
-//! Decides for which entries a run's faults and findings replace the ledger's. `ledger/findings/` has the statements.
+//! Saves a run's faults and findings. `authority.rs` decides where they count, and `ledger/findings/` merges them.
 
 use rusqlite::Result as Sqlite;
 
-use super::problem_rows;
-use super::rules::RulesFit;
-use super::run::{Run, RunRanges};
+use super::authority::merge_scope;
+use super::run::Run;
+use super::wrong_counts;
 use crate::audit::Audited;
-use crate::doctor::wrong_count;
+use crate::audit::fault::Fault;
+use crate::audit::fault::negative::NegativeChildren;
 use crate::fsm::state::State;
 use crate::ledger::alarms::{self, OpenAlarms};
-use crate::ledger::findings::{self, AuditedSpan, FindingBatch};
+use crate::ledger::findings::{self, FaultRow, FindingBatch, MergedJob, Side};
 use crate::ledger::handover::CountHandover;
+use crate::ledger::job_ids::JobIds;
 use crate::ledger::reader::gaps::state_before;
-use crate::ledger::sql::{CachedQueries, indexes};
-use crate::types::Index;
+use crate::types::Version;
 
 #[derive(Default)]
 pub(super) struct FindingWriter {
-    /// This serves only the first findings of a run, because the ledger then has a state for the base.
+    /// This serves only the first findings of a run, because the ledger then has what it shows.
     handover: CountHandover,
     /// True if the ledger ends with the findings of this run, so that the next commit needs only their changes.
     pub is_up_to_date: bool,
     /// The next commit gives these warnings.
     pub warnings: Vec<String>,
+    /// The stored faults that this run has removed since its last commit.
+    pub refuted: Vec<FaultRow>,
 }
 
 impl FindingWriter {
-    /// Takes the run's first state, which the ledger does not have yet.
+    /// Takes the run's first state.
     pub fn prepare_handover(&mut self, run: &Run<'_>, state: &State) -> Sqlite<()> {
         let base = run.ranges.base;
         let known = state_before(run.conn(), base)?;
@@ -34,79 +37,69 @@ impl FindingWriter {
         Ok(())
     }
 
+    /// Marks what an earlier run has saved and reported.
     pub fn mark_known(&self, run: &Run<'_>, audited: &mut Audited) -> Sqlite<()> {
-        alarms::mark_known(run.conn(), audited, run.ranges.ledger_last.unwrap_or_default(), &self.handover)
+        let last = run.ranges.ledger_last.unwrap_or_default();
+        // Only the merging shows whether a fault without a beginning continues a stored one.
+        let may_continue =
+            audited.faults.iter().filter(|fault| fault.since.at.is_state() && fault.since.at.index > last);
+        let jobs = Vec::from_iter(may_continue.map(|fault| fault.parent.clone()));
+        let mut merged = Vec::new();
+        if !jobs.is_empty() {
+            let children = NegativeChildren::default();
+            let batch = FindingBatch::whole(audited, &children);
+            let scope = merge_scope(run, &batch, &self.handover)?;
+            merged = findings::merge(run.conn(), &batch, &JobIds::of(jobs.into_iter()), &scope)?;
+        }
+        alarms::mark_known(run.conn(), audited, last, |fault| is_stored(fault, &merged))
     }
 
-    pub fn write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> {
-        let audited = &mut *batch.audited;
-        let conn = run.conn();
-        let handover = std::mem::take(&mut self.handover);
-        let resumes = run.ledger_resumes()?;
-        if resumes.is_none() {
-            self.warnings.extend(handover.unexplained_changes(conn, &audited.faults)?);
+    /// With the `version` of Nomad, this also saves the problems that `doctor` makes of the faults.
+    pub fn write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>, version: Option<Version>) -> Sqlite<()> {
+        if !run.ranges.has_base {
+            return Ok(());
         }
-        findings::recall(conn, audited.faults.iter_mut().filter(|fault| !handover.is_new(fault)))?;
-        if !run.has_committed {
-            findings::complete(conn, &audited.faults)?;
-        }
-        if !run.has_committed && resumes.is_none() && run.rules.fit == RulesFit::Same {
-            for fault in audited.faults.iter().filter(|fault| run.copy.reconstruction.covers(fault.since.at.index)) {
-                findings::backdate(conn, fault, batch.children)?;
-            }
-        }
-        let span = audited_span(run, audited, batch.complete_from, resumes)?;
-        self.is_up_to_date = span.is_some() && resumes.is_none();
-        if let Some(span) = span {
-            let parents = handover.spans(conn, &audited.faults, span, run.ranges.end)?;
-            let jobs = batch.job_ids();
-            let earlier = OpenAlarms::read(conn, &jobs)?;
-            findings::replace(conn, batch, span, &parents)?;
-            earlier.list_newer_as_unreported(conn, &jobs)?;
-        }
-        if span.is_some() || run.replays_alike() {
-            write_older_parts(run, batch)?;
+        self.merge_and_write(run, batch, version)?;
+        self.handover = CountHandover::default();
+        // The older copies come last, because the ledger can have seen the entries between them and the run.
+        if let Some(older) = &mut batch.older
+            && older.apply(&mut batch.audited.faults)
+        {
+            self.merge_and_write(run, batch, version)?;
         }
         Ok(())
     }
-}
 
-/// The older copies come last, because the ledger can have seen the entries between them and the run.
-fn write_older_parts(run: &Run<'_>, batch: &mut FindingBatch<'_>) -> Sqlite<()> {
-    let Some(older) = &mut batch.older else { return Ok(()) };
-    older.apply(&mut batch.audited.faults, |fault, last| {
-        if !findings::backdate(run.conn(), fault, batch.children)? {
-            // The ledger can have the beginning already, from a copy that ended sooner.
-            findings::add_findings_up_to(run.conn(), fault, last, batch.children)?;
+    fn merge_and_write(&mut self, run: &Run<'_>, batch: &mut FindingBatch<'_>, version: Option<Version>) -> Sqlite<()> {
+        let conn = run.conn();
+        let jobs = batch.job_ids();
+        let scope = merge_scope(run, batch, &self.handover)?;
+        let mut merged = findings::merge(conn, batch, &jobs, &scope)?;
+        self.is_up_to_date =
+            scope.authority.side_at(run.ranges.end) == Some(Side::Run) && run.ledger_resumes()?.is_none();
+        if self.is_up_to_date && run.ranges.first_state == Some(run.ranges.base) && !run.has_committed {
+            for fault in batch.audited.faults.iter().filter(|fault| is_stored(fault, &merged)) {
+                self.warnings.extend(self.handover.unexplained_changes(conn, fault)?);
+            }
         }
-        problem_rows::backdate(run.conn(), wrong_count::problem(fault))
-    })
+        self.refuted.extend(merged.iter().flat_map(MergedJob::refuted_faults).cloned());
+
+        let earlier_alarms = OpenAlarms::read(conn, &jobs)?;
+        findings::write(conn, &mut merged)?;
+        earlier_alarms.list_newer_as_unreported(conn, &jobs)?;
+        if let Some(version) = version {
+            for job in merged.iter().filter(|job| job.has_changed || scope.authority.has_states_of(Side::Run)) {
+                wrong_counts::write(conn, job, scope.first, version)?;
+            }
+        }
+        findings::recall(conn, batch.audited.faults.iter_mut())
+    }
 }
 
-/// Returns `None` if the run knows no better than the ledger.
-fn audited_span(
-    run: &Run<'_>,
-    audited: &Audited,
-    complete_from: Index,
-    resumes: Option<Index>,
-) -> Sqlite<Option<AuditedSpan>> {
-    let RunRanges { base, end, first_state, ledger_last, .. } = run.ranges;
-    // A copy that began earlier can know a cause that this one lacks.
-    let first_news = run.ranges.supplied.first_after(base).into_iter().chain(first_state).min();
-    // Damage after the last entry is news even if the ledger has all entries.
-    let has_damaged_end = ledger_last == Some(end) && audited.findings.iter().any(|finding| finding.at.index > end);
-    let before_news = first_news.map(|first| base.max(first.prev())).or(has_damaged_end.then_some(end));
-    let from = if !run.replays_alike() {
-        first_state
-    } else if base == Index(0) && resumes.is_none() {
-        Some(base)
-    } else {
-        before_news
-    };
-    let Some(from) = from else { return Ok(None) };
-    // Older entries were audited when their rules were in force.
-    let section = "SELECT max(idx) FROM snapshot WHERE role = 'rules' AND idx <= ?";
-    let section = run.conn().find_index(section, indexes([first_state.unwrap_or(end)]))?.unwrap_or_default();
-    let from = from.max(section).max(complete_from);
-    Ok((from <= end).then_some(AuditedSpan { from, keeps_first: from == base || Some(from) == before_news, resumes }))
+/// `merged` must be in order of job.
+fn is_stored(fault: &Fault, merged: &[MergedJob]) -> bool {
+    let position = merged.binary_search_by_key(&Some(&fault.key()), |one| one.job.as_ref());
+    let mut faults =
+        position.ok().and_then(|position| merged.get(position)).into_iter().flat_map(|job| &job.merged.faults);
+    faults.any(|merged| merged.id.is_some() && merged.contains(fault.since.at.index))
 }

@@ -6,12 +6,14 @@
 //!
 //! A copy of the log can be newer or older than the ledger, or lie in one of its gaps. `plan.rs` says for each range
 //! whether the run keeps, adds or replaces its rows. `replay.rs` follows that plan from entry to entry, and `run.rs`
-//! records the ranges that were written. The writers of things that last, such as problems, replace their rows only
-//! within those ranges, and join them to the ledger's at both ends. `commit.rs` ends the transaction.
+//! records the ranges that were written. Problems and restarts replace the ledger's only within those ranges, and are
+//! joined to the ledger's at both ends. Faults and reconstructed counts are merged fact by fact. `commit.rs` ends the transaction.
 
+mod authority;
 mod checkpoints;
 mod cluster;
 mod commit;
+mod count_rows;
 mod entries;
 mod events;
 mod faults;
@@ -29,11 +31,13 @@ mod rules;
 mod run;
 mod sources;
 mod specs;
+mod stateless;
 mod states;
 mod stretches;
 mod tokens;
 mod undone;
 mod unseen_problems;
+mod wrong_counts;
 
 use std::path::PathBuf;
 
@@ -54,7 +58,7 @@ use crate::history::SummedUp;
 use crate::history::revisions::SummaryRevisions;
 use crate::replay::Replay;
 use crate::rows::Bodies;
-use crate::types::Index;
+use crate::types::{Index, Version};
 use crate::words::Event;
 use cluster::ClusterProof;
 use commit::Upkeep;
@@ -219,8 +223,9 @@ impl<'b> LedgerWriter<'b> {
         self.attempt(|writer| Ok(writer.findings.mark_known(&writer.run, audited)?));
     }
 
-    pub(crate) fn write_findings(&mut self, batch: &mut FindingBatch<'_>) {
-        self.attempt(|writer| Ok(writer.findings.write(&writer.run, batch)?));
+    /// With the `version` of Nomad, this also saves the problems that `doctor` makes of the faults.
+    pub(crate) fn write_findings(&mut self, batch: &mut FindingBatch<'_>, version: Option<Version>) {
+        self.attempt(|writer| Ok(writer.findings.write(&writer.run, batch, version)?));
     }
 
     /// Returns false once a batch may consist of the changed findings alone.

@@ -19,10 +19,10 @@ use crate::types::Index;
 pub(super) struct EndedProblems(HashMap<String, Problem>);
 
 #[derive(Clone, PartialEq)]
-struct ProblemRow {
-    id: Option<i64>,
-    found: Index,
-    problem: Problem,
+pub(super) struct ProblemRow {
+    pub id: Option<i64>,
+    pub found: Index,
+    pub problem: Problem,
 }
 
 /// Where this run's account meets the ledger's.
@@ -44,7 +44,7 @@ impl MergeBoundary {
 
 impl ProblemRow {
     /// Reads the columns `id`, `found_idx` and `json`.
-    fn read(row: &Row<'_>) -> Sqlite<Self> {
+    pub fn read(row: &Row<'_>) -> Sqlite<Self> {
         Ok(ProblemRow { id: row.get(0)?, found: index(row.get(1)?), problem: problem_at(row, 2)? })
     }
 
@@ -202,7 +202,7 @@ pub(super) fn merge(
     let conn = run.conn();
     let (start, end) = (boundary(conn, from)?, run.ledger_resumes()?.map(|idx| boundary(conn, idx)).transpose()?);
     let sql = "SELECT id, found_idx, json, object FROM problem
-                WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
+                WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ? AND check_name != 'wrong_count'";
     let kept = conn.rows(sql, indexes([from, end.map_or(NEVER, |end| end.idx)]), |row| {
         is_merged(row.get_ref(3)?.as_str()?).then(|| ProblemRow::read(row)).transpose()
     })?;
@@ -241,48 +241,6 @@ pub(super) fn merge(
     Unrecorded::Problems.filled(conn, from, run.ranges.end)
 }
 
-/// Saves the wrong counts that healed among the entries before the run's base, for which the ledger has no state.
-/// If the ledger has seen one of them begin, it keeps its start and its ID.
-pub(super) fn merge_reconstructed(run: &Run<'_>, problems: &[Problem]) -> Sqlite<()> {
-    let (conn, base) = (run.conn(), run.ranges.base);
-    let gap = state_before(conn, base)?.next()..=base;
-    let sql = "SELECT id, found_idx, json FROM problem
-                WHERE check_name = ? AND namespace IS ? AND object = ? AND idx < ? AND coalesce(until_idx > ?, 1)
-                ORDER BY idx DESC";
-    for problem in problems.iter().filter(|problem| problem.check == Problem::WRONG_COUNT) {
-        let Problem { check, namespace, object, since, until, .. } = problem;
-        let Some(until) = until.filter(|until| gap.contains(&until.index)) else { continue };
-        let values = params![check, namespace, object, stored(until.index), stored(since.index)];
-        let overlapping = conn.rows(sql, values, ProblemRow::read)?;
-        // A stored problem without a known end may have healed before this one began.
-        let is_same = |row: &&ProblemRow| row.problem.until == Some(until) || since.index < *gap.start();
-        let row = match overlapping.iter().find(is_same) {
-            // The row also stands for later states, so `merge` has to split it.
-            Some(known) if run.ledger_resumes()?.is_some_and(|later| known.holds_at(later)) => continue,
-            Some(known) => known.continued(problem),
-            None => ProblemRow { id: None, found: since.index, problem: problem.clone() },
-        };
-        conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
-        insert_problem(conn, &row)?;
-    }
-    Ok(())
-}
-
-/// Gives a stored wrong count the start and the cause that an older copy has shown. It keeps its ID.
-pub(super) fn backdate(conn: &Connection, found: Problem) -> Sqlite<()> {
-    let Problem { check, namespace, object, since, cause, count_explanation, .. } = found;
-    let sql = "SELECT id, found_idx, json FROM problem
-                WHERE check_name = ? AND namespace IS ? AND object = ? AND coalesce(until_idx > ?, 1)
-                ORDER BY idx LIMIT 1";
-    let first = conn.rows(sql, params![check, namespace, object, stored(since.index)], ProblemRow::read)?.pop();
-    let Some(row) = first.filter(|row| row.problem.since.or_earlier && row.problem.since.index > since.index) else {
-        return Ok(());
-    };
-    conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
-    let problem = Problem { since, cause, count_explanation, ..row.problem.identified() };
-    insert_problem(conn, &ProblemRow { problem, ..row })
-}
-
 /// Returns the problems that have ended most recently.
 pub(super) fn recently_ended(conn: &Connection) -> Sqlite<Vec<Problem>> {
     let sql = "SELECT json FROM problem WHERE until_idx NOT NULL ORDER BY until_idx DESC LIMIT 20000";
@@ -296,7 +254,7 @@ fn boundary(conn: &Connection, idx: Index) -> Sqlite<MergeBoundary> {
     Ok(MergeBoundary { idx, gap_after, end: Mark { or_earlier: true, ..mark(conn, end)? } })
 }
 
-fn insert_problem(conn: &Connection, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {
+pub(super) fn insert_problem(conn: &Connection, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {
     let Problem { check, namespace, object, since, until, .. } = problem;
     let found = stored(*found);
     // A problem that comes back with the same start had not ended after all.

@@ -164,10 +164,7 @@ impl ProblemWriter {
         for problem in &mut problems {
             (problem.seconds, problem.shortfall, problem.availability) = (None, None, None);
         }
-        if self.saved.is_none() && is_base_new(run) {
-            problem_rows::merge_reconstructed(run, &problems)?;
-        }
-        problems.retain(|problem| outlasts(problem, from));
+        problems.retain(|problem| problem.check != Problem::WRONG_COUNT && outlasts(problem, from));
         let changed = match &self.saved {
             // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.
             Some(saved) if run.ranges.is_past_ledger(from) => Some(changed_objects(&saved.problems, &problems)),

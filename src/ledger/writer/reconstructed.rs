@@ -1,21 +1,24 @@
 //! Saves the counts that were reconstructed for entries without a state.
 //!
 //! Such rows go into the same tables as all others. They belong to entries whose outcome is `unknown`, so a later run
-//! that can replay those entries replaces them.
+//! that can replay those entries replaces them. A run that can only reconstruct them adds what the ledger lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use rusqlite::{Connection, Result as Sqlite, Row};
 
+use super::count_rows::{CountRow, CountRows, MovedChild};
 use super::entries::shares_entry;
 use super::rules::RulesFit;
 use super::run::Run;
+use super::stateless;
 use super::states::insert_count;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
 use crate::ledger::reader::gaps::state_before;
-use crate::ledger::sql::{CachedQueries, indexes, insert, int};
+use crate::ledger::sql::{CachedQueries, index, indexes, insert, int};
 use crate::questions::timeline::JobView;
 use crate::replay::Replay;
 use crate::replay::reconstruct::{AnchoredJob, CountAnchor, CountedEntry, CountedStretch};
@@ -25,10 +28,10 @@ use crate::types::{Index, JobKey};
 pub(super) fn count_anchor(run: &Run<'_>, replay: &Replay) -> Sqlite<Option<CountAnchor>> {
     let conn = run.conn();
     let base = replay.base.index();
-    if run.rules.fit == RulesFit::Other || conn.knows_state(base)? {
+    let index = state_before(conn, base)?;
+    if run.rules.fit == RulesFit::Other || index == base {
         return Ok(None);
     }
-    let index = state_before(conn, base)?;
     if !shares_entry(conn, index, replay)? && !is_continued_by(conn, index, replay)? {
         return Ok(None);
     }
@@ -48,68 +51,129 @@ fn is_continued_by(conn: &Connection, last: Index, replay: &Replay) -> Sqlite<bo
     conn.has("SELECT 1 FROM entry WHERE idx = ? AND term = ?", [int(last.0), int(first.term.0)])
 }
 
-/// Writes the part of a stretch that comes after `known`, which is the ledger's last state before the stretch ends.
-pub(super) fn write(conn: &Connection, stretch: &CountedStretch, known: Index) -> Sqlite<()> {
-    let first = known.next().max(stretch.start.index);
-    for table in ["count_row", "job_row"] {
-        conn.run(&format!("DELETE FROM {table} WHERE idx BETWEEN ? AND ?"), indexes([first, stretch.end.index]))?;
+/// Adds what the stretches show of the entries up to `last` that have no state. Returns the first index that has
+/// gained rows.
+pub(super) fn write(conn: &Connection, stretches: &[&CountedStretch], last: Index) -> Sqlite<Option<Index>> {
+    let Some((first, end)) = stretches.first().zip(stretches.last()) else { return Ok(None) };
+    let counts = CountRows::reconstructed(stretches);
+    let mut first_changed = None;
+    let known = state_before(conn, first.start.index)?;
+    for range in stateless::ranges(conn, known, end.end.index.next().min(last))? {
+        let has_new_counts = add_counts(conn, &counts, &range)?;
+        if add_jobs(conn, stretches, &range)? || has_new_counts {
+            first_changed.get_or_insert(*range.start());
+        }
     }
-    // The views end every count at the last state, so even a count that continues needs a new row.
-    for (parent, balance) in stretch.balances_after(known.max(stretch.start.index)) {
-        insert_count(conn, first, parent, None, balance.known_counts())?;
+    Ok(first_changed)
+}
+
+/// The reconstructed counts of a range into which a run is about to put states. They go on where those states end.
+pub(super) struct DisplacedCounts {
+    pub range: RangeInclusive<Index>,
+    rows: CountRows,
+}
+
+impl DisplacedCounts {
+    /// The ledger must have no state at `at`.
+    pub fn around(run: &Run<'_>, at: Index) -> Sqlite<Self> {
+        let conn = run.conn();
+        let next_state = conn.find_index("SELECT min(idx) FROM snapshot WHERE idx > ?", indexes([at]))?;
+        let range = state_before(conn, at)?.next()..=next_state.map_or(run.ranges.last_known().next(), Index::prev);
+        Ok(DisplacedCounts { rows: read_counts(conn, &range)?, range })
     }
-    let follows_gap = known < stretch.start.index;
-    let mut written_jobs = BTreeSet::new();
-    for (&index, entry) in stretch.entries.range(first..) {
-        insert_counts(conn, entry)?;
+
+    /// Returns true if that has added a row.
+    pub fn put_back(self, conn: &Connection) -> Sqlite<bool> {
+        let mut has_changed = false;
+        for range in stateless::ranges(conn, self.range.start().prev(), *self.range.end())? {
+            has_changed |= add_counts(conn, &self.rows, &range)?;
+        }
+        Ok(has_changed)
+    }
+}
+
+/// Returns true if the ledger has gained a row. The range must follow a state.
+fn add_counts(conn: &Connection, found: &CountRows, range: &RangeInclusive<Index>) -> Sqlite<bool> {
+    let stored = read_counts(conn, range)?;
+    let merged = stored.merged_with(found.within(range));
+    if merged == stored {
+        return Ok(false);
+    }
+    conn.run("DELETE FROM count_row WHERE idx BETWEEN ? AND ?", indexes([*range.start(), *range.end()]))?;
+    let mut rows = Vec::from_iter(merged.0.iter().flat_map(|(parent, rows)| rows.iter().map(move |row| (parent, row))));
+    rows.sort_by_key(|(_, row)| row.index);
+    for (parent, row) in rows {
+        insert_count(conn, row.index, parent, row.moved.as_ref(), row.counts)?;
+    }
+    Ok(true)
+}
+
+fn read_counts(conn: &Connection, range: &RangeInclusive<Index>) -> Sqlite<CountRows> {
+    let mut rows = CountRows::default();
+    let sql = "SELECT * FROM count_row WHERE idx BETWEEN ? AND ? ORDER BY idx, id";
+    conn.rows(sql, indexes([*range.start(), *range.end()]), |row| {
+        let status = |column| row.get::<_, Option<String>>(column).map(|status| Word::new(&status.unwrap_or_default()));
+        let moved = match row.get("child")? {
+            Some(id) => Some(MovedChild { id, old: status("old_status")?, new: status("new_status")? }),
+            None => None,
+        };
+        let parent = JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("parent")?.as_str()?);
+        rows.push(&parent, CountRow { index: index(row.get("idx")?), moved, counts: children_in(row)? });
+        Ok(())
+    })?;
+    Ok(rows)
+}
+
+/// Adds the changes of jobs that the ledger lacks in a range, and returns true if there are any.
+fn add_jobs(conn: &Connection, stretches: &[&CountedStretch], range: &RangeInclusive<Index>) -> Sqlite<bool> {
+    let sql = "SELECT idx, namespace, job FROM job_row WHERE idx BETWEEN ? AND ?";
+    let stored = BTreeSet::from_iter(conn.rows(sql, indexes([*range.start(), *range.end()]), |row| {
+        Ok((index(row.get(0)?), JobKey::new(row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?)))
+    })?);
+    let mut has_changed = false;
+    let earlier = stretches.partition_point(|stretch| stretch.end.index < *range.start());
+    for stretch in stretches.iter().skip(earlier).take_while(|stretch| stretch.start.index < *range.end()) {
+        for row in job_rows(stretch, range) {
+            if !stored.contains(&(row.index, row.key.clone())) {
+                row.insert(conn)?;
+                has_changed = true;
+            }
+        }
+    }
+    Ok(has_changed)
+}
+
+fn job_rows<'s>(stretch: &'s CountedStretch, range: &RangeInclusive<Index>) -> Vec<ReconstructedRow<'s>> {
+    let follows_gap = *range.start() <= stretch.start.index;
+    let mut listed_jobs = BTreeSet::new();
+    let mut rows = Vec::new();
+    for (&index, entry) in stretch.entries.range(range.clone()) {
         for (key, job) in entry.changed_jobs() {
             let row = ReconstructedRow { index, key, parent: job.parent, view: job.view, is_from_entry: true };
             // The view v_negative takes a child without an earlier row for a new one.
-            if written_jobs.insert(key)
+            if listed_jobs.insert(key)
                 && follows_gap
                 && takes_count_below_zero(key, entry)
                 && let Some(status) = job.status_before.word()
             {
                 let view = Some(JobView { status: status.clone(), children: None, groups: Some(Vec::new()) });
-                ReconstructedRow { index: index.prev(), view, is_from_entry: false, ..row }.insert(conn)?;
+                rows.push(ReconstructedRow { index: index.prev(), view, is_from_entry: false, ..row });
             }
-            row.insert(conn)?;
+            rows.push(row);
         }
     }
-    Ok(())
+    rows
 }
 
-/// Ends the known counts of a stretch at the hole that follows it.
-pub(super) fn end_counts(conn: &Connection, stretch: &CountedStretch) -> Sqlite<()> {
-    for (parent, balance) in stretch.balances_after(stretch.end.index) {
-        if balance.known_counts().is_some() {
-            insert_count(conn, stretch.end.index.next(), parent, None, None)?;
-        }
-    }
-    Ok(())
-}
-
-/// A row without numbers ends the one before it, so `v_children` has nothing for the counts that are unknown.
-fn insert_counts(conn: &Connection, entry: &CountedEntry) -> Sqlite<()> {
-    let at = entry.at.index;
-    for (parent, step) in &entry.parents {
-        for CountMove { child, old, new, after, .. } in &step.moves {
-            insert_count(conn, at, parent, Some((&child.id, old, new)), Some(*after))?;
-        }
-        if step.moves.is_empty() && step.after.known_counts() != step.before.known_counts() {
-            insert_count(conn, at, parent, None, step.after.known_counts())?;
-        }
-    }
-    Ok(())
+fn children_in(row: &Row<'_>) -> Sqlite<Option<Children>> {
+    let Some(pending) = row.get("pending")? else { return Ok(None) };
+    Ok(Some(Children { pending, running: row.get("running")?, dead: row.get("dead")? }))
 }
 
 fn anchored_job(row: &Row<'_>) -> Sqlite<(JobKey, AnchoredJob)> {
     let namespace = row.get_ref("namespace")?.as_str()?;
     let parent = row.get_ref("parent")?.as_str_or_null()?.map(|parent| JobKey::new(namespace, parent));
-    let children = match row.get("pending")? {
-        Some(pending) => Some(Children { pending, running: row.get("running")?, dead: row.get("dead")? }),
-        None => None,
-    };
+    let children = children_in(row)?;
     let job = AnchoredJob { parent, status: Word::new(row.get_ref("status")?.as_str()?), children };
     Ok((JobKey::new(namespace, row.get_ref("job")?.as_str()?), job))
 }

@@ -1,5 +1,7 @@
 //! Takes entries out of the current history, because a new leader has overwritten them or a rebuild has undone them.
 
+use std::ops::RangeInclusive;
+
 use rusqlite::{Connection, Result as Sqlite};
 
 use super::run::Run;
@@ -56,6 +58,11 @@ impl RemovedEntries {
         self.overwritten.is_none() && self.undone.is_none()
     }
 
+    pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<Index>> {
+        let undone = self.undone.as_ref().map(|(entries, _)| entries.first_index..=entries.last_index);
+        self.overwritten.map(|(first, last)| first..=last).into_iter().chain(undone)
+    }
+
     pub fn report(self, mut notes: impl Notes) {
         if let Some((first, last)) = self.overwritten {
             notes.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
@@ -107,6 +114,8 @@ fn remove(run: &mut Run<'_>, first: Index, last: Index) -> Sqlite<()> {
     }
     revisions::remove(conn, first, last)?;
     if run.ranges.reaches_ledger_end(last) {
+        // The rows that end reconstructed counts can lie just after the ledger's last entry.
+        conn.run("UPDATE count_row SET idx = ? WHERE idx > ?", indexes([first, last]))?;
         run.ranges.ledger_last = Some(first.prev());
     }
     Ok(())

@@ -18,6 +18,7 @@ use crate::fsm::state::State;
 use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::replay::clock::EntryTime;
+use crate::replay::reconstruct::Reconstruction;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, Position, Term};
 
@@ -99,6 +100,10 @@ impl Subscriber for LedgerWriter<'_> {
         self.run.copy.evidence = Some(evidence.clone());
     }
 
+    fn reconstructed(&mut self, reconstruction: &Arc<Reconstruction>) {
+        self.run.copy.reconstruction = reconstruction.clone();
+    }
+
     fn is_done(&self) -> bool {
         self.error.is_some()
     }
@@ -130,6 +135,9 @@ impl LedgerWriter<'_> {
     }
 
     fn reach_snapshot(&mut self, state: &State, index: Index) -> Written {
+        if self.run.ranges.end.next() < index {
+            self.run.ranges.gaps.add(self.run.ranges.end.next()..=index.prev());
+        }
         self.run.ranges.end = index;
         self.write_waiting(Some(index))?;
         self.sources.reach_snapshot(&self.run);
@@ -137,16 +145,18 @@ impl LedgerWriter<'_> {
         Ok(self.specs.write_snapshot(&self.run, state)?)
     }
 
-    /// Writes a snapshot that the replay starts or continues from, unless the ledger's own rows lead there.
+    /// Writes the counts before a snapshot that the replay starts or continues from. The snapshot itself is written too,
+    /// unless the ledger's own rows lead there.
     fn write_state_after_gap(&mut self, state: &State, at: Position) -> Written {
         self.states.is_correcting = false;
+        if self.run.ranges.end == self.run.ranges.base {
+            self.findings.prepare_handover(&self.run, state)?;
+        }
+        self.states.lead_to_snapshot(&self.run, self.run.ranges.end)?;
         if self.run.conn().knows_state(self.run.ranges.end)? {
             return Ok(());
         }
         self.sources.contribute();
-        if self.run.ranges.end == self.run.ranges.base {
-            self.findings.prepare_handover(&self.run, state)?;
-        }
         Ok(self.states.write_after_gap(&mut self.run, at, state)?)
     }
 
@@ -174,6 +184,9 @@ impl LedgerWriter<'_> {
             (EntryMatch::Same, _) if !self.states.is_correcting => self.sources.planned_actions(&self.run)?,
             _ => RangeActions::REPLACE,
         };
+        if actions.entries != RowAction::Keep {
+            self.states.prepare_state(&self.run, row.index)?;
+        }
         self.write_entry(&row, actions, outcome, entry.detail())?;
         if actions.entries != RowAction::Keep {
             self.states.write_changes(&mut self.run, entry)?;

@@ -56,6 +56,8 @@ pub(super) struct RunRanges {
     pub end: Index,
     /// The log has every entry between this one and the base.
     pub before_log: Index,
+    /// The indexes before `end` for which the replay has no state.
+    pub gaps: IndexRanges,
     /// The first index whose state this run has written.
     pub first_state: Option<Index>,
     /// The entries whose acts this run has added or replaced.
@@ -80,6 +82,11 @@ impl RunRanges {
     /// Returns the last index that this run or the ledger knows.
     pub fn last_known(&self) -> Index {
         self.ledger_last.unwrap_or_default().max(self.end)
+    }
+
+    /// Returns false if this entry of the log is not part of the ledger's history.
+    pub fn is_current(&self, index: Index) -> bool {
+        !self.is_undone(index) && !self.stale.contains(index)
     }
 
     pub fn is_undone(&self, index: Index) -> bool {
@@ -143,6 +150,10 @@ impl IndexRanges {
     pub fn add(&mut self, range: RangeInclusive<Index>) {
         let continued = self.0.pop_if(|last| last.end().next() == *range.start());
         self.0.push(*continued.as_ref().unwrap_or(&range).start()..=*range.end());
+    }
+
+    pub fn ranges(&self) -> &[RangeInclusive<Index>] {
+        &self.0
     }
 
     pub fn contains(&self, index: Index) -> bool {

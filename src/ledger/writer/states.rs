@@ -6,13 +6,13 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use rusqlite::{Connection, Result as Sqlite};
 
+use super::count_rows::MovedChild;
+use super::reconstructed::DisplacedCounts;
 use super::rules::RulesFit;
 use super::run::Run;
 use super::{names, reconstructed, sources};
-use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
-use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, index, indexes, insert, int, non_empty, stored};
 use crate::replay::{Rebased, Replayed};
 use crate::types::{Index, JobKey, Position};
@@ -48,20 +48,68 @@ pub(super) struct StateWriter {
     pub is_correcting: bool,
     /// The first index that has got rows since the last commit.
     first_uncommitted: Option<Index>,
+    /// The end of the last reconstructed stretch that has been saved.
+    counted_through: Index,
+    displaced: Option<DisplacedCounts>,
 }
 
 impl StateWriter {
-    /// Writes a state that the ledger's rows do not lead to, and the counts that were reconstructed before it.
+    /// Writes a state that the ledger's rows do not lead to.
     pub fn write_after_gap(&mut self, run: &mut Run<'_>, (at, term): Position, state: &State) -> Sqlite<()> {
-        let known = state_before(run.conn(), at)?;
-        for stretch in run.copy.reconstruction.between(known, at) {
-            self.first_uncommitted.get_or_insert(known.next());
-            reconstructed::write(run.conn(), stretch, known)?;
-            if stretch.end.index < at {
-                reconstructed::end_counts(run.conn(), stretch)?;
-            }
-        }
         self.write_state(run, "gap", (at, term), state, None)
+    }
+
+    /// Saves what was reconstructed before a snapshot, which must not have been written yet.
+    pub fn lead_to_snapshot(&mut self, run: &Run<'_>, at: Index) -> Sqlite<()> {
+        self.prepare_state(run, at)?;
+        self.write_reconstructed(run, Some(at))
+    }
+
+    /// Adds the counts that the run has reconstructed before its next `state`, or before the ledger's end.
+    fn write_reconstructed(&mut self, run: &Run<'_>, state: Option<Index>) -> Sqlite<()> {
+        if run.copy.reconstruction.after(self.counted_through).is_empty() {
+            return Ok(());
+        }
+        let conn = run.conn();
+        let last = match state {
+            Some(state) => state,
+            None => index(conn.last_idx()?.unwrap_or_default()),
+        };
+        let stretches = run.copy.reconstruction.between(self.counted_through, last);
+        self.counted_through = stretches.last().map_or(self.counted_through, |stretch| stretch.end.index);
+        // What was counted under other rules must not be mixed with the ledger's account of the same entries.
+        if run.rules.fit == RulesFit::Other && conn.knows_state(last)? {
+            return Ok(());
+        }
+        let current = Vec::from_iter(stretches.iter().filter(|stretch| run.ranges.is_current(stretch.end.index)));
+        if let Some(first) = reconstructed::write(conn, &current, state.unwrap_or(last.next()))? {
+            self.note_rows(first);
+        }
+        Ok(())
+    }
+
+    /// Keeps the counts that another copy has reconstructed around an index that is about to get a state.
+    pub fn prepare_state(&mut self, run: &Run<'_>, at: Index) -> Sqlite<()> {
+        let is_prepared = self.displaced.as_ref().is_some_and(|displaced| displaced.range.contains(&at));
+        if is_prepared || run.ranges.is_past_ledger(at) || run.conn().knows_state(at)? {
+            return Ok(());
+        }
+        self.put_back_displaced(run)?;
+        self.displaced = Some(DisplacedCounts::around(run, at)?);
+        Ok(())
+    }
+
+    fn put_back_displaced(&mut self, run: &Run<'_>) -> Sqlite<()> {
+        let Some(displaced) = self.displaced.take() else { return Ok(()) };
+        let first = *displaced.range.start();
+        if displaced.put_back(run.conn())? {
+            self.note_rows(first);
+        }
+        Ok(())
+    }
+
+    fn note_rows(&mut self, first: Index) {
+        self.first_uncommitted = Some(self.first_uncommitted.map_or(first, |earlier| earlier.min(first)));
     }
 
     /// The replay came to another state than the server's snapshot.
@@ -80,6 +128,7 @@ impl StateWriter {
     pub fn write_restore(&mut self, run: &mut Run<'_>, restored: Rebased<'_>) -> Sqlite<()> {
         let conn = run.conn();
         let at = restored.index;
+        self.lead_to_snapshot(run, at)?;
         // A restore skips several indexes only to get past the backup's. Otherwise this server missed entries before it.
         let is_ahead = restored.state.table_indexes().values().any(|index| *index > run.ranges.end);
         sources::add_restore(conn, if is_ahead { run.ranges.end.next() } else { at }, at)?;
@@ -101,7 +150,7 @@ impl StateWriter {
         differences: Option<i64>,
     ) -> Sqlite<()> {
         run.ranges.first_state.get_or_insert(at);
-        self.first_uncommitted.get_or_insert(at);
+        self.note_rows(at);
         let conn = run.conn();
         insert!(conn, "INSERT INTO snapshot", {
             idx: stored(at),
@@ -135,6 +184,8 @@ impl StateWriter {
     /// Fits the rows that were added before the ledger's end to the later ones. Other jobs can now be missing from the
     /// next snapshot.
     pub fn join_later_rows(&mut self, run: &Run<'_>) -> Sqlite<()> {
+        self.put_back_displaced(run)?;
+        self.write_reconstructed(run, None)?;
         let Some(first) = self.first_uncommitted.take().filter(|first| !run.ranges.is_past_ledger(*first)) else {
             return Ok(());
         };
@@ -166,11 +217,14 @@ impl StateWriter {
     pub fn write_changes(&mut self, run: &mut Run<'_>, entry: &Replayed<'_>) -> Sqlite<()> {
         let at = entry.record.index;
         run.ranges.first_state.get_or_insert(at);
-        self.first_uncommitted.get_or_insert(at);
-        let begins_section = if !run.ranges.is_past_ledger(at) {
-            let conn = run.conn();
-            conn.run("DELETE FROM job_row WHERE idx = ?", indexes([at]))?;
+        self.note_rows(at);
+        let conn = run.conn();
+        // The rows that end reconstructed counts can lie just after the ledger's last entry.
+        if !run.ranges.is_past_ledger(at.prev()) {
             conn.run("DELETE FROM count_row WHERE idx = ?", indexes([at]))?;
+        }
+        let begins_section = if !run.ranges.is_past_ledger(at) {
+            conn.run("DELETE FROM job_row WHERE idx = ?", indexes([at]))?;
             conn.run("DELETE FROM health WHERE idx = ?", indexes([at]))?;
             let roles = conn.rows("DELETE FROM snapshot WHERE idx = ? RETURNING role", indexes([at]), |row| {
                 row.get::<_, String>(0)
@@ -207,7 +261,7 @@ fn insert_changes(conn: &Connection, at: Index, entry: &Replayed<'_>) -> Sqlite<
     }
     let mut moved: HashMap<&JobKey, Children> = HashMap::default();
     for step in &entry.step.moves {
-        insert_count(conn, at, &step.parent, Some((&step.child.id, &step.old, &step.new)), Some(step.after))?;
+        insert_count(conn, at, &step.parent, Some(&step.into()), Some(step.after))?;
         moved.insert(&step.parent, step.after);
     }
     let mut before: BTreeMap<&JobKey, JobPair<'_>> = BTreeMap::new();
@@ -238,7 +292,7 @@ pub(super) fn insert_count(
     conn: &Connection,
     at: Index,
     parent: &JobKey,
-    moved: Option<(&str, &Word, &Word)>,
+    moved: Option<&MovedChild>,
     children: Option<Children>,
 ) -> Sqlite<usize> {
     let [pending, running, dead] = counters(children);
@@ -246,9 +300,9 @@ pub(super) fn insert_count(
         idx: stored(at),
         namespace: parent.namespace,
         parent: parent.id,
-        child: moved.map(|(child, ..)| child),
-        old_status: moved.and_then(|(_, old, _)| non_empty(old.as_str())),
-        new_status: moved.map(|(.., new)| new.as_str()),
+        child: moved.map(|moved| &moved.id),
+        old_status: moved.and_then(|moved| non_empty(moved.old.as_str())),
+        new_status: moved.map(|moved| moved.new.as_str()),
         pending: pending,
         running: running,
         dead: dead,

@@ -2,26 +2,14 @@
 //! and a beginning whose findings have expired.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use rusqlite::{Connection, Result as Sqlite, Row};
+use rusqlite::{Connection, Result as Sqlite};
 
 use super::StoredCounts;
-use crate::audit::fault::{DatedEntry, Fault, FaultCause, WrongCount, counter_named};
-use crate::ledger::sql::{CachedQueries, index, indexes, json_in};
+use crate::audit::fault::{Fault, FaultCause};
+use crate::ledger::findings::FaultRow;
+use crate::ledger::sql::{CachedQueries, indexes};
 use crate::types::{Index, JobKey};
-
-type NamedCounts = BTreeMap<String, WrongCount>;
-
-struct FaultRow {
-    job: JobKey,
-    since: DatedEntry,
-    until: Option<Index>,
-    counters: NamedCounts,
-    groups: BTreeMap<Arc<str>, NamedCounts>,
-    causes: Vec<FaultCause>,
-    leader_change: Option<DatedEntry>,
-}
 
 /// The stored faults of each job, in order.
 pub(super) struct FaultRows(BTreeMap<JobKey, Vec<FaultRow>>);
@@ -35,11 +23,8 @@ pub(super) struct EarlyEnd {
 
 impl FaultRows {
     pub fn read(conn: &Connection) -> Sqlite<Self> {
-        let sql = "SELECT *, json_object('index', idx, 'term', term, 'entry', coalesce(entry, ''), 'time', time,
-                                         'time_from', time_from) AS since
-                     FROM fault ORDER BY idx, id";
         let mut by_job = BTreeMap::<_, Vec<_>>::new();
-        for row in conn.rows(sql, [], fault_in)? {
+        for row in conn.rows(&format!("{} ORDER BY idx, id", FaultRow::SELECT), [], FaultRow::read)? {
             by_job.entry(row.job.clone()).or_default().push(row);
         }
         Ok(FaultRows(by_job))
@@ -52,10 +37,10 @@ impl FaultRows {
         let Some(row) = rows.iter().take(rows.partition_point(|row| row.since.at.index <= start)).next_back() else {
             return;
         };
-        if row.until.is_some_and(|until| until < start) {
+        if row.end().is_some_and(|until| until < start) {
             return;
         }
-        // The row has its time only in milliseconds, so the entry's own time is better.
+        // Before schema 16, the row had its time only in milliseconds, so the entry's own time is better.
         if row.since.at.index < start || fault.since.time.is_none() {
             fault.since = row.since.clone();
         }
@@ -68,17 +53,17 @@ impl FaultRows {
             fault.add_cause(cause);
         }
         let has_last_counts = end.is_none() || !fault.wrong_now;
-        if !has_last_counts || row.until != fault.until.as_ref().map(|until| until.index()) {
+        if !has_last_counts || row.end() != fault.until.as_ref().map(|until| until.index()) {
             return;
         }
         // A row of schema 4 has no counts.
         if !row.groups.is_empty() {
-            fault.groups = row.groups.iter().map(|(group, counts)| (group.clone(), known_counters(counts))).collect();
+            fault.groups.clone_from(&row.groups);
         }
         // The children of reconstructed entries cannot be counted again.
         let lacks_state = |index| counts.reconstructed.contains(index) || index > counts.reached;
-        if counts.reconstructed.contains(start.next()) || lacks_state(row.until.unwrap_or(counts.to)) {
-            fault.counters = known_counters(&row.counters);
+        if counts.reconstructed.contains(start.next()) || lacks_state(row.end().unwrap_or(counts.to)) {
+            fault.counters.clone_from(&row.counters);
         }
     }
 }
@@ -94,18 +79,6 @@ pub(super) fn entry_after_older_copy(conn: &Connection, fault: &Fault) -> Sqlite
     Ok(next.filter(|next| since.next() < *next))
 }
 
-fn fault_in(row: &Row<'_>) -> Sqlite<FaultRow> {
-    Ok(FaultRow {
-        job: JobKey::new(row.get_ref("namespace")?.as_str()?, row.get_ref("job")?.as_str()?),
-        since: json_in(row, "since")?,
-        until: row.get::<_, Option<i64>>("until_idx")?.map(index),
-        counters: json_in(row, "counters")?,
-        groups: json_in(row, "groups")?,
-        causes: json_in(row, "causes")?,
-        leader_change: json_in(row, "leader_change")?,
-    })
-}
-
 /// Returns `None` if the cause had not struck by the end of the audit.
 fn cause_until(cause: &FaultCause, end: Option<&EarlyEnd>) -> Option<FaultCause> {
     let mut cause = cause.clone();
@@ -114,8 +87,4 @@ fn cause_until(cause: &FaultCause, end: Option<&EarlyEnd>) -> Option<FaultCause>
         cause.times = cause.entries.len();
     }
     (cause.times > 0).then_some(cause)
-}
-
-fn known_counters(counts: &NamedCounts) -> BTreeMap<&'static str, WrongCount> {
-    counts.iter().filter_map(|(name, count)| Some((counter_named(name)?, *count))).collect()
 }

@@ -5,18 +5,17 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
-use super::{StoredCounts, term, term_at};
+use super::{StoredCounts, term_at};
+use crate::audit::fault::FaultEnd;
 use crate::audit::fault::negative::{NegativeChildren, SubtractedChild};
-use crate::audit::fault::{FaultEnd, counter_named};
-use crate::audit::finding::{Cause, Counter, Finding, FindingKind, Rule, Severity, Until};
-use crate::audit::mechanism::Mechanism;
+use crate::audit::finding::{Counter, Finding, FindingKind, Severity};
 use crate::audit::restore;
 use crate::entry::message_type::MessageTypes;
 use crate::ledger::LedgerError;
+use crate::ledger::findings::FindingRow;
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::sql::{CachedQueries, index, int, json_in, time_at};
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
-use crate::replay::committed::Committed;
 use crate::types::{Index, JobKey};
 
 /// The search for a time ends after this many entries, because a ledger of an older schema can have no times at all.
@@ -55,40 +54,18 @@ impl StoredCounts<'_> {
 }
 
 pub(super) fn read(conn: &Connection) -> Sqlite<Vec<Finding>> {
-    let sql = "SELECT *, json_quote(kind) AS kind_json, json_quote(severity) AS severity_json FROM finding ORDER BY id";
-    conn.rows(sql, [], |row| finding_in(conn, row))
+    conn.rows(&format!("{} ORDER BY id", FindingRow::SELECT), [], |row| {
+        with_times(conn, FindingRow::read(row)?.finding)
+    })
 }
 
-fn finding_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Finding> {
-    let mut finding = Finding {
-        kind: json_in(row, "kind_json")?,
-        severity: json_in(row, "severity_json")?,
-        namespace: row.get("namespace")?,
-        parent: row.get("parent")?,
-        job: row.get("job")?,
-        group: row.get("task_group")?,
-        counter: row.get_ref("counter")?.as_str_or_null()?.and_then(counter_named),
-        value: row.get("value")?,
-        min_value: row.get("min_value")?,
-        stored: row.get("stored")?,
-        recount: row.get("recount")?,
-        final_value: row.get("final_value")?,
-        at: dated(conn, row.get("idx")?, row.get("term")?, row.get("entry")?)?,
-        until: row.get::<_, bool>("lasts")?.then_some(Until::Never),
-        until_entry: row.get("until_entry")?,
-        partial: row.get("partial")?,
-        last_index: row.get::<_, Option<i64>>("last_idx")?.map(index),
-        detail: row.get("detail")?,
-        committed: row.get_ref("committed")?.as_str_or_null()?.map(committed_named),
-        cause: cause_in(conn, row)?,
-        ..Finding::default()
-    };
-    if let Some(until) = row.get("until_idx")? {
-        finding.until = Some(Until::Index(index(until)));
-        finding.ended = Some(end_of(conn, &finding, until)?);
+fn with_times(conn: &Connection, mut finding: Finding) -> Sqlite<Finding> {
+    let cause = finding.cause.as_mut().map(|cause| &mut cause.at);
+    for at in cause.into_iter().chain(&mut finding.leader_change).chain([&mut finding.at]) {
+        at.time = time_of(conn, at)?;
     }
-    if let Some(election) = row.get("leader_idx")? {
-        finding.leader_change = Some(dated(conn, election, row.get("leader_term")?, None)?);
+    if let Some(until) = finding.end() {
+        finding.ended = Some(end_of(conn, &finding, until)?);
     }
     if finding.at.entry.is_empty() {
         // A lost entry has no time.
@@ -102,53 +79,36 @@ fn finding_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Finding> {
     Ok(finding)
 }
 
-fn committed_named(name: &str) -> Committed {
-    match name {
-        "proven" => Committed::Proven,
-        "inferred" => Committed::Inferred,
-        _ => Committed::Unknown,
-    }
-}
-
-fn cause_in(conn: &Connection, row: &Row<'_>) -> Sqlite<Option<Cause>> {
-    let Some(rule) = row.get_ref("cause_rule")?.as_str_or_null()? else { return Ok(None) };
-    let cause = Cause {
-        at: dated(conn, row.get("cause_idx")?, row.get("cause_term")?, row.get("cause_entry")?)?,
-        namespace: row.get("cause_namespace")?,
-        job: row.get("cause_job")?,
-        status: row.get("cause_status")?,
-        by: row.get("cause_by")?,
-        detail: row.get::<_, Option<String>>("cause_detail")?.unwrap_or_default(),
-        ..Cause::default()
-    };
-    Ok(Some(cause.with_mechanism(Mechanism::named(rule).unwrap_or(Rule::Unexplained.into()))))
-}
-
-fn end_of(conn: &Connection, finding: &Finding, until: i64) -> Sqlite<FaultEnd> {
-    let entry = finding.until_entry.clone();
-    if entry.as_deref() == Some("snapshot") || finding.has_unknown_result() {
-        let known = state_before(conn, index(until))?.max(finding.at.index);
-        if known < index(until) {
-            return Ok(FaultEnd::Between { between: (known, index(until)) });
+fn end_of(conn: &Connection, finding: &Finding, until: Index) -> Sqlite<FaultEnd> {
+    let entry = finding.until_entry.clone().unwrap_or_default();
+    if *entry == *"snapshot" || finding.has_unknown_result() {
+        let known = state_before(conn, until)?.max(finding.at.index);
+        if known < until {
+            return Ok(FaultEnd::Between { between: (known, until) });
         }
     }
-    let term = term_at(conn, index(until))?;
-    Ok(FaultEnd::Entry((&dated(conn, until, int(term.0), entry)?).into()))
+    Ok(FaultEnd::Entry((&dated_entry(conn, until, entry)?).into()))
+}
+
+/// Returns an entry with its term and its time.
+pub(in crate::ledger) fn dated_entry(conn: &Connection, index: Index, entry: Arc<str>) -> Sqlite<EntryRef> {
+    let at = EntryRef { index, term: term_at(conn, index)?, entry, time: None };
+    Ok(EntryRef { time: time_of(conn, &at)?, ..at })
 }
 
 /// As in a replay, an entry without a time has that of the last one before it, and a restore has that of the next.
 /// No time carries across a gap, so a reconstructed state has only that of its own entry, and a missing entry
 /// has none.
-fn dated(conn: &Connection, idx: i64, stored_term: i64, entry: Option<Arc<str>>) -> Sqlite<EntryRef> {
-    let at = EntryRef { index: index(idx), term: term(stored_term), entry: entry.unwrap_or_default(), time: None };
+fn time_of(conn: &Connection, at: &EntryRef) -> Sqlite<Option<EntryTime>> {
+    let idx = int(at.index.0);
     let sql = "SELECT appended_at, time FROM entry LEFT JOIN entry_time USING (idx)
                 WHERE idx BETWEEN ?1 - ?2 AND ?1 AND coalesce(appended_at, time) NOT NULL
                   AND iif(?3, iif(?1 IN (SELECT idx FROM snapshot), outcome != 'unknown', idx = ?1),
                           ?1 IN (SELECT idx FROM entry))
                   AND NOT EXISTS (SELECT 1 FROM snapshot s WHERE role = 'gap' AND s.idx > entry.idx AND s.idx <= ?1)
                 ORDER BY idx DESC LIMIT 1";
-    let [last, reach] = if restore::is_at(&at) { [idx.saturating_add(1), 0] } else { [idx, MAX_UNDATED_ENTRIES] };
-    Ok(EntryRef { time: conn.rows(sql, params![last, reach, at.is_state()], time_in)?.pop().flatten(), ..at })
+    let [last, reach] = if restore::is_at(at) { [idx.saturating_add(1), 0] } else { [idx, MAX_UNDATED_ENTRIES] };
+    Ok(conn.rows(sql, params![last, reach, at.is_state()], time_in)?.pop().flatten())
 }
 
 /// The row must begin with an entry's own time and the time in its body.

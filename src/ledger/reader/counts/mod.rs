@@ -5,7 +5,7 @@
 
 mod audit;
 mod faults;
-mod findings;
+pub(in crate::ledger) mod findings;
 mod jobs;
 
 use rusqlite::{Connection, Result as Sqlite, Transaction};

@@ -1,0 +1,255 @@
+//! Merges what a run and the ledger know of one job, under the law of the parts. It reads and writes nothing.
+//!
+//! `periods.rs` decides which faults and findings there were. Each of them then takes its beginning from the row that
+//! knows that best, and its last numbers from the row that saw it last. A finding never outlasts its fault.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::authority::{Authority, Side};
+use super::periods::{self, EndKind, MergedPeriod, Period};
+use super::rows::{FaultRow, FindingRow, STATE, TableRow};
+use super::{causes, turns};
+use crate::audit::fault::{DatedEntry, WrongCount};
+use crate::audit::finding::{Finding, FindingKind, Until};
+use crate::replay::clock::EntryRef;
+use crate::replay::committed::Committed;
+use crate::types::{Index, Term};
+
+/// The rows about the counts of one job, or all rows that are not about counts. Only the stored ones have IDs.
+#[derive(Default)]
+pub(in crate::ledger) struct JobRows {
+    pub faults: Vec<FaultRow>,
+    pub findings: Vec<FindingRow>,
+}
+
+/// What a finding is about.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct FindingSubject {
+    kind: FindingKind,
+    names: [Option<Arc<str>>; 4],
+    counter: Option<&'static str>,
+}
+
+impl FindingSubject {
+    pub fn of(finding: &Finding) -> Self {
+        let names = [&finding.namespace, &finding.parent, &finding.job, &finding.group].map(Clone::clone);
+        FindingSubject { kind: finding.kind, names, counter: finding.counter }
+    }
+}
+
+/// Returns the rows that the ledger is to have in place of its own among `rows`. `judged_at` has indexes without a state
+/// at which the run would have seen a fault.
+pub(super) fn merge(rows: &JobRows, judged_at: &[Index], authority: &Authority) -> JobRows {
+    let is_found = |index: Index| rows.faults.iter().any(|fault| fault.side() == Side::Run && fault.contains(index));
+    let right_at = &*Vec::from_iter(judged_at.iter().copied().filter(|index| !is_found(*index)));
+    let periods = Vec::from_iter(rows.faults.iter().map(|fault| fault_period(fault, rows, authority)));
+    let mut merged = periods::merge(&periods, right_at, authority);
+    let turns = turns::find(&merged, &periods, &rows.findings);
+    if !turns.is_empty() {
+        merged = periods::merge(&periods, &[right_at, &turns].concat(), authority);
+    }
+    let mut faults =
+        Vec::from_iter(merged.iter().filter_map(|one| merged_fault(one, &rows.faults, right_at, authority)));
+    causes::share_out(&mut faults, &merged, &rows.faults, authority);
+
+    let bounds = FaultBounds {
+        ends: merged.iter().filter_map(|one| one.end).collect(),
+        later_starts: merged.iter().filter(|one| one.is_later_part()).map(|one| one.start).collect(),
+    };
+    let mut by_subject: BTreeMap<FindingSubject, Vec<&FindingRow>> = BTreeMap::new();
+    for row in &rows.findings {
+        by_subject.entry(FindingSubject::of(&row.finding)).or_default().push(row);
+    }
+    let mut findings = Vec::new();
+    for rows in by_subject.into_values() {
+        let (lasting, single): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.finding.until.is_some());
+        findings.extend(merge_lasting(&lasting, &bounds, authority));
+        findings.extend(merge_single_entries(&single, authority));
+    }
+    findings.sort_by(|a, b| a.finding.order().cmp(&b.finding.order()));
+    causes::pass_to_negative_counts(&mut findings);
+    JobRows { faults, findings }
+}
+
+/// Where a fault has no state, its findings and its guilty entries show that it was there.
+fn fault_period(fault: &FaultRow, rows: &JobRows, authority: &Authority) -> Period {
+    let mut period = fault.period();
+    let last = fault.end().map_or(authority.last, Index::prev);
+    if authority.has_all_states(fault.start()..=last) {
+        return period;
+    }
+    for finding in rows.findings.iter().map(FindingRow::period).filter(|finding| finding.side == period.side) {
+        let exact_end = finding.end.filter(|end| end.kind == EndKind::Exact);
+        period.seen_at.extend(exact_end.map(|end| end.index.prev()).into_iter().chain([finding.start]));
+    }
+    period.seen_at.extend(causes::guilty_entries(fault));
+    period.seen_at.retain(|index| fault.contains(*index));
+    period
+}
+
+/// The fault has no causes yet.
+fn merged_fault(
+    merged: &MergedPeriod,
+    rows: &[FaultRow],
+    right_at: &[Index],
+    authority: &Authority,
+) -> Option<FaultRow> {
+    let heirs_of = || merged.heirs_of.iter().filter_map(|number| rows.get(*number));
+    let latest = rows.get(merged.last_seen)?;
+    let mut fault = FaultRow {
+        id: heirs_of().filter_map(|row| row.id).min(),
+        job: latest.job.clone(),
+        since: DatedEntry::from(&state_at(merged.start)),
+        right_at: None,
+        leader_change: None,
+        until: merged.end.map(state_at),
+        counters: BTreeMap::new(),
+        groups: latest.groups.clone(),
+        causes: Vec::new(),
+        remedy: latest.remedy.clone(),
+        is_current: latest.is_current,
+    };
+    if let Some(earliest) = causes::best_beginning(merged, rows, authority) {
+        fault.since = earliest.since.clone();
+        fault.leader_change.clone_from(&earliest.leader_change);
+    }
+    if fault.since.at.is_state() {
+        let known = heirs_of().filter_map(|row| row.right_at).chain(right_at.iter().copied());
+        fault.right_at = known.filter(|index| *index < merged.start).max();
+    }
+    if let Some(ended) = merged.ended_with.and_then(|number| rows.get(number)) {
+        fault.until.clone_from(&ended.until);
+    }
+    if !merged.has_later_numbers {
+        fault.counters.clone_from(&latest.counters);
+    }
+    for earlier in heirs_of().filter(|row| row.start() < latest.start() && row.start() >= merged.start) {
+        for (name, count) in &mut fault.counters {
+            keep_worst(count, earlier.counters.get(name));
+        }
+    }
+    Some(fault)
+}
+
+fn keep_worst(count: &mut WrongCount, earlier: Option<&WrongCount>) {
+    if let Some(earlier) = earlier {
+        count.worst =
+            if count.now < count.should_be { count.worst.min(earlier.worst) } else { count.worst.max(earlier.worst) };
+    }
+}
+
+/// Refers to the state at an index. The term and the time are looked up when the row is saved.
+pub(super) fn state_at(index: Index) -> EntryRef {
+    EntryRef::snapshot(index, Term::default())
+}
+
+/// What the merged faults of a job prove of its findings.
+struct FaultBounds {
+    ends: Vec<Index>,
+    /// The starts of the faults that were split off. A count that was wrong before and after the split is wrong there.
+    later_starts: Vec<Index>,
+}
+
+fn merge_lasting(rows: &[&FindingRow], bounds: &FaultBounds, authority: &Authority) -> Vec<FindingRow> {
+    let mut periods = Vec::from_iter(rows.iter().map(|row| row.period()));
+    for (period, row) in periods.iter_mut().zip(rows) {
+        if row.finding.kind != FindingKind::Negative {
+            period.seen_at = bounds.later_starts.iter().copied().filter(|start| period.contains(*start)).collect();
+        }
+    }
+    let merged = periods::merge(&periods, &bounds.ends, authority);
+    merged.iter().filter_map(|one| merged_finding(one, rows, authority)).collect()
+}
+
+fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Authority) -> Option<FindingRow> {
+    let heirs_of = Vec::from_iter(merged.heirs_of.iter().filter_map(|number| rows.get(*number).copied()));
+    let mut row = match beginning_of_finding(merged.start, &heirs_of, authority) {
+        Some(row) => row,
+        None => without_beginning(rows.get(merged.first_seen)?, merged),
+    };
+    row.id = heirs_of.iter().filter_map(|row| row.id).min();
+
+    let latest = &rows.get(merged.last_seen)?.finding;
+    let finding = &mut row.finding;
+    finding.severity = latest.severity;
+    finding.until = Some(merged.end.map_or(Until::Never, Until::Index));
+    finding.until_entry = merged.end.map(|_| STATE.into());
+    finding.final_value = if merged.has_later_numbers { None } else { latest.final_value };
+    finding.count = if merged.has_later_numbers { None } else { latest.count };
+    if let Some(ended) = merged.ended_with.and_then(|number| rows.get(number)) {
+        finding.until_entry.clone_from(&ended.finding.until_entry);
+        finding.final_value = ended.finding.final_value;
+    }
+    let seen = merged.sightings.iter().filter_map(|sighting| rows.get(sighting.period));
+    let within = seen.filter(|row| row.start() >= merged.start).map(|row| &row.finding);
+    finding.min_value = within.chain([latest]).filter_map(|finding| finding.min_value).min();
+    Some(row)
+}
+
+/// Of the rows that begin at the same index, a replayed one beats a reconstructed one, an exact one beats a bound, and
+/// one with more facts beats one with fewer. The cause can come from another of them.
+fn beginning_of_finding(start: Index, rows: &[&FindingRow], authority: &Authority) -> Option<FindingRow> {
+    let candidates = || rows.iter().filter(|row| row.start() == start);
+    let rank = |row: &&&FindingRow| {
+        let Finding { at, value, detail, .. } = &row.finding;
+        let is_valid = !authority.overrules_entry(row.side(), start);
+        (
+            is_valid,
+            !at.is_state(),
+            row.children.is_some(),
+            value.is_some(),
+            detail.is_some(),
+            row.side() == Side::Ledger,
+        )
+    };
+    let mut best = (*candidates().max_by_key(rank)?).clone();
+    for other in candidates() {
+        best.finding.committed = surest(best.finding.committed, other.finding.committed);
+        if let Some(cause) = &other.finding.cause
+            && !best.finding.cause.as_ref().is_some_and(causes::is_known)
+            && causes::counts(cause, other.side(), start, authority)
+        {
+            best.finding.cause = Some(cause.clone());
+        }
+    }
+    Some(best)
+}
+
+fn surest(one: Option<Committed>, other: Option<Committed>) -> Option<Committed> {
+    [Committed::Proven, Committed::Inferred, Committed::Unknown]
+        .into_iter()
+        .find(|sure| [one, other].contains(&Some(*sure)))
+}
+
+/// Returns the part of a finding that is known only from the start of `merged` on.
+fn without_beginning(row: &FindingRow, merged: &MergedPeriod) -> FindingRow {
+    let mut finding = Finding { at: state_at(merged.start), ..row.finding.clone() };
+    if merged.is_later_part() {
+        finding.cause = finding.cause.map(|_| causes::unknown(merged.start));
+        (finding.value, finding.stored, finding.recount, finding.leader_change) = (None, None, None, None);
+        if finding.counter.is_some() {
+            finding.detail = None;
+        }
+    }
+    FindingRow { id: None, finding, children: None }
+}
+
+/// Merges findings about single entries. The run's replace the ledger's of the same entries, and take their IDs.
+fn merge_single_entries(rows: &[&FindingRow], authority: &Authority) -> Vec<FindingRow> {
+    let mut by_index: BTreeMap<Index, Vec<&FindingRow>> = BTreeMap::new();
+    for row in rows {
+        by_index.entry(row.start()).or_default().push(row);
+    }
+    let mut merged = Vec::new();
+    for (index, rows) in by_index {
+        let (stored, found): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.side() == Side::Ledger);
+        if !found.is_empty() && !authority.overrules(Side::Run, index) {
+            let mut ids = stored.iter().filter_map(|row| row.id);
+            merged.extend(found.into_iter().map(|row| FindingRow { id: ids.next(), ..row.clone() }));
+        } else if !authority.overrules(Side::Ledger, index) {
+            merged.extend(stored.into_iter().cloned());
+        }
+    }
+    merged
+}

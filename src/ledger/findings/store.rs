@@ -1,0 +1,115 @@
+//! Reads the stored faults and findings that a commit can change, and writes those that it has changed.
+
+use std::collections::HashMap;
+
+use rusqlite::types::Value;
+use rusqlite::{Connection, Result as Sqlite, params, params_from_iter};
+
+use super::merge::JobRows;
+use super::rows::{FaultRow, FindingRow, TableRow};
+use crate::ledger::job_ids::JobIds;
+use crate::ledger::reader::counts::findings::dated_entry;
+use crate::ledger::sql::{CachedQueries, stored};
+use crate::replay::clock::{EntryRef, EntryTime};
+use crate::types::{Index, Term};
+
+/// Reads the rows of some jobs that had not ended before the index `first`.
+pub(super) fn read(conn: &Connection, first: Index, jobs: &JobIds) -> Sqlite<JobRows> {
+    let reaches = "(lasts = 1 OR (lasts = 0 AND until_idx >= ?1))";
+    let faults = format!("{} WHERE {reaches} AND {} ORDER BY +id", FaultRow::SELECT, JobIds::condition("job", "?2"));
+    let of_jobs = JobIds::condition("coalesce(parent, job)", "?2");
+    let lasting = format!("{} WHERE {reaches} AND {of_jobs} ORDER BY +id", FindingRow::SELECT);
+    let single = format!(
+        "{} WHERE idx >= ?1 AND NOT +lasts AND +until_idx IS NULL AND {of_jobs} ORDER BY +id",
+        FindingRow::SELECT
+    );
+    let values = params![stored(first), jobs];
+    let mut findings = conn.rows(&lasting, values, FindingRow::read)?;
+    findings.extend(conn.rows(&single, values, FindingRow::read)?);
+    Ok(JobRows { faults: conn.rows(&faults, values, FaultRow::read)?, findings })
+}
+
+/// Gives the entries that only the merging has brought up their terms and times.
+pub(super) fn add_dates(conn: &Connection, rows: &mut JobRows) -> Sqlite<()> {
+    for fault in &mut rows.faults {
+        add_date(conn, &mut fault.since.at, &mut fault.since.time)?;
+        for cause in &mut fault.causes {
+            add_date(conn, &mut cause.first.at, &mut cause.time)?;
+        }
+    }
+    for FindingRow { finding, .. } in &mut rows.findings {
+        if finding.until.is_some() {
+            add_date(conn, &mut finding.at, &mut None)?;
+        }
+        if let Some(cause) = &mut finding.cause {
+            add_date(conn, &mut cause.at, &mut None)?;
+        }
+    }
+    Ok(())
+}
+
+fn add_date(conn: &Connection, at: &mut EntryRef, time: &mut Option<EntryTime>) -> Sqlite<()> {
+    if at.term == Term::default() {
+        *at = dated_entry(conn, at.index, at.entry.clone())?;
+        *time = at.time;
+    }
+    Ok(())
+}
+
+/// The changes to one table. New rows are inserted last and in order, so that their IDs follow the log.
+#[derive(Default)]
+pub(super) struct TableChanges {
+    statements: Vec<RowChange>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum ChangeKind {
+    Delete,
+    Update,
+    Insert { start: Index },
+}
+
+struct RowChange {
+    kind: ChangeKind,
+    values: Vec<Value>,
+}
+
+impl TableChanges {
+    /// Notes how to turn the stored rows among `before` into `after`. Returns true if they differ.
+    pub fn add<R: TableRow>(&mut self, before: &[R], after: &[R]) -> bool {
+        let earlier_changes = self.statements.len();
+        let mut unmatched: HashMap<i64, &R> = before.iter().filter_map(|row| Some((row.id()?, row))).collect();
+        for row in after {
+            let mut values = row.values();
+            match row.id() {
+                Some(id) if unmatched.remove(&id).is_some_and(|old| old.values() == values) => {}
+                Some(id) => {
+                    values.push(id.into());
+                    self.statements.push(RowChange { kind: ChangeKind::Update, values });
+                }
+                None => self.statements.push(RowChange { kind: ChangeKind::Insert { start: row.start() }, values }),
+            }
+        }
+        self.statements
+            .extend(unmatched.into_keys().map(|id| RowChange { kind: ChangeKind::Delete, values: vec![id.into()] }));
+        self.statements.len() > earlier_changes
+    }
+
+    pub fn write<R: TableRow>(mut self, conn: &Connection) -> Sqlite<()> {
+        let (table, columns) = (R::TABLE, R::COLUMNS);
+        let values = Vec::from_iter(columns.split(',').map(|_| "?")).join(", ");
+        let delete = format!("DELETE FROM {table} WHERE id = ?");
+        let update = format!("UPDATE {table} SET ({columns}) = ({values}) WHERE id = ?");
+        let insert = format!("INSERT INTO {table} ({columns}) VALUES ({values})");
+        self.statements.sort_by(|a, b| a.kind.cmp(&b.kind));
+        for change in self.statements {
+            let sql = match change.kind {
+                ChangeKind::Delete => &delete,
+                ChangeKind::Update => &update,
+                ChangeKind::Insert { .. } => &insert,
+            };
+            conn.run(sql, params_from_iter(change.values))?;
+        }
+        Ok(())
+    }
+}

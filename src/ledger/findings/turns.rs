@@ -1,0 +1,70 @@
+//! Finds the gaps across which a job's counts are wrong in another way than before.
+//!
+//! A count that is wrong on both sides of a gap is taken for one fault. But whatever made it too low cannot explain why it
+//! is now too high, or why another counter is wrong in its place. A new fault then begins after the gap.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::authority::Side;
+use super::merge::FindingSubject;
+use super::periods::{MergedPeriod, Period, Sighting};
+use super::rows::{FindingRow, TableRow};
+use crate::audit::finding::{Counter, Finding, FindingKind};
+use crate::types::Index;
+
+/// For each wrong counter, the signs that its error is known to have had.
+type ErrorSigns = BTreeMap<FindingSubject, BTreeSet<i64>>;
+
+/// Returns the last index of each such gap. `merged` are the faults as they would be without these breaks.
+pub(super) fn find(merged: &[MergedPeriod], periods: &[Period], findings: &[FindingRow]) -> Vec<Index> {
+    let mut turns = Vec::new();
+    for fault in merged {
+        let Some((mut last, later)) = fault.sightings.split_first() else { continue };
+        for next in later {
+            if last.last.next() < next.first && has_turned(last, next, periods, findings) {
+                turns.push(next.first.prev());
+            }
+            if next.last >= last.last {
+                last = next;
+            }
+        }
+    }
+    turns
+}
+
+fn has_turned(last: &Sighting, next: &Sighting, periods: &[Period], findings: &[FindingRow]) -> bool {
+    let (Some(earlier), Some(later)) = (periods.get(last.period), periods.get(next.period)) else { return false };
+    if earlier.side == later.side {
+        return false;
+    }
+    // Both periods stand for the time just before the later sighting, or else the earlier one has ended in the gap.
+    let moment = if earlier.contains(next.first) { next.first } else { last.last };
+    let before = error_signs(findings, earlier.side, |finding| holds_at(finding, moment));
+    // A reconstruction can take a while to show all counters that were wrong from its start.
+    let is_found_late =
+        |finding: &Finding| finding.at.is_state() && finding.at.index > next.first && later.contains(finding.at.index);
+    let after = error_signs(findings, later.side, |finding| holds_at(finding, next.first) || is_found_late(finding));
+
+    let mut shared = after.iter().filter_map(|(counter, signs)| Some((before.get(counter)?, signs))).peekable();
+    if shared.peek().is_none() {
+        return !before.is_empty() && !after.is_empty();
+    }
+    shared.any(|(before, after)| !before.is_empty() && !after.is_empty() && before.is_disjoint(after))
+}
+
+fn holds_at(finding: &Finding, index: Index) -> bool {
+    finding.at.index <= index && finding.end().is_none_or(|end| index < end)
+}
+
+/// Dead is left out, because garbage collection changes its error.
+fn error_signs(findings: &[FindingRow], side: Side, is_chosen: impl Fn(&Finding) -> bool) -> ErrorSigns {
+    let mut signs = ErrorSigns::new();
+    for finding in findings.iter().filter(|row| row.side() == side).map(|row| &row.finding) {
+        let is_drift = matches!(finding.kind, FindingKind::Drift | FindingKind::GroupDrift);
+        if is_drift && finding.children_counter() != Some(Counter::Dead) && is_chosen(finding) {
+            let errors = [finding.value, finding.final_value].into_iter().flatten().filter(|error| *error != 0);
+            signs.entry(FindingSubject::of(finding)).or_default().extend(errors.map(i64::signum));
+        }
+    }
+    signs
+}

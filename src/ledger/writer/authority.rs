@@ -1,0 +1,109 @@
+//! Decides at which indexes a run's findings count, and at which the ledger's do.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use rusqlite::Result as Sqlite;
+
+use super::rules::RulesFit;
+use super::run::{NEVER, Run, RunRanges};
+use super::stateless;
+use crate::ledger::findings::{Authority, FindingBatch, MergeScope, Side, SideRange};
+use crate::ledger::handover::CountHandover;
+use crate::ledger::reader::gaps::state_before;
+use crate::ledger::sql::{CachedQueries, indexes};
+use crate::types::Index;
+
+/// The ledger must have the run's entries and states already.
+pub(super) fn merge_scope<'h>(
+    run: &Run<'_>,
+    batch: &FindingBatch<'_>,
+    handover: &'h CountHandover,
+) -> Sqlite<MergeScope<'h>> {
+    let ranges = &run.ranges;
+    let resumes = run.ledger_resumes()?;
+    let first = last_settled(run, batch)?;
+    let first_better = first_known_better(run, batch.complete_from, resumes)?;
+    let last_state = if resumes.is_some() { NEVER } else { ranges.end };
+    let stateless = stateless::ranges(run.conn(), first, resumes.unwrap_or(ranges.end))?;
+    let states = share_states(last_state, &stateless, first_better.unwrap_or(NEVER)..=ranges.end, ranges.gaps.ranges());
+
+    let withdrawn = |side| move |indexes| SideRange { side, indexes };
+    let of_run = ranges.stale.ranges().iter().chain(&ranges.undone).cloned().map(withdrawn(Side::Run));
+    let withdrawn = of_run.chain(run.removed.ranges().map(withdrawn(Side::Ledger))).collect();
+
+    let last_counted = run.copy.reconstruction.after(ranges.end).last().map(|stretch| stretch.end.index);
+    let last_read = last_counted.unwrap_or(ranges.end);
+    let is_latest =
+        ranges.is_past_ledger(last_read) || (first_better.is_some() && ranges.reaches_ledger_end(ranges.end));
+    let latest = if is_latest { Side::Run } else { Side::Ledger };
+
+    // Damage after the last entry is news even if the ledger has all entries.
+    let first_new =
+        first_better.unwrap_or(if ranges.ledger_last == Some(ranges.end) { ranges.end.next() } else { NEVER });
+    let authority = Authority { states, withdrawn, latest, last: last_read.max(ranges.last_known()) };
+    Ok(MergeScope { authority, first, first_new, judged_at: &handover.judged_at })
+}
+
+/// Returns an index up to which the run can change nothing.
+fn last_settled(run: &Run<'_>, batch: &FindingBatch<'_>) -> Sqlite<Index> {
+    let RunRanges { base, end, first_state, .. } = run.ranges;
+    if batch.complete_from > base {
+        return Ok(batch.complete_from);
+    }
+    // What was counted under other rules must not be mixed with the ledger's account of the same entries.
+    let first_fact = if run.rules.fit == RulesFit::Other && first_state != Some(base) {
+        first_state.map_or(end, Index::prev)
+    } else {
+        let first_counted = run.copy.reconstruction.stretches.first().map(|stretch| stretch.start.index);
+        let starts = batch.audited.faults.iter().map(|fault| fault.since.at.index);
+        starts.chain(first_counted).fold(base, Index::min)
+    };
+    Ok(state_before(run.conn(), first_fact)?.max(batch.complete_from))
+}
+
+/// Returns the first index from which the run knows its states better than the ledger, if there is one.
+fn first_known_better(run: &Run<'_>, complete_from: Index, resumes: Option<Index>) -> Sqlite<Option<Index>> {
+    let RunRanges { base, end, first_state, .. } = run.ranges;
+    let first = if !run.replays_alike() {
+        first_state
+    } else if base == Index(0) && resumes.is_none() {
+        Some(base)
+    } else {
+        // A copy that began earlier can know a cause that this one lacks.
+        run.ranges.supplied.first_after(base).into_iter().chain(first_state).min()
+    };
+    let Some(mut first) = first else { return Ok(None) };
+    // Older entries were audited when their rules were in force.
+    let section = "SELECT max(idx) FROM snapshot WHERE role = 'rules' AND idx <= ?";
+    first = first.max(run.conn().find_index(section, indexes([first_state.unwrap_or(end)]))?.unwrap_or_default());
+    if complete_from > Index(0) {
+        first = first.max(complete_from.next());
+    }
+    Ok((first <= end).then_some(first))
+}
+
+/// Divides the states up to `last` between the two sides. The run gets those in `better` that it has itself.
+fn share_states(
+    last: Index,
+    stateless: &[RangeInclusive<Index>],
+    better: RangeInclusive<Index>,
+    gaps_of_run: &[RangeInclusive<Index>],
+) -> Vec<SideRange> {
+    let lies_in = |ranges: &[RangeInclusive<Index>], index: Index| {
+        ranges.get(ranges.partition_point(|range| *range.end() < index)).is_some_and(|range| range.contains(&index))
+    };
+    let all = stateless.iter().chain(gaps_of_run).chain([&better]);
+    let mut edges = BTreeSet::from_iter(all.flat_map(|range| [*range.start(), range.end().next()]));
+    edges.retain(|edge| *edge <= last);
+    edges.extend([Index(0), last.next()]);
+
+    let mut states: Vec<SideRange> = Vec::new();
+    for (&first, next) in edges.iter().zip(edges.iter().skip(1)).filter(|(first, _)| !lies_in(stateless, **first)) {
+        let side = if better.contains(&first) && !lies_in(gaps_of_run, first) { Side::Run } else { Side::Ledger };
+        let continued = states.pop_if(|earlier| earlier.side == side && earlier.indexes.end().next() == first);
+        let first = continued.map_or(first, |earlier| *earlier.indexes.start());
+        states.push(SideRange { side, indexes: first..=next.prev() });
+    }
+    states
+}

@@ -1,0 +1,158 @@
+//! Merges the counts of children that different copies have reconstructed for the same entries. It reads and writes
+//! nothing.
+//!
+//! Each copy knows a parent's counts only part of the time. Known counts beat unknown ones, and a row that names the
+//! child that moved beats one that does not.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use crate::fsm::id::Word;
+use crate::fsm::outcome::CountMove;
+use crate::fsm::row::Children;
+use crate::replay::reconstruct::CountedStretch;
+use crate::types::{Index, JobKey};
+
+/// A row of `count_row`, which holds until its parent's next one.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct CountRow {
+    pub index: Index,
+    pub moved: Option<MovedChild>,
+    /// This is `None` if the counts are unknown, or if the parent has none.
+    pub counts: Option<Children>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct MovedChild {
+    pub id: Arc<str>,
+    pub old: Word,
+    pub new: Word,
+}
+
+impl From<&CountMove> for MovedChild {
+    fn from(moved: &CountMove) -> Self {
+        MovedChild { id: moved.child.id.clone(), old: moved.old.clone(), new: moved.new.clone() }
+    }
+}
+
+/// The rows of each parent, in order.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct CountRows(pub BTreeMap<JobKey, Vec<CountRow>>);
+
+impl CountRows {
+    /// The counts of each stretch end with it.
+    pub fn reconstructed(stretches: &[&CountedStretch]) -> Self {
+        let mut rows = CountRows::default();
+        for (position, stretch) in stretches.iter().enumerate() {
+            for (parent, balance) in &stretch.opening {
+                rows.push(parent, CountRow { index: stretch.start.index, moved: None, counts: balance.known_counts() });
+            }
+            for (&index, entry) in &stretch.entries {
+                for (parent, step) in &entry.parents {
+                    for moved in &step.moves {
+                        rows.push(parent, CountRow { index, moved: Some(moved.into()), counts: Some(moved.after) });
+                    }
+                    if step.moves.is_empty() && step.after.known_counts() != step.before.known_counts() {
+                        rows.push(parent, CountRow { index, moved: None, counts: step.after.known_counts() });
+                    }
+                }
+            }
+            let next_start = stretches.get(position + 1).map_or(Index(u64::MAX), |next| next.start.index);
+            let index = stretch.end.index.next().min(next_start);
+            for (parent, balance) in stretch.balances_after(stretch.end.index) {
+                if balance.known_counts().is_some() {
+                    rows.push(parent, CountRow { index, moved: None, counts: None });
+                }
+            }
+        }
+        rows
+    }
+
+    pub fn push(&mut self, parent: &JobKey, row: CountRow) {
+        self.0.entry(parent.clone()).or_default().push(row);
+    }
+
+    /// Returns the rows of one range. The views end every count at the last state, so one that goes on gets a new row.
+    pub fn within(&self, range: &RangeInclusive<Index>) -> CountRows {
+        let mut within = CountRows::default();
+        for (parent, rows) in &self.0 {
+            let (earlier, later) = rows.split_at(rows.partition_point(|row| row.index < *range.start()));
+            if let Some(last) =
+                earlier.last().filter(|last| last.counts.is_some() || last.index.next() == *range.start())
+            {
+                within.push(parent, CountRow { index: *range.start(), moved: None, counts: last.counts });
+            }
+            for row in later.iter().take_while(|row| range.contains(&row.index)) {
+                within.push(parent, row.clone());
+            }
+        }
+        within
+    }
+
+    /// Returns these rows with what only `found` knows. Where both know the counts, these stay.
+    pub fn merged_with(&self, found: CountRows) -> CountRows {
+        let mut merged = self.clone();
+        for (parent, found) in found.0 {
+            let rows = match self.0.get(&parent) {
+                Some(stored) => merge(stored, &found),
+                None => found,
+            };
+            merged.0.insert(parent, rows);
+        }
+        merged
+    }
+}
+
+fn merge(stored: &[CountRow], found: &[CountRow]) -> Vec<CountRow> {
+    let mut merged: Vec<CountRow> = Vec::new();
+    for index in BTreeSet::from_iter(stored.iter().chain(found).map(|row| row.index)) {
+        let counts = counts_after(stored, index).or(counts_after(found, index));
+        let [own, other] = [stored, found].map(|rows| rows_leading_to(counts, rows, index));
+        if names_child(other) && !names_child(own) {
+            merged.extend_from_slice(other);
+        } else if !own.is_empty() {
+            merged.extend_from_slice(own);
+        } else if counts != merged.last().and_then(|last| last.counts) {
+            merged.push(CountRow { index, moved: None, counts });
+        }
+    }
+    merged
+}
+
+fn counts_after(rows: &[CountRow], index: Index) -> Option<Children> {
+    rows.get(..rows.partition_point(|row| row.index <= index))?.last()?.counts
+}
+
+/// Returns the rows at an index, if they end with these counts.
+fn rows_leading_to(counts: Option<Children>, rows: &[CountRow], index: Index) -> &[CountRow] {
+    let at_index = rows.partition_point(|row| row.index < index)..rows.partition_point(|row| row.index <= index);
+    let rows = rows.get(at_index).unwrap_or_default();
+    if rows.last().is_some_and(|last| last.counts == counts) { rows } else { &[] }
+}
+
+fn names_child(rows: &[CountRow]) -> bool {
+    rows.iter().any(|row| row.moved.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each row is an index and the count of running children.
+    fn rows(rows: &[(u64, Option<i64>)]) -> Vec<CountRow> {
+        let row = |&(index, running): &(u64, Option<i64>)| {
+            let counts = running.map(|running| Children { running, ..Children::default() });
+            CountRow { index: Index(index), moved: None, counts }
+        };
+        rows.iter().map(row).collect()
+    }
+
+    #[test]
+    fn known_counts_beat_unknown_ones_in_either_order() {
+        let early = rows(&[(1, Some(0)), (3, Some(-1)), (5, None)]);
+        let late = rows(&[(4, Some(-1)), (7, Some(-2)), (9, None)]);
+        assert_eq!(merge(&early, &late), rows(&[(1, Some(0)), (3, Some(-1)), (7, Some(-2)), (9, None)]));
+        assert_eq!(merge(&late, &early), rows(&[(1, Some(0)), (3, Some(-1)), (4, Some(-1)), (7, Some(-2)), (9, None)]));
+    }
+}

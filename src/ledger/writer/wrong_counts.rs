@@ -1,0 +1,151 @@
+//! Keeps the problems of the check `wrong_count` in step with the stored faults, so that `doctor` says what `audit` says.
+
+use rusqlite::{Connection, Result as Sqlite, params};
+
+use super::problem_rows::{ProblemRow, insert_problem};
+use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
+use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
+use crate::doctor::{Problem, final_pass, wrong_count};
+use crate::ledger::findings::{FaultRow, FindingRow, MergedJob};
+use crate::ledger::reader::problems::mark;
+use crate::ledger::sql::{CachedQueries, stored};
+use crate::types::{Index, Version};
+
+/// Writes the problems of a job's merged faults, none of which had ended before the index `first`.
+pub(super) fn write(conn: &Connection, merged: &MergedJob, first: Index, version: Version) -> Sqlite<()> {
+    let Some(job) = &merged.job else { return Ok(()) };
+    let sql = "SELECT id, found_idx, json FROM problem
+                WHERE object = ?1 AND check_name = ?2 AND namespace = ?3 AND until_idx >= ?4
+               UNION ALL
+               SELECT id, found_idx, json FROM problem
+                WHERE object = ?1 AND check_name = ?2 AND namespace = ?3 AND until_idx IS NULL";
+    let mut rows =
+        conn.rows(sql, params![job.id, Problem::WRONG_COUNT, job.namespace, stored(first)], ProblemRow::read)?;
+    rows.sort_by_key(|row| row.problem.since.index);
+    let mut rows = rows.into_iter().peekable();
+    let mut due = Vec::new();
+    let mut outdated = Vec::new();
+    for fault in &merged.merged.faults {
+        // If several problems turn out to be one, the one that was stored first keeps its IDs.
+        let mut own = Vec::new();
+        while let Some(row) = rows.next_if(|row| fault.end().is_none_or(|end| row.problem.since.index < end)) {
+            let has_ended = row.problem.until.is_some_and(|until| until.index <= fault.since.at.index);
+            if has_ended { outdated.push(row) } else { own.push(row) }
+        }
+        let earlier = own.iter().min_by_key(|row| row.id);
+        let mut problem = problem(conn, fault, &merged.merged.findings, first, version)?;
+        if let Some(earlier) = earlier {
+            keep_from(&earlier.problem, &mut problem, fault);
+        }
+        let row = ProblemRow { id: earlier.and_then(|row| row.id), found: problem.since.index, problem };
+        if own.len() != 1 || earlier.is_some_and(|earlier| !is_stored_alike(&earlier.problem, &row.problem)) {
+            outdated.extend(own);
+            due.push(row);
+        }
+    }
+    for row in outdated.into_iter().chain(rows) {
+        conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+    }
+    // A new row must not take the ID of one that is yet to be written back.
+    due.sort_by_key(|row| row.id.is_none());
+    due.iter().try_for_each(|row| insert_problem(conn, row))
+}
+
+fn is_stored_alike(one: &Problem, other: &Problem) -> bool {
+    serde_json::to_string(&one.as_stored()).ok() == serde_json::to_string(&other.as_stored()).ok()
+}
+
+/// A problem keeps its ID when its start moves. It also keeps its advice, unless this run has tried the remedy.
+fn keep_from(earlier: &Problem, problem: &mut Problem, fault: &FaultRow) {
+    let id = earlier.clone().identified().id;
+    if !earlier.id.is_empty() || id != problem.own_id() {
+        problem.id = id;
+    }
+    if problem.open && earlier.open && !fault.is_current {
+        problem.repair.clone_from(&earlier.repair);
+        problem.hints.clone_from(&earlier.hints);
+    }
+}
+
+fn problem(
+    conn: &Connection,
+    row: &FaultRow,
+    findings: &[FindingRow],
+    first: Index,
+    version: Version,
+) -> Sqlite<Problem> {
+    let begun = findings.partition_point(|own| own.finding.at.index < row.since.at.index);
+    let own = findings.iter().skip(begun).map(|own| &own.finding).take_while(|finding| row.contains(finding.at.index));
+    let mut findings = first_findings(conn, row, first)?;
+    findings.extend(own.cloned());
+    findings.sort_by(|a, b| a.order().cmp(&b.order()));
+    findings.iter_mut().for_each(note_known_count);
+
+    let until = row.until.as_ref().map(|until| match &*until.entry {
+        UNKNOWN_RESULT => FaultEnd::Between { between: (until.index.prev(), until.index) },
+        _ => FaultEnd::Entry(DatedEntry::from(until)),
+    });
+    let mut fault = Fault {
+        namespace: row.job.namespace.clone(),
+        parent: row.job.id.clone(),
+        wrong_now: until.is_none(),
+        since: row.since.clone(),
+        until,
+        counters: row.counters.clone(),
+        groups: row.groups.clone(),
+        causes: row.brief_causes(),
+        leader_change: row.leader_change.clone(),
+        remedy: row.remedy.clone(),
+        known: false,
+        findings,
+    };
+    fault.reconsider_upgrade(version);
+    let mut problems = [wrong_count::problem(&fault)];
+    final_pass(&mut problems);
+    let [mut problem] = problems;
+    if let Some(until) = &mut problem.until
+        && until.time.is_none()
+    {
+        until.time = mark(conn, until.index)?.time;
+    }
+    Ok(problem)
+}
+
+/// A stored finding has no count. The wording only asks whether one was known, because the fault has the numbers.
+fn note_known_count(finding: &mut Finding) {
+    let last_number = if finding.end().is_none() { finding.final_value } else { finding.stored };
+    if finding.kind == FindingKind::Negative || last_number.is_some() {
+        finding.count.get_or_insert(WrongCount { now: 0, should_be: 0, worst: 0 });
+    }
+}
+
+/// Returns the findings that a fault's description needs among those that had ended before the index `first`. For each
+/// symptom, those are the first one, and the first whose entry is described.
+fn first_findings(conn: &Connection, fault: &FaultRow, first: Index) -> Sqlite<Vec<Finding>> {
+    let mut findings = Vec::new();
+    if first <= fault.since.at.index {
+        return Ok(findings);
+    }
+    let of_symptom = "FROM finding WHERE (parent, kind, counter, namespace) = (?1, ?2, ?3, ?4) AND idx >= ?5";
+    let sql = format!(
+        "{} WHERE +lasts = 0 AND +until_idx < ?6
+              AND id IN ((SELECT id {of_symptom} ORDER BY idx LIMIT 1),
+                         (SELECT id {of_symptom} AND detail NOT NULL ORDER BY idx LIMIT 1))",
+        FindingRow::SELECT
+    );
+    for kind in [FindingKind::Drift, FindingKind::Negative] {
+        for counter in Counter::ALL {
+            let job = &fault.job;
+            let values = params![
+                job.id,
+                kind.name(),
+                counter.name(),
+                job.namespace,
+                stored(fault.since.at.index),
+                stored(first)
+            ];
+            findings.extend(conn.rows(&sql, values, |row| Ok(FindingRow::read(row)?.finding))?);
+        }
+    }
+    Ok(findings)
+}
