@@ -143,6 +143,15 @@ impl Audit<'_> {
         self.audited.rebased.retain(|index| *index >= before);
     }
 
+    /// Shortens the lists of guilty entries to the first and the recent ones, for a caller that has passed on the others.
+    pub(crate) fn forget_old_guilty_entries(&mut self) {
+        let kept = self.findings.faults.values_mut().flatten().flat_map(KeptFault::outline_mut);
+        for (_, entries) in kept.flat_map(|kept| &mut kept.finding.worsened) {
+            let first = entries.first().copied();
+            entries.retain(|entry| *entry >= self.forgotten.before || Some(*entry) == first);
+        }
+    }
+
     pub fn forgotten(&self) -> ForgottenFindings {
         self.forgotten
     }

@@ -93,6 +93,7 @@ impl Subscriber for Audit<'_> {
         // The accounts of the parents show whether a wrong count of children lasts up to the snapshot.
         let goes_on = |finding: &Finding| stretch.is_some() && finding.children_counter().is_some();
         if stretch.is_none() {
+            self.children.end_turned_faults(at.index, rebased.state, &mut self.findings);
             self.children = ChildrenDetector::default();
         }
         self.lacks_base = false;

@@ -22,6 +22,7 @@ impl Auditor<'_> {
         let saved = self.save(&changed, state, notes)?;
         let news = changed.has_new.then(|| saved.unwrap_or_else(|| self.audit.changed_results(&changed, state)));
         self.audit.forget_settled(state);
+        self.audit.forget_old_guilty_entries();
         Ok(news)
     }
 
@@ -92,5 +93,6 @@ impl Auditor<'_> {
         faults.retain(|fault| fault.wrong_now && !changed.jobs.contains(&fault.key()));
         faults.extend(self.audit.changed_outlines(&changed, state));
         self.audit.forget_settled(state);
+        self.audit.forget_old_guilty_entries();
     }
 }

@@ -125,6 +125,18 @@ impl ParentAccount {
         verdicts
     }
 
+    /// Returns true if an error has changed its sign unseen, so that its earlier causes cannot explain it. `observed` is
+    /// the balance at the entry `index`.
+    pub fn has_turned_unseen(&self, index: Index, observed: &Balance) -> bool {
+        let has_turned = |history: &CounterHistory, counter: Counter| {
+            let opposite = 0.cmp(&history.known_shift);
+            history.drift.is_presumed_before(index)
+                && opposite.is_ne()
+                && observed.error[counter].sign() == Some(opposite)
+        };
+        has_turned(&self.pending, Counter::Pending) || has_turned(&self.running, Counter::Running)
+    }
+
     /// Applies the events of one entry.
     pub fn record(&mut self, entry: &SentEntry, events: &[CountEvent]) -> Vec<CounterVerdict> {
         let before = self.balance;
@@ -337,6 +349,11 @@ impl CountSymptom {
             (true, false, None) => SymptomChange::Ended,
             (true, false, Some(last)) => SymptomChange::EndedAfter(last),
         }
+    }
+
+    /// Returns true if the symptom is only taken to have been there just before this entry.
+    fn is_presumed_before(&self, index: Index) -> bool {
+        self.is_present && self.certain_until.is_some_and(|last| last < index.prev())
     }
 
     /// The symptom is no longer taken to be there, although its absence is not certain.

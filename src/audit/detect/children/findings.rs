@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::account::{CounterVerdict, ParentAccount, SentEntry, SymptomChange};
+use super::can_be_cause;
 use super::explanation::{CauseContext, CountSource, registration_clause};
 use crate::audit::fault::negative;
 use crate::audit::fault::{FaultEnd, WrongCount};
@@ -10,7 +11,7 @@ use crate::audit::finding::{Cause, Counter, Finding, FindingKind};
 use crate::audit::list::{FindingId, FindingList};
 use crate::replay::clock::EntryRef;
 use crate::replay::counts::{Balance, CountEvent};
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 
 /// What one entry or snapshot did to one parent.
 pub(super) struct ParentEvents<'e> {
@@ -30,6 +31,11 @@ pub(super) struct AuditedParent {
 
 impl AuditedParent {
     pub fn record(&mut self, happened: &ParentEvents<'_>, findings: &mut FindingList<'_>) {
+        if let [.., CountEvent::Observed(balance)] = happened.events
+            && !can_be_cause(happened.events)
+        {
+            self.end_if_turned(happened.parent, happened.entry.at.index, balance, findings);
+        }
         let is_recreated = self.account.is_parent_removed() && happened.events.contains(&CountEvent::ParentCreated);
         let before = self.account.balance();
         for verdict in self.account.record(happened.entry, happened.events) {
@@ -64,6 +70,21 @@ impl AuditedParent {
             self.update(FindingKind::Drift, counter, verdict.drift, happened.entry, findings);
             self.update(FindingKind::Negative, counter, verdict.negative, happened.entry, findings);
         }
+    }
+
+    /// Ends the fault before the entry `index`, if the balance there belongs to a new one.
+    pub fn end_if_turned(&mut self, parent: &JobKey, index: Index, balance: &Balance, findings: &mut FindingList<'_>) {
+        if self.account.has_turned_unseen(index, balance) {
+            self.end_unseen(parent, index.prev(), findings);
+        }
+    }
+
+    /// Ends the open findings at an index by which the parent's earlier counts are known to have been gone.
+    pub fn end_unseen(&mut self, parent: &JobKey, index: Index, findings: &mut FindingList<'_>) {
+        let entry = &SentEntry { at: EntryRef { index, ..EntryRef::default() }, sender: None };
+        let events = &[CountEvent::Stored(None)];
+        self.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
+        self.account.lose_track(index);
     }
 
     pub fn has_open_finding(&self) -> bool {

@@ -143,12 +143,15 @@ impl ChildrenDetector {
         let Some(state) = next_state else { return };
         for (parent, audited) in &mut self.unseen {
             if let Some(job) = state.job(parent).filter(|job| gap.contains(&job.indexes.create)) {
-                let absent = job.indexes.create.prev();
-                let entry = &SentEntry { at: EntryRef { index: absent, ..EntryRef::default() }, sender: None };
-                let events = &[CountEvent::Stored(None)];
-                audited.record(&ParentEvents { parent, entry, events, source: CountSource::Replay }, findings);
-                audited.account.lose_track(absent);
+                audited.end_unseen(parent, job.indexes.create.prev(), findings);
             }
+        }
+    }
+
+    /// Ends the faults whose errors have another sign in the snapshot at `index` than before the last gap.
+    pub fn end_turned_faults(&mut self, index: Index, state: &State, findings: &mut FindingList<'_>) {
+        for (parent, audited) in &mut self.unseen {
+            audited.end_if_turned(parent, index, &Balance::in_state(parent, state), findings);
         }
     }
 
