@@ -93,6 +93,8 @@ const REMOVE: &[&str] = &[
              SELECT namespace, job FROM job_row WHERE idx <= (SELECT idx FROM base)
              UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))",
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
+    "DELETE FROM guilty_entry AS old WHERE idx <= ?1 AND NOT EXISTS (
+         SELECT 1 FROM fault WHERE namespace = old.namespace AND job = old.job AND idx <= old.idx)",
     // The new base was replayed past any unreadable entry, so the last such finding stays as a warning. A count that is
     // still wrong keeps the first time that it went below zero, and the first for which the children are known.
     "DELETE FROM finding AS old WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1 AND id IS NOT (

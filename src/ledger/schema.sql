@@ -139,12 +139,21 @@ CREATE TABLE fault (
     cause_idx INTEGER,         -- the guilty entry
     cause_by TEXT,             -- who sent that entry
     explanation TEXT,          -- the cause, for people
-    causes TEXT NOT NULL,      -- JSON: all causes, the oldest first
+    causes TEXT NOT NULL,      -- JSON: all causes, the oldest first, each with its first 1,000 entries
     leader_change TEXT,        -- JSON: the last leader election before it
     right_idx INTEGER          -- if entry is snapshot: an earlier index at which the counts are known to have been right
 );
 CREATE INDEX fault_by_idx ON fault (idx);
 CREATE INDEX fault_by_end ON fault (lasts, until_idx, job, namespace);
+
+-- The further entries of a cause that has struck more often than fault.causes lists.
+CREATE TABLE guilty_entry (
+    namespace TEXT NOT NULL,
+    job TEXT NOT NULL,
+    idx INTEGER NOT NULL,
+    rule TEXT NOT NULL,        -- the mechanism
+    PRIMARY KEY (namespace, job, idx, rule)
+) WITHOUT ROWID;
 
 -- The wrong counters of faults one by one, and whatever else the audit found.
 CREATE TABLE finding (

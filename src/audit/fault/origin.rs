@@ -4,8 +4,6 @@ use std::cmp::{Ordering, Reverse};
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use serde::Deserialize;
-
 use super::{DatedEntry, Fault, FaultCause, FaultEnd};
 use crate::audit::finding::{Counter, Finding, FindingKind, Rule};
 use crate::fsm::state::State;
@@ -13,11 +11,10 @@ use crate::replay::clock::EntryRef;
 use crate::replay::counts::Balance;
 use crate::types::{Index, JobKey, Term};
 
-#[derive(Deserialize)]
 pub(crate) struct FaultOrigin {
-    since: DatedEntry,
-    causes: Vec<FaultCause>,
-    leader_change: Option<DatedEntry>,
+    pub since: DatedEntry,
+    pub causes: Vec<FaultCause>,
+    pub leader_change: Option<DatedEntry>,
 }
 
 impl Fault {

@@ -10,7 +10,7 @@ use crate::audit::fault::FaultCause;
 use crate::audit::finding::{Cause, Finding, FindingKind, Rule};
 use crate::audit::restore;
 use crate::replay::clock::EntryRef;
-use crate::types::Index;
+use crate::types::{Index, Term};
 
 /// Returns false for the cause that only says that a count was already wrong in some state.
 pub(super) fn is_known(cause: &Cause) -> bool {
@@ -29,6 +29,11 @@ pub(super) fn unknown(index: Index) -> Cause {
 /// Returns true if a known cause of something that began at `start` stands.
 pub(super) fn counts(cause: &Cause, side: Side, start: Index, authority: &Authority) -> bool {
     is_known(cause) && !is_refuted(cause.at.index, side, start, authority)
+}
+
+/// Returns true if both causes are the same, and only the `other` names who sent its entry. A copy can lack the token.
+pub(super) fn adds_sender(other: &Cause, own: &Cause) -> bool {
+    other.at.index == own.at.index && other.mechanism() == own.mechanism() && other.by.is_some() && own.by.is_none()
 }
 
 /// A purge makes a count wrong only when its job comes back, so the other side must have replayed both entries.
@@ -62,14 +67,20 @@ pub(super) fn share_out(faults: &mut [FaultRow], merged: &[MergedPeriod], rows: 
         // If both sides describe the same entry, the first description stays.
         members.sort_by_key(|number| rows.get(*number).map(|row| Some(row.side()) != authority.side_at(period.start)));
         for (number, row) in members.into_iter().filter_map(|number| Some((number, rows.get(number)?))) {
-            let first = if period.heirs_of.contains(&number) { Index(0) } else { period.start };
+            let is_heir = period.heirs_of.contains(&number);
             for cause in row.causes.iter().filter(|cause| is_known(&cause.first)) {
                 let mut entries = cause.entries.clone();
                 entries.retain(|&entry| {
-                    let is_within = period.contains(entry) || (first..=row.start()).contains(&entry);
+                    let is_within = period.contains(entry) || (is_heir && entry <= row.start());
                     is_within && !is_refuted(entry, row.side(), row.start(), authority)
                 });
-                add(&mut fault.causes, cause, entries);
+                add(&mut fault.causes, cause, entries, if is_heir { unread_entries(cause) } else { 0 });
+            }
+        }
+        for other in period.heirs_of.iter().filter_map(|number| rows.get(*number)).flat_map(|row| &row.causes) {
+            for own in fault.causes.iter_mut().filter(|own| adds_sender(&other.first, &own.first)) {
+                own.first = other.first.clone();
+                own.explanation.clone_from(&other.explanation);
             }
         }
         fault.causes.sort_by_key(|cause| cause.first.at.index);
@@ -79,19 +90,25 @@ pub(super) fn share_out(faults: &mut [FaultRow], merged: &[MergedPeriod], rows: 
     }
 }
 
+/// A stored cause can have old entries that no commit needs to read.
+fn unread_entries(cause: &FaultCause) -> usize {
+    cause.times.saturating_sub(cause.entries.len())
+}
+
 /// Adds some entries of a cause.
-fn add(causes: &mut Vec<FaultCause>, cause: &FaultCause, mut entries: BTreeSet<Index>) {
+fn add(causes: &mut Vec<FaultCause>, cause: &FaultCause, mut entries: BTreeSet<Index>, mut unread: usize) {
     let Some(&earliest) = entries.first() else { return };
     let mut described = describe(cause, earliest);
     if let Some(position) = causes.iter().position(|known| known.first.mechanism() == cause.first.mechanism()) {
         let mut known = causes.remove(position);
+        unread += unread_entries(&known);
         entries.append(&mut known.entries);
-        let rank = |cause: &FaultCause| (cause.first.at.index, cause.first.at.term.0 == 0, cause.first.by.is_none());
+        let rank = |cause: &FaultCause| (cause.first.at.index, cause.first.at.term == Term::default());
         if rank(&known) <= rank(&described) {
             described = known;
         }
     }
-    causes.push(FaultCause { times: entries.len(), entries, ..described });
+    causes.push(FaultCause { times: entries.len() + unread, entries, ..described });
 }
 
 /// Returns a cause without its entries, as it struck at one of them. A ledger has the details of only its first entry.

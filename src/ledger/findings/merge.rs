@@ -206,10 +206,13 @@ fn beginning_of_finding(start: Index, rows: &[&FindingRow], authority: &Authorit
     let mut best = (*candidates().max_by_key(rank)?).clone();
     for other in candidates() {
         best.finding.committed = surest(best.finding.committed, other.finding.committed);
-        if let Some(cause) = &other.finding.cause
-            && !best.finding.cause.as_ref().is_some_and(causes::is_known)
-            && causes::counts(cause, other.side(), start, authority)
-        {
+        let Some(cause) = &other.finding.cause else { continue };
+        let own = best.finding.cause.as_ref();
+        if own.is_some_and(|own| causes::adds_sender(cause, own)) {
+            best.finding.cause = Some(cause.clone());
+            // The detail names the sender of a parent's registration.
+            best.finding.detail.clone_from(&other.finding.detail);
+        } else if !own.is_some_and(causes::is_known) && causes::counts(cause, other.side(), start, authority) {
             best.finding.cause = Some(cause.clone());
         }
     }

@@ -9,11 +9,12 @@
 //! | `rows` | It has the rows of both tables as values. |
 //! | `authority` | It says whose word counts at each index. |
 //! | `merge`, with `periods`, `turns` and `causes` | It merges the rows of one job, under the law of the parts. |
-//! | `store` | It reads and writes the tables. |
+//! | `store`, with `guilty_entries` | It reads and writes the tables. |
 //! | `recall` | It gives a run's faults what only the ledger knows. |
 
 mod authority;
 mod causes;
+pub(super) mod guilty_entries;
 mod merge;
 mod periods;
 mod recall;
@@ -123,12 +124,17 @@ pub(super) fn merge(
 }
 
 /// Writes the rows that the merging has changed, and notes for each job whether it has any.
-pub(super) fn write(conn: &Connection, jobs: &mut [MergedJob]) -> Result<()> {
+pub(super) fn write(conn: &Connection, jobs: &mut [MergedJob], scope: &MergeScope<'_>) -> Result<()> {
     let mut faults = TableChanges::default();
     let mut findings = TableChanges::default();
     for job in jobs {
         store::add_dates(conn, &mut job.merged)?;
         job.has_changed = faults.add(&job.sources.faults, &job.merged.faults);
+        if let Some(key) = &job.job
+            && job.has_changed
+        {
+            guilty_entries::write(conn, key, &job.merged.faults, scope.first)?;
+        }
         job.has_changed |= findings.add(&job.sources.findings, &job.merged.findings);
     }
     faults.write::<FaultRow>(conn)?;

@@ -1,24 +1,27 @@
 //! Completes the faults of a run with what the ledger knows from earlier runs.
 
-use rusqlite::{Connection, OptionalExtension, Result, params};
+use rusqlite::{Connection, Result, params};
 
+use super::guilty_entries;
+use super::rows::FaultRow;
 use crate::audit::fault::Fault;
 use crate::audit::fault::origin::FaultOrigin;
-use crate::ledger::sql::{CachedQueries, int};
+use crate::ledger::sql::{CachedQueries, int, stored};
+use crate::types::Index;
 
-/// Gives faults that are older than the log the beginning and the causes that the ledger knows.
-pub fn recall<'f>(conn: &Connection, faults: impl Iterator<Item = &'f mut Fault>) -> Result<()> {
-    let sql = "SELECT json_object('since', json_object('index', idx, 'term', term, 'entry', entry, 'time', time,
-                                                       'time_from', time_from),
-                                  'causes', json(causes), 'leader_change', json(leader_change))
-                 FROM fault WHERE namespace = ? AND job = ? AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
-                  AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))";
-    let mut known = conn.prepare_cached(sql)?;
-    for fault in faults.filter(|fault| fault.since.at.is_state()) {
-        let subject = params![fault.namespace, fault.parent, int(fault.since.at.index.0)];
-        let origin = known.query_row(subject, |row| row.get::<_, String>(0)).optional()?;
-        if let Some(origin) = origin.and_then(|origin| serde_json::from_str::<FaultOrigin>(&origin).ok()) {
-            fault.begin_with(origin);
+/// Gives faults that are older than the log the beginning and the causes that the ledger knows. A long list of guilty
+/// entries is complete only from the index `first` on.
+pub fn recall(conn: &Connection, faults: &mut [Fault], first: Index) -> Result<()> {
+    let sql = format!(
+        "{} WHERE namespace = ?1 AND job = ?2 AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
+              AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))",
+        FaultRow::SELECT
+    );
+    for fault in faults.iter_mut().filter(|fault| fault.since.at.is_state()) {
+        let subject = params![fault.namespace, fault.parent, stored(fault.since.at.index)];
+        if let Some(mut row) = conn.rows(&sql, subject, FaultRow::read)?.pop() {
+            guilty_entries::read(conn, &mut row, first)?;
+            fault.begin_with(FaultOrigin { since: row.since, causes: row.causes, leader_change: row.leader_change });
             recall_details(conn, fault)?;
         }
     }

@@ -1,6 +1,6 @@
 //! The rows of the tables `fault` and `finding`, as values that can be merged and compared.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rusqlite::types::Value;
@@ -8,6 +8,7 @@ use rusqlite::{Result as Sqlite, Row};
 use serde::Serialize;
 
 use super::authority::Side;
+use super::guilty_entries::LISTED_ENTRIES;
 use super::periods::{EndKind, Period, PeriodEnd};
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount, counter_named};
@@ -131,15 +132,15 @@ impl FaultRow {
         self.since.at.index <= index && self.end().is_none_or(|end| index < end)
     }
 
-    /// Returns the causes without their lists of entries, which can grow with every launch.
-    pub fn brief_causes(&self) -> Vec<FaultCause> {
-        let brief = |cause: &FaultCause| FaultCause {
+    /// Returns the causes with those of their entries that the row lists.
+    pub fn listed_causes(&self) -> Vec<FaultCause> {
+        let listed = |cause: &FaultCause| FaultCause {
             first: cause.first.clone(),
-            entries: BTreeSet::new(),
+            entries: cause.entries.iter().copied().take(LISTED_ENTRIES).collect(),
             explanation: cause.explanation.clone(),
             ..*cause
         };
-        self.causes.iter().map(brief).collect()
+        self.causes.iter().map(listed).collect()
     }
 
     pub(super) fn period(&self) -> Period {
@@ -187,7 +188,7 @@ impl TableRow for FaultRow {
             cause.map(|cause| stored(cause.first.at.index)).into(),
             cause.and_then(|cause| cause.first.by.as_deref()).map(text).into(),
             cause.map(|cause| text(&cause.explanation)).into(),
-            json(&self.causes).into(),
+            json(&self.listed_causes()).into(),
             self.leader_change.as_ref().map(json).into(),
             self.right_at.map(stored).into(),
         ]

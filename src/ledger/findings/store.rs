@@ -5,12 +5,14 @@ use std::collections::HashMap;
 use rusqlite::types::Value;
 use rusqlite::{Connection, Result as Sqlite, params, params_from_iter};
 
+use super::guilty_entries;
 use super::merge::JobRows;
 use super::rows::{FaultRow, FindingRow, TableRow};
+use crate::audit::fault::DatedEntry;
 use crate::ledger::job_ids::JobIds;
 use crate::ledger::reader::counts::findings::dated_entry;
 use crate::ledger::sql::{CachedQueries, stored};
-use crate::replay::clock::{EntryRef, EntryTime};
+use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
 use crate::types::{Index, Term};
 
 /// Reads the rows of some jobs that had not ended before the index `first`.
@@ -26,34 +28,53 @@ pub(super) fn read(conn: &Connection, first: Index, jobs: &JobIds) -> Sqlite<Job
     let values = params![stored(first), jobs];
     let mut findings = conn.rows(&lasting, values, FindingRow::read)?;
     findings.extend(conn.rows(&single, values, FindingRow::read)?);
-    Ok(JobRows { faults: conn.rows(&faults, values, FaultRow::read)?, findings })
+    let mut faults = conn.rows(&faults, values, FaultRow::read)?;
+    for fault in &mut faults {
+        guilty_entries::read(conn, fault, first)?;
+    }
+    Ok(JobRows { faults, findings })
 }
 
-/// Gives the entries that only the merging has brought up their terms and times.
+/// Gives the entries that only the merging has brought up their terms and times. A time that a copy in JSON has taken
+/// from an entry's body gives way to the entry's own, if the ledger has that.
 pub(super) fn add_dates(conn: &Connection, rows: &mut JobRows) -> Sqlite<()> {
     for fault in &mut rows.faults {
-        add_date(conn, &mut fault.since.at, &mut fault.since.time)?;
+        for DatedEntry { at, time } in fault.leader_change.iter_mut().chain([&mut fault.since]) {
+            *time = date(conn, at, *time)?;
+        }
         for cause in &mut fault.causes {
-            add_date(conn, &mut cause.first.at, &mut cause.time)?;
+            cause.time = date(conn, &mut cause.first.at, cause.time)?;
+        }
+        if let Some(until) = &mut fault.until {
+            until.time = best_time(conn, until, until.time)?;
         }
     }
     for FindingRow { finding, .. } in &mut rows.findings {
         if finding.until.is_some() {
-            add_date(conn, &mut finding.at, &mut None)?;
+            date(conn, &mut finding.at, None)?;
         }
         if let Some(cause) = &mut finding.cause {
-            add_date(conn, &mut cause.at, &mut None)?;
+            date(conn, &mut cause.at, None)?;
         }
     }
     Ok(())
 }
 
-fn add_date(conn: &Connection, at: &mut EntryRef, time: &mut Option<EntryTime>) -> Sqlite<()> {
-    if at.term == Term::default() {
-        *at = dated_entry(conn, at.index, at.entry.clone())?;
-        *time = at.time;
+/// Gives an entry its term if it lacks one, and returns its time.
+fn date(conn: &Connection, at: &mut EntryRef, time: Option<EntryTime>) -> Sqlite<Option<EntryTime>> {
+    if at.term != Term::default() {
+        return best_time(conn, at, time);
     }
-    Ok(())
+    *at = dated_entry(conn, at.index, at.entry.clone())?;
+    Ok(time.or(at.time))
+}
+
+fn best_time(conn: &Connection, at: &EntryRef, time: Option<EntryTime>) -> Sqlite<Option<EntryTime>> {
+    if time.is_some_and(|time| time.time_from != Some(TimeSource::Body)) || (time.is_none() && at.is_state()) {
+        return Ok(time);
+    }
+    let stored = dated_entry(conn, at.index, at.entry.clone())?.time;
+    Ok(stored.filter(|stored| stored.time_from.is_none()).or(time))
 }
 
 /// The changes to one table. New rows are inserted last and in order, so that their IDs follow the log.

@@ -85,14 +85,14 @@ impl FindingWriter {
         self.refuted.extend(merged.iter().flat_map(MergedJob::refuted_faults).cloned());
 
         let earlier_alarms = OpenAlarms::read(conn, &jobs)?;
-        findings::write(conn, &mut merged)?;
+        findings::write(conn, &mut merged, &scope)?;
         earlier_alarms.list_newer_as_unreported(conn, &jobs)?;
         if let Some(version) = version {
             for job in merged.iter().filter(|job| job.has_changed || scope.authority.has_states_of(Side::Run)) {
                 wrong_counts::write(conn, job, scope.first, version)?;
             }
         }
-        findings::recall(conn, batch.audited.faults.iter_mut())
+        findings::recall(conn, &mut batch.audited.faults, batch.complete_from)
     }
 }
 

@@ -93,7 +93,7 @@ fn problem(
         until,
         counters: row.counters.clone(),
         groups: row.groups.clone(),
-        causes: row.brief_causes(),
+        causes: row.listed_causes(),
         leader_change: row.leader_change.clone(),
         remedy: row.remedy.clone(),
         known: false,
