@@ -2,6 +2,7 @@
 //! the lasting faults and the open problems are then those of a recorder that never stopped.
 //!
 //! Problems that have ended, and details that only an earlier copy knew, may say less, but never contradict it.
+//! `compacted_copies.rs` has the law for copies that leave gaps.
 
 use std::collections::BTreeSet;
 
@@ -16,9 +17,10 @@ use crate::support::dice::{Dice, seed};
 const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
 
 /// These queries must give the same rows on both ledgers.
-const SAME: [&str; 10] = [
+const SAME: [&str; 11] = [
     GAPS,
     CHILDREN,
+    "SELECT * FROM v_negative",
     "SELECT * FROM count_gap",
     // Each server writes its own first entry.
     "SELECT * FROM entry WHERE idx > 1",

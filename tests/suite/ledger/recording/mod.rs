@@ -2,6 +2,7 @@
 //! while the log grows.
 
 mod any_order;
+mod compacted_copies;
 mod copies;
 mod cuts;
 mod following;

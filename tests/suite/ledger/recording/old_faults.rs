@@ -160,6 +160,19 @@ fn a_recorder_forgets_the_repeats_of_an_open_fault_and_stores_the_same() {
 }
 
 #[test]
+#[ignore = "runs in CI"]
+fn a_long_list_of_guilty_entries_stays_whole_and_out_of_the_row() {
+    let ledger = TestLedger::new();
+    let log = Story::Arriving("running").write(1200, &ledger);
+    record_in_steps(&log, RULES, &ledger.path, 150);
+    let listed = "SELECT json_array_length(causes, '$[1].entries'), causes ->> '$[1].times' FROM fault";
+    assert_eq!(ledger.ask(listed), "1000|1199\n");
+    let [stored, replayed] =
+        [&ledger.path, &log].map(|path| run_to(1, &["audit", "--jq", ".faults[].causes[].entries", path]));
+    assert_eq!(stored.stdout, replayed.stdout);
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_recorder_stores_the_same_faults_however_often_it_commits() {
     for (log, rules) in [("horizontal_hey", "1.0.4"), ("oracles/real-2.0.5/s1", "2.0.5")] {

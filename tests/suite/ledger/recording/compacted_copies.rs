@@ -1,0 +1,199 @@
+//! The law of the copies for compacted copies, which leave gaps. Each true fact that the ledger of one copy has is also in
+//! the ledger of all copies, in any order, and nothing false is added.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::ops::RangeInclusive;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::TestLedger;
+use crate::support::commands::{fixture, run_to};
+use crate::support::dice::{Dice, seed};
+use crate::support::parts::RecordedLog;
+use crate::support::sampling;
+
+/// Each row of these queries is a fact.
+const FACTS: [&str; 5] = [
+    "WITH RECURSIVE every (at) AS (SELECT 1 UNION ALL SELECT at + 1 FROM every WHERE at < (SELECT max(idx) FROM entry))
+     SELECT 'counts', at, namespace, parent, pending, running, dead
+       FROM v_children CROSS JOIN every ON at >= from_idx AND (until_idx IS NULL OR at < until_idx)",
+    "SELECT 'negative', idx, namespace, parent, counter, value, child, status_before, status_after
+       FROM v_negative WHERE child NOT NULL",
+    "SELECT 'cause', entry.value, namespace, job, cause.value ->> 'rule'
+       FROM fault, json_each(causes) cause, json_each(cause.value, '$.entries') entry
+      WHERE groups = '{}' AND cause.value ->> 'rule' != 'base'",
+    "SELECT 'start', idx, namespace, job FROM fault WHERE groups = '{}' AND entry != 'snapshot'",
+    "SELECT 'end', until_idx, namespace, job FROM fault WHERE groups = '{}' AND until_entry NOT IN ('snapshot', 'unknown')",
+];
+
+const FAULTS: &str =
+    "SELECT namespace, job, idx, until_idx, iif(cause_rule IN ('base', 'unexplained'), NULL, cause_idx)
+                        FROM fault ORDER BY 1, 2, 3";
+
+const WRONG_COUNTS: &str = "SELECT namespace, object, idx, until_idx, cause_idx FROM problem
+                             WHERE check_name = 'wrong_count' ORDER BY 1, 2, 3";
+
+fn facts(ledger: &TestLedger) -> BTreeSet<String> {
+    FACTS.iter().flat_map(|sql| Vec::from_iter(ledger.ask(sql).lines().map(str::to_owned))).collect()
+}
+
+/// The recordings are of this version, and a short copy would leave it to a guess.
+fn ledger_of<'c>(copies: impl IntoIterator<Item = &'c TempDir>) -> TestLedger {
+    let ledger = TestLedger::new();
+    for copy in copies {
+        add(&ledger, copy);
+    }
+    ledger
+}
+
+fn add(ledger: &TestLedger, copy: &TempDir) {
+    ledger.add(&["--rules", "1.11.3", copy.path().to_str().unwrap()]);
+}
+
+#[derive(Debug)]
+struct CompactedCopy {
+    entries: RangeInclusive<u64>,
+    snapshot: u64,
+}
+
+impl CompactedCopy {
+    fn draw(snapshots: &[u64], dice: &mut Dice) -> Self {
+        let snapshot = snapshots[dice.below(snapshots.len())];
+        let first = snapshot.saturating_sub(20 + dice.below(snapshot as usize / 2) as u64).max(25);
+        CompactedCopy { entries: first..=snapshot + 2 + dice.below(60) as u64, snapshot }
+    }
+
+    fn cut_from(&self, log: &RecordedLog) -> TempDir {
+        log.part(|index| self.entries.contains(&index), &[self.snapshot])
+    }
+}
+
+/// Returns the number of true facts that the copies proved alone.
+fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy]) -> usize {
+    let folders = Vec::from_iter(copies.iter().map(|copy| copy.cut_from(log)));
+    let ledger = ledger_of(&folders);
+    let together = facts(&ledger);
+    let alone = BTreeSet::from_iter(folders.iter().flat_map(|folder| facts(&ledger_of([folder]))));
+    let proven = &alone & truth;
+    assert_eq!(&proven - &together, BTreeSet::new(), "lost with {copies:?}");
+    assert_eq!(&together - truth, BTreeSet::new(), "false with {copies:?}");
+    assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{copies:?}");
+    proven.len()
+}
+
+fn truth(log: &RecordedLog, last: u64) -> BTreeSet<String> {
+    facts(&ledger_of([&log.part(|index| index <= last, &[])]))
+}
+
+#[test]
+fn an_older_copy_that_ends_among_reconstructed_entries_removes_nothing() {
+    let log = RecordedLog::open("compacted/parts/busy.tar.xz");
+    let [older, newer] = [200, 300].map(|index| *log.snapshots.range(index..).next().unwrap().0);
+    let copies = [
+        CompactedCopy { entries: 100..=newer + 5, snapshot: newer },
+        CompactedCopy { entries: 150..=older + 20, snapshot: older },
+    ];
+    let proven = try_law(&log, &truth(&log, newer + 5), &copies);
+    assert!(proven >= 300, "{proven}");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn holds_for_three_copies_in_any_order() {
+    let rounds = sampling::size(2, 40);
+    for name in ["compacted/parts/busy.tar.xz", "compacted/parts/random.tar.xz"] {
+        let log = RecordedLog::open(name);
+        let truth = truth(&log, u64::MAX);
+        let snapshots = Vec::from_iter(log.snapshots.range(100..).map(|(index, _)| *index));
+        let mut dice = Dice(seed(133));
+        let mut proven = 0;
+        for _ in 0..rounds {
+            proven += try_law(&log, &truth, &[(); 3].map(|()| CompactedCopy::draw(&snapshots, &mut dice)));
+        }
+        println!("{name}: the copies proved {proven} facts in {rounds} rounds");
+        assert!(proven >= 200 * rounds, "{name}: {proven}");
+    }
+}
+
+fn ledger_of_fixtures(folder: &str, copies: &[&str]) -> TestLedger {
+    let ledger = TestLedger::new();
+    for copy in copies {
+        ledger.add(&[&fixture(&format!("compacted/{folder}/{copy}.tar.xz"))]);
+    }
+    ledger
+}
+
+#[test]
+fn an_older_copy_keeps_an_exact_end_and_the_ids() {
+    let ledger = ledger_of_fixtures("purge", &["healed"]);
+    let faults = "SELECT id, idx, until_idx, until_entry FROM fault WHERE job = 'etl'";
+    let problems =
+        || ledger.run(0, &["doctor", "--all", "--jq", ".problems[] | select(.object == \"etl\") | .id"]).stdout;
+    let before = (ledger.ask(faults), problems());
+    assert!(before.0.contains("|62|71|ReconcileJobSummaries"), "{before:?}");
+    ledger.add(&[&fixture("compacted/purge/raft.tar.xz")]);
+    assert_eq!((ledger.ask(faults), problems()), before);
+}
+
+#[test]
+fn a_copy_that_adds_no_fact_leaves_the_file_alone() {
+    let ledger = ledger_of_fixtures("purge", &["night-1", "healed"]);
+    let before = fs::read(&ledger.path).unwrap();
+    for copy in ["healed", "night-1"] {
+        ledger.add(&[&fixture(&format!("compacted/purge/{copy}.tar.xz"))]);
+    }
+    assert!(fs::read(&ledger.path).unwrap() == before);
+}
+
+/// `ops` purges `slow` at entry 166, and `ci` does so again at entry 650, which only the second copy has.
+#[test]
+#[ignore = "runs in CI"]
+fn a_copy_inside_a_gap_gives_doctor_and_audit_the_later_purge() {
+    for order in [["first", "third", "second"], ["third", "first", "second"], ["third", "second", "first"]] {
+        let ledger = ledger_of_fixtures("two-purges", &order);
+        let of_audit = ledger.run(1, &["audit", "--jq", "[.faults[].causes[] | [.index, .by]]"]).json();
+        let open = "[.problems[] | select(.open and .check == \"wrong_count\") | .cause | [.index, .by]]";
+        assert_eq!(of_audit, json!([[650, "ci"]]), "{order:?}");
+        assert_eq!(ledger.run(1, &["doctor", "--jq", open]).json(), of_audit, "{order:?}");
+        assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{order:?}");
+    }
+}
+
+/// Running of `cron` is too low in the first copy. A child that lost its parent in the gap leaves it too high.
+#[test]
+fn an_error_with_the_opposite_sign_is_a_new_fault() {
+    let second = fixture("compacted/opposite-errors/second.tar.xz");
+    let in_order = ledger_of_fixtures("opposite-errors", &["first"]);
+    run_to(1, &["audit", "--db", &in_order.path, "--fail-on", "new", &second]);
+    for ledger in [in_order, ledger_of_fixtures("opposite-errors", &["second", "first"])] {
+        let faults = ledger.ask("SELECT lasts, cause_rule FROM fault WHERE job = 'cron' ORDER BY idx");
+        assert!(faults.ends_with("0|parent_recreated\n1|base\n"), "{faults}");
+        assert!(ledger.run(1, &["audit"]).stdout.contains("periodic-1798920135"));
+    }
+}
+
+#[test]
+fn an_error_with_the_opposite_sign_after_a_hole_is_a_new_fault() {
+    let [mut log, later] =
+        ["first", "second"].map(|copy| RecordedLog::open(&format!("compacted/opposite-errors/{copy}.tar.xz")));
+    log.entries.extend(later.entries.iter().cloned());
+    log.snapshots.extend(later.snapshots.clone());
+    for first_after_hole in [0, 318] {
+        let joined = log.part(|index| index <= 227 || index >= first_after_hole, &[225, 317]);
+        let open = "[.faults[] | select(.parent == \"cron\") | .causes[].rule]";
+        assert_eq!(run_to(1, &["audit", "--jq", open, joined.path().to_str().unwrap()]).json(), json!(["base"]));
+    }
+}
+
+#[test]
+fn the_counts_after_a_last_hole_are_saved_until_a_whole_copy_replaces_them() {
+    let log = RecordedLog::open("compacted/parts/busy.tar.xz");
+    let truth = truth(&log, 220);
+    let ledger = ledger_of([&log.part(|index| index <= 200 && index != 12, &[])]);
+    assert_ne!(ledger.ask("SELECT count(*) FROM v_children WHERE from_idx > 12"), "0\n");
+    assert_eq!(&facts(&ledger) - &truth, BTreeSet::new());
+    add(&ledger, &log.part(|index| index <= 220, &[]));
+    assert_eq!(facts(&ledger), truth);
+}
