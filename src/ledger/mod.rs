@@ -8,6 +8,7 @@ mod act_row;
 mod alarms;
 mod companions;
 mod coverage;
+mod disputed;
 mod error;
 mod excerpt;
 mod export;

@@ -83,6 +83,7 @@ const REMOVE: &[&str] = &[
          SELECT first_value(id) OVER (PARTITION BY object_kind, namespace, object ORDER BY idx DESC, id DESC)
            FROM health WHERE idx <= ?1))",
     "DELETE FROM entry WHERE idx <= ?1",
+    "DELETE FROM meta WHERE key GLOB 'disputed_*' AND value <= ?1",
     "DELETE FROM event WHERE idx <= ?1 AND coalesce(until_idx - 1, idx) <= ?1",
     // A job keeps the specification that it had at the start, if it existed then.
     "WITH base (idx) AS (SELECT coalesce(min(idx), 0x7fffffffffffffff) FROM snapshot)

@@ -14,7 +14,7 @@ use crate::coverage::CoverageLimits;
 use crate::filter::{Filter, JobFact};
 use crate::fsm::row::{GroupSummary, Job};
 use crate::replay::Replay;
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 
 /// The fields are keys in the JSON of `audit`. The default scope knows no more than the report.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -27,6 +27,9 @@ pub struct AuditScope {
     pub(crate) entries: Option<AuditedEntries>,
     #[serde(skip_serializing_if = "ReconstructedRanges::is_empty")]
     pub reconstructed: ReconstructedRanges,
+    /// The entries on which two copies of the log in a ledger disagreed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) disputed_entries: Vec<Index>,
     #[serde(flatten)]
     pub json_log: JsonLogScope,
     /// A clause for each further thing that the evidence cannot show.

@@ -39,7 +39,7 @@ impl LedgerFlag {
         }
         let mut request = AuditRequest::new(&selection.filter, &selection.types);
         request.options.db = Some(db);
-        audit(AuditSource::Replay(&mut replay), &request, reporter)?;
+        audit(AuditSource::Replay(&mut replay), &request, &reporter.for_ledger())?;
         replay.rewind()?;
         Ok(Some(replay))
     }

@@ -128,6 +128,11 @@ impl Reporter {
         Reporter { held: None, progress: ProgressWhen::Never, ..self.clone() }
     }
 
+    /// For a run that writes a ledger. Its answer does not say what happened to that file, so even a quiet run warns.
+    pub fn for_ledger(&self) -> Self {
+        if self.is_quiet() { self.immediate() } else { self.clone() }
+    }
+
     /// Whatever the command finds, it exits with 3.
     pub fn make_unsure(&self) {
         self.is_unsure.set(true);

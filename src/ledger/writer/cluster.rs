@@ -20,6 +20,10 @@ pub(super) struct ClusterProof {
     /// The log's IDs (Nomad 0.12 and newer), in order. The backup of another cluster brings its ID along.
     ids: Vec<ClusterId>,
     saved_ids: usize,
+    /// True if the ledger knows the log's first ID.
+    shares_id: bool,
+    /// The first entry whose content contradicts the ledger's. Only a common ID shows that the cluster is the same.
+    doubted_entry: Option<Index>,
 }
 
 struct ClusterId {
@@ -45,10 +49,27 @@ impl ClusterProof {
         let Some(id) = state.cluster_id() else { return Ok(()) };
         // Later IDs prove nothing: any cluster can restore this one's backup.
         if self.ids.is_empty() {
-            self.is_certain |= knows_id(run.conn(), id)?;
+            self.shares_id = knows_id(run.conn(), id)?;
+            self.is_certain |= self.shares_id;
         }
         self.ids.pop_if(|known| known.id == *id);
         self.ids.push(ClusterId { id: id.clone(), last: run.ranges.end });
+        Ok(())
+    }
+
+    pub fn doubt_entry(&mut self, entry: Index) {
+        self.doubted_entry.get_or_insert(entry);
+    }
+
+    /// Refuses a log whose entry has other bytes, unless its state has an ID that the ledger knows. Different clusters can
+    /// have the same first entries, but not the same ID. If either ID is missing so far, the verdict waits for the commit.
+    pub fn check_variant(&mut self, run: &Run<'_>, state: &State, entry: Index) -> Written {
+        let Some(id) = state.cluster_id() else { return Ok(()) };
+        if knows_id(run.conn(), id)? {
+            self.shares_id = true;
+        } else if run.conn().meta("cluster_id")?.is_some() {
+            return self.refuse_entry(run, entry);
+        }
         Ok(())
     }
 
@@ -72,6 +93,11 @@ impl ClusterProof {
     pub fn check(&mut self, run: &Run<'_>, state: &State) -> Written {
         self.note_id(run, state)?;
         self.check_id(run)?;
+        if let Some(entry) = self.doubted_entry
+            && !self.shares_id
+        {
+            return self.refuse_entry(run, entry);
+        }
         let Some(last) = run.ranges.ledger_last else { return Ok(()) };
         if self.holds() || !run.has_changes() {
             return Ok(());
@@ -115,11 +141,6 @@ impl ClusterProof {
         self.is_certain = self.holds();
         Ok(())
     }
-}
-
-/// Returns true if the state has a cluster ID that the ledger knows.
-pub(super) fn has_known_id(conn: &Connection, state: &State) -> Sqlite<bool> {
-    state.cluster_id().map_or(Ok(false), |id| knows_id(conn, id))
 }
 
 fn knows_id(conn: &Connection, id: &str) -> Sqlite<bool> {

@@ -114,8 +114,10 @@ impl LedgerWriter<'_> {
     }
 
     fn try_commit(&mut self, state: &State, durability: Durability, mut notes: impl Notes) -> Written {
+        self.cluster.check(&self.run, state)?;
+        self.run.details.complete_rows(&self.run.ledger.conn)?;
         let run = &self.run;
-        self.cluster.check(run, state)?;
+        self.disagreement.save(run)?;
         self.upkeep.indexes.build(run.conn())?;
         self.specs.finish(run)?;
         self.sources.save(run.conn())?;
@@ -134,7 +136,9 @@ impl LedgerWriter<'_> {
         let may_change_gaps = take(&mut self.sources.has_new_row)
             || !run.removed.is_empty()
             || !run.ranges.is_past_ledger(run.ranges.end);
+        let is_first_commit = !run.has_committed;
         self.run.commit(durability)?;
+        self.disagreement.report(&self.run, is_first_commit, &mut notes)?;
         for warning in self.findings.warnings.drain(..) {
             notes.warn(warning);
         }

@@ -10,6 +10,7 @@ use crate::entry::message::Message;
 use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
+use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::LedgerProblem;
 use crate::ledger::sql::{CachedQueries, indexes, insert, int, stored, time_at, time_text};
 use crate::replay::clock::EntryTime;
@@ -34,22 +35,36 @@ pub(super) struct EntryRow {
 }
 
 /// How an entry of the log relates to the ledger.
-#[derive(Clone, Copy, PartialEq)]
 pub(super) enum EntryMatch {
     /// The ledger lacks the entry, or the comparison has just removed the one that it replaces.
     New,
-    Same,
+    Same(KeptEntry),
     /// The same leader wrote it, but the bytes differ: one copy is damaged, or was printed as JSON.
-    Variant,
+    Variant(KeptEntry),
     /// A later leader has overwritten it.
     Stale,
 }
 
-struct KeptEntry {
+impl EntryMatch {
+    pub fn kept(&self) -> Option<&KeptEntry> {
+        match self {
+            EntryMatch::Same(kept) | EntryMatch::Variant(kept) => Some(kept),
+            EntryMatch::New | EntryMatch::Stale => None,
+        }
+    }
+
+    pub fn is_variant(&self) -> bool {
+        matches!(self, EntryMatch::Variant(_))
+    }
+}
+
+/// An entry as the ledger has it.
+pub(super) struct KeptEntry {
     term: Term,
     hash: String,
-    appended_at: Option<Timestamp>,
+    pub appended_at: Option<Timestamp>,
     is_noop: bool,
+    pub outcome: String,
 }
 
 impl EntryRow {
@@ -70,6 +85,18 @@ impl EntryRow {
                 _ => None,
             },
         }
+    }
+
+    /// Gives the entry the time that another copy has for it.
+    pub fn set_time(&mut self, appended_at: Timestamp) {
+        self.appended_at = Some(appended_at);
+        self.body_time = None;
+    }
+
+    /// Makes the ledger's row describe this entry's bytes, and keeps its outcome.
+    pub fn replace_bytes(&self, conn: &Connection) -> Sqlite<()> {
+        let values = params![int(self.bytes as u64), self.hash, stored(self.index)];
+        conn.run("UPDATE entry SET bytes = ?, hash = ? WHERE idx = ?", values).map(drop)
     }
 
     pub fn insert(&self, run: &Run<'_>, outcome: &str, detail: Option<String>) -> Sqlite<()> {
@@ -129,14 +156,15 @@ impl EntryRow {
             return Ok(EntryMatch::New);
         }
         // Each server writes the first configuration by itself.
-        if is_same || self.index == Index(1) {
-            return Ok(EntryMatch::Same);
+        if is_same || (self.index == Index(1) && self.kind != LogType::Command) {
+            return Ok(EntryMatch::Same(kept));
         }
-        if !cluster.holds() || (kept.term == self.term && is_same_time == Some(false)) {
+        if kept.term == self.term && is_same_time != Some(false) {
+            self.weigh_variant(run, cluster)?;
+            return Ok(EntryMatch::Variant(kept));
+        }
+        if kept.term == self.term || !cluster.holds() {
             return cluster.refuse_entry(run, self.index);
-        }
-        if kept.term == self.term {
-            return Ok(EntryMatch::Variant);
         }
         let Some(last) = self.last_overwritten(run, &kept, last_term)? else { return Ok(EntryMatch::Stale) };
         // A snapshot holds only committed entries, and no leader overwrites those.
@@ -149,8 +177,23 @@ impl EntryRow {
         Ok(EntryMatch::New)
     }
 
+    /// Compares what JSON keeps of any entry: its type, and the time in its body.
+    fn weigh_variant(&self, run: &Run<'_>, cluster: &mut ClusterProof) -> Sqlite<()> {
+        let conn = run.conn();
+        let command = self.command.map(|number| run.copy.types.name(number));
+        let sql = "SELECT 1 FROM entry WHERE idx = ? AND log_type = ? AND type IS ?";
+        let is_same_type = conn.has(sql, params![stored(self.index), self.kind.name(), command])?;
+        let sql = "SELECT time = ? FROM entry_time WHERE idx = ?";
+        let is_same_time: Option<bool> = conn.value(sql, params![self.body_time.map(time_text), stored(self.index)])?;
+        if !is_same_type || is_same_time == Some(false) {
+            cluster.doubt_entry(self.index);
+        }
+        cluster.is_likely |= is_same_time == Some(true);
+        Ok(())
+    }
+
     /// The first entries of all clusters are alike: a leader begins with an empty one.
-    fn identifies_cluster(&self) -> bool {
+    pub fn identifies_cluster(&self) -> bool {
         self.bytes > 16
     }
 
@@ -183,14 +226,28 @@ impl EntryRow {
 }
 
 impl KeptEntry {
+    pub fn is_replayed(&self) -> bool {
+        self.outcome != UNKNOWN_OUTCOME
+    }
+
+    pub fn is_unreadable(&self) -> bool {
+        matches!(&*self.outcome, "undecodable" | "empty")
+    }
+
     fn read(run: &Run<'_>, index: Index) -> Sqlite<Option<Self>> {
         if run.ranges.is_past_ledger(index) {
             return Ok(None);
         }
-        let sql = "SELECT term, hash, appended_at, log_type = 'LogNoop' FROM entry WHERE idx = ?";
+        let sql = "SELECT term, hash, appended_at, log_type = 'LogNoop', outcome FROM entry WHERE idx = ?";
         let mut kept = run.conn().rows(sql, indexes([index]), |row| {
             let term = Term(row.get::<_, i64>(0)?.unsigned_abs());
-            Ok(KeptEntry { term, hash: row.get(1)?, appended_at: time_at(row, 2)?, is_noop: row.get(3)? })
+            Ok(KeptEntry {
+                term,
+                hash: row.get(1)?,
+                appended_at: time_at(row, 2)?,
+                is_noop: row.get(3)?,
+                outcome: row.get(4)?,
+            })
         })?;
         Ok(kept.pop())
     }

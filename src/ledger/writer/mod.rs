@@ -12,6 +12,9 @@
 mod checkpoints;
 mod cluster;
 mod commit;
+mod details;
+mod disagreement;
+mod effect;
 mod entries;
 mod events;
 mod faults;
@@ -58,6 +61,7 @@ use crate::types::Index;
 use crate::words::Event;
 use cluster::ClusterProof;
 use commit::Upkeep;
+use disagreement::Disagreement;
 use events::ActWriter;
 use faults::FindingWriter;
 use problems::ProblemWriter;
@@ -75,6 +79,7 @@ use unseen_problems::ProblemForecast;
 pub struct LedgerWriter<'b> {
     run: Run<'b>,
     cluster: ClusterProof,
+    disagreement: Disagreement,
     waiting: WaitingEntries,
     sources: SourceWriter,
     rebuild: RebuildWriter,
@@ -108,6 +113,7 @@ impl Ledger {
             upkeep: self.checked(Upkeep::new(&self.conn, last.is_none()))?,
             run: Run::new(self, rules, types, last),
             cluster: ClusterProof::default(),
+            disagreement: Disagreement::default(),
             waiting: WaitingEntries::default(),
             sources: SourceWriter::new(excerpt.is_some()),
             rebuild: RebuildWriter::default(),

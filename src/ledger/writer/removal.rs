@@ -28,9 +28,10 @@ const TABLES_BY_ENTRY: &[&str] = &[
 ];
 
 /// These statements correct the rows that reach into the removed entries `?1` to `?2`.
-const CORRECTIONS: [&str; 6] = [
+const CORRECTIONS: [&str; 7] = [
     "UPDATE event SET until_idx = ?1, lasts = 1 WHERE until_idx - 1 BETWEEN ?1 AND ?2",
     "DELETE FROM event_revision WHERE known_idx BETWEEN ?1 AND ?2",
+    "DELETE FROM meta WHERE key GLOB 'disputed_*' AND value BETWEEN ?1 AND ?2",
     "UPDATE token SET until_idx = NULL WHERE until_idx BETWEEN ?1 AND ?2",
     "INSERT INTO source (first_idx, last_idx, base_idx, kind, proven_idx)
      SELECT ?2 + 1, last_idx, base_idx, kind, proven_idx FROM source WHERE first_idx <= ?2 AND last_idx > ?2",

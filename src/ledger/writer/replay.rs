@@ -1,16 +1,16 @@
 //! Compares each entry of a replay with the ledger's, and hands entries and snapshots to the writers. The plan decides
-//! only for entries that are the same in both.
+//! only for entries that have the same effect in both.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use rusqlite::Result as Sqlite;
 
-use super::entries::{EntryMatch, EntryRow};
+use super::entries::{EntryMatch, EntryRow, KeptEntry};
 use super::plan::{RangeActions, RowAction};
-use super::run::NEVER;
+use super::run::{NEVER, Run};
 use super::tokens::TokenWriter;
-use super::{LedgerWriter, Written, events, restart_writes};
+use super::{LedgerWriter, Written, effect, events, restart_writes};
 use crate::acts::decode;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::outcome::Outcome;
@@ -151,35 +151,39 @@ impl LedgerWriter<'_> {
     }
 
     fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
-        let row = EntryRow::new(entry.record, EntryTime::of(entry), entry.message);
+        let mut row = EntryRow::new(entry.record, EntryTime::of(entry), entry.message);
+        let at = row.index;
         let outcome = entry.step.outcome.word();
-        if self.run.ranges.is_undone(row.index) {
+        if self.run.ranges.is_undone(at) {
             return Ok(self.rebuild.write_entry(&self.run, &row, outcome)?);
         }
         let found = self.compare_replayed(&row, entry.state)?;
-        if found == EntryMatch::Stale {
-            self.run.ranges.stale.add(row.index..=row.index);
+        if matches!(found, EntryMatch::Stale) {
+            self.run.ranges.stale.add(at..=at);
             return Ok(());
         }
-        if found == EntryMatch::Variant && matches!(entry.step.outcome, Outcome::Undecodable(_) | Outcome::Empty) {
-            self.run.copy.is_damaged = true;
-            self.states.is_correcting = false;
-        }
-        self.run.ranges.end = row.index;
-        self.sources.reach_entry(row.index, Some(row.index.prev()));
-        // The plan knows only ranges. It cannot foresee an entry whose content differs, or the counts that follow it.
-        let actions = match (found, &entry.step.outcome) {
-            (EntryMatch::New, _) => RangeActions::ADD,
-            (EntryMatch::Variant, Outcome::Undecodable(_) | Outcome::Empty) => RangeActions::KEEP,
-            (EntryMatch::Same, _) if !self.states.is_correcting => self.sources.planned_actions(&self.run)?,
-            _ => RangeActions::REPLACE,
-        };
-        self.write_entry(&row, actions, outcome, entry.detail())?;
+        self.run.ranges.end = at;
+        self.sources.reach_entry(at, Some(at.prev()));
+        let actions = self.decide_replayed(entry, &row, &found)?;
+        self.write_entry(&mut row, &found, actions, outcome, entry.detail())?;
+        let was_replayed = found.kept().is_some_and(KeptEntry::is_replayed);
         if actions.entries != RowAction::Keep {
             self.states.write_changes(&mut self.run, entry)?;
+            if was_replayed {
+                self.run.ranges.replaced.add(at..=at);
+            }
         }
         TokenWriter::new(&self.run).write_changed(entry)?;
-        Ok(self.specs.write_entry(&self.run, entry, actions.entries)?)
+
+        // JSON can hide the secrets in a specification, so the server's own bytes win unless the copies disagree.
+        let mut specs = actions.entries;
+        if found.is_variant() && !self.run.copy.is_json() && actions.acts != RowAction::Keep {
+            row.replace_bytes(self.run.conn())?;
+            specs = RowAction::Replace;
+        } else if found.is_variant() && !was_replayed && !matches!(entry.step.outcome, Outcome::Refused(_)) {
+            specs = RowAction::Keep;
+        }
+        Ok(self.specs.write_entry(&self.run, entry, specs)?)
     }
 
     fn compare_replayed(&mut self, row: &EntryRow, state: &State) -> Result<EntryMatch, crate::ledger::LedgerProblem> {
@@ -192,22 +196,61 @@ impl LedgerWriter<'_> {
             cluster.note_id(run, state)?;
         }
         let found = row.compare(run, cluster, row.term.max(run.copy.last_term))?;
-        // Different clusters can have the same first entries, but not the same ID.
-        if found == EntryMatch::Variant && !super::cluster::has_known_id(run.conn(), state)? {
-            return cluster.refuse_entry(run, row.index);
+        if found.is_variant() {
+            cluster.check_variant(run, state, row.index)?;
         }
         Ok(found)
     }
 
+    /// The plan knows only ranges. It cannot foresee an entry whose content differs, or the counts that follow it.
+    fn decide_replayed(&mut self, entry: &Replayed<'_>, row: &EntryRow, found: &EntryMatch) -> Sqlite<RangeActions> {
+        let Some(kept) = found.kept() else { return Ok(RangeActions::ADD) };
+        if found.is_variant() && matches!(entry.step.outcome, Outcome::Undecodable(_) | Outcome::Empty) {
+            self.cluster.doubt_entry(row.index);
+            self.run.copy.is_damaged = true;
+            self.states.is_correcting = false;
+            return Ok(RangeActions::KEEP);
+        }
+        self.disagreement.has_variant |= found.is_variant();
+        if self.states.is_correcting || (found.is_variant() && !kept.is_replayed()) {
+            return Ok(RangeActions::REPLACE);
+        }
+        if !self.disagreement.has_variant || self.disagreement.is_explained || !kept.is_replayed() {
+            return self.sources.planned_actions(&self.run);
+        }
+        if let Some(difference) = effect::difference(self.run.conn(), entry, kept)? {
+            self.cluster.doubt_entry(row.index);
+            self.disagreement.note_difference(&self.run, entry, kept, difference)?;
+            if self.disagreement.is_explained {
+                return self.sources.planned_actions(&self.run);
+            }
+            return Ok(RangeActions::REPLACE);
+        }
+        self.cluster.is_likely |= found.is_variant() && row.identifies_cluster();
+        // The ledger's acts may have come from JSON, which knows less than a server's own log.
+        if self.run.is_trusted() && !self.run.copy.is_json() {
+            return Ok(RangeActions::REPLACE_ACTS);
+        }
+        self.sources.planned_actions(&self.run)
+    }
+
     fn write_entry(
         &mut self,
-        row: &EntryRow,
+        row: &mut EntryRow,
+        found: &EntryMatch,
         actions: RangeActions,
         outcome: &str,
         detail: Option<String>,
     ) -> Sqlite<()> {
         self.sources.prove(row.proves);
+        let Run { ledger, details, .. } = &mut self.run;
+        if let Some(kept) = found.kept() {
+            details.share_time(&ledger.conn, row, kept)?;
+        }
         if actions.acts != RowAction::Keep {
+            if found.is_variant() {
+                details.keep_sender(&ledger.conn, row.index)?;
+            }
             self.sources.contribute();
             events::take_over_acts(&mut self.run, row.index)?;
         }
@@ -228,23 +271,23 @@ impl LedgerWriter<'_> {
         for row in waiting.extract_if(.., |row| self.run.ranges.is_undone(row.index)) {
             self.rebuild.write_entry(&self.run, &row, UNKNOWN_OUTCOME)?;
         }
-        for rows in waiting.chunk_by(|a, b| a.index.next() == b.index) {
-            let Some(last) = rows.last() else { continue };
+        for rows in waiting.chunk_by_mut(|a, b| a.index.next() == b.index) {
+            let Some(&EntryRow { index: last, term, .. }) = rows.last() else { continue };
             // Only entries that lead to a snapshot share the standing of the log's end.
-            let last_term = if last.index == base { last.term.max(self.run.copy.last_term) } else { last.term };
+            let last_term = if last == base { term.max(self.run.copy.last_term) } else { term };
             for row in rows {
                 let found = row.compare(&mut self.run, &mut self.cluster, last_term)?;
-                if found == EntryMatch::Stale {
-                    self.run.ranges.stale.add(row.index..=last.index);
+                if matches!(found, EntryMatch::Stale) {
+                    self.run.ranges.stale.add(row.index..=last);
                     break;
                 }
                 self.sources.reach_entry(row.index, Some(base));
                 let actions = match found {
                     EntryMatch::New => RangeActions::ADD,
-                    EntryMatch::Same => self.sources.planned_actions(&self.run)?,
-                    EntryMatch::Variant | EntryMatch::Stale => RangeActions::KEEP,
+                    EntryMatch::Same(_) => self.sources.planned_actions(&self.run)?,
+                    EntryMatch::Variant(_) | EntryMatch::Stale => RangeActions::KEEP,
                 };
-                self.write_entry(row, actions, UNKNOWN_OUTCOME, None)?;
+                self.write_entry(row, &found, actions, UNKNOWN_OUTCOME, None)?;
             }
         }
         Ok(())
@@ -259,9 +302,9 @@ impl LedgerWriter<'_> {
         if (!ranges.has_base && ranges.ledger_last.is_some()) || !self.waiting.rows.iter().all(is_new) {
             return Ok(false);
         }
-        for row in std::mem::take(&mut self.waiting.rows) {
+        for mut row in std::mem::take(&mut self.waiting.rows) {
             self.sources.reach_entry(row.index, None);
-            self.write_entry(&row, RangeActions::ADD, UNKNOWN_OUTCOME, None)?;
+            self.write_entry(&mut row, &EntryMatch::New, RangeActions::ADD, UNKNOWN_OUTCOME, None)?;
         }
         Ok(true)
     }

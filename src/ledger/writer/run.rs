@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Result as Sqlite};
 
+use super::details::EntryDetails;
 use super::removal::RemovedEntries;
 use super::rules::{RulesFit, RunRules};
 use crate::entry::message_type::MessageTypes;
@@ -25,6 +26,7 @@ pub(super) struct Run<'b> {
     pub rules: RunRules,
     pub ranges: RunRanges,
     pub removed: RemovedEntries,
+    pub details: EntryDetails,
     pub has_committed: bool,
     /// SQLite's count of changed rows at the last commit.
     committed_changes: u64,
@@ -44,6 +46,13 @@ pub(super) struct LogCopy<'b> {
     pub is_damaged: bool,
 }
 
+impl LogCopy<'_> {
+    /// Returns true if the log was printed as JSON, and so has other bytes than its server wrote.
+    pub fn is_json(&self) -> bool {
+        self.evidence.as_ref().is_some_and(|evidence| evidence.log.json_facts().is_some())
+    }
+}
+
 #[derive(Default)]
 pub(super) struct RunRanges {
     /// The last entry or snapshot that the ledger had before this run. It is `None` for a new ledger.
@@ -60,6 +69,8 @@ pub(super) struct RunRanges {
     pub first_state: Option<Index>,
     /// The entries whose acts this run has added or replaced.
     pub supplied: IndexRanges,
+    /// The entries that an earlier run had replayed, and whose outcomes, statuses and counts this run has replaced.
+    pub replaced: IndexRanges,
     /// The entries of this log that a later leader has overwritten.
     pub stale: IndexRanges,
     /// The entries of this log that a rebuild has taken out of the current history.
@@ -96,6 +107,7 @@ impl Run<'_> {
             rules,
             ranges: RunRanges { ledger_last: last, ..RunRanges::default() },
             removed: RemovedEntries::default(),
+            details: EntryDetails::default(),
             has_committed: false,
         }
     }
@@ -111,6 +123,11 @@ impl Run<'_> {
     /// Returns true if this run replays an undamaged log under the same rules as the ledger's earlier runs.
     pub fn replays_alike(&self) -> bool {
         self.rules.fit == RulesFit::Same && !self.copy.is_damaged
+    }
+
+    /// Returns false if the log is damaged or is replayed under other rules, so that the ledger's replay may be better.
+    pub fn is_trusted(&self) -> bool {
+        self.rules.fit != RulesFit::Other && !self.copy.is_damaged
     }
 
     /// Returns true if an older schema left this out for entries after the base.

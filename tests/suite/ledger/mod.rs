@@ -4,6 +4,7 @@ mod command;
 mod count_gaps;
 mod counts;
 mod damage;
+mod disagreement;
 mod export;
 pub mod file;
 mod growth;

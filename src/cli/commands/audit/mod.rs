@@ -104,9 +104,8 @@ impl AuditCommand {
         Ok(AuditOutcome { answer, preview })
     }
 
-    /// The answer does not name a gap in the ledger of `--db`, so even a quiet run warns of it.
     fn ledger_reporter(&self, reporter: &Reporter) -> Reporter {
-        if self.db.is_some() && reporter.is_quiet() { reporter.immediate() } else { reporter.clone() }
+        if self.db.is_some() { reporter.for_ledger() } else { reporter.clone() }
     }
 }
 

@@ -25,7 +25,7 @@ use crate::filter::{Filter, JobFact};
 use crate::ledger::reader::gaps::StateGaps;
 use crate::ledger::sql::{CachedQueries, index, indexes, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerFile, LedgerGap};
+use crate::ledger::{LedgerError, LedgerFile, LedgerGap, disputed};
 use crate::replay::clock::EntryRef;
 use crate::replay::notes::Notes;
 use crate::types::{Index, JobKey};
@@ -107,10 +107,14 @@ impl StoredCounts<'_> {
             omissions
                 .push("only a log explains each count of the job's summary; `raftscope timeline` lists them".into());
         }
+        // An entry before the range decides the counts in it too.
+        let disputed_entries = ledger.query(|conn| disputed::read(conn, self.to))?;
+        omissions.extend(disputed::clause(&disputed_entries));
         let checked = Some(ledger.query(|_| self.checked_jobs(&report, plan.filter))?);
         let entries = Some(ledger.query(|conn| self.entry_tally(conn, &report))?);
         let reconstructed = self.reconstructed.clone();
-        let scope = AuditScope { checked, entries, reconstructed, omissions, ..AuditScope::default() };
+        let scope =
+            AuditScope { checked, entries, reconstructed, disputed_entries, omissions, ..AuditScope::default() };
         let mut answer =
             AuditAnswer { children, scope, reached: self.reached, last: ledger.last, ..AuditAnswer::new(report) };
         answer.limit_to(JsonLogScope::of_ledger(ledger.excerpt()), plan);

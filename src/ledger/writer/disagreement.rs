@@ -1,0 +1,110 @@
+//! Notices that a copy of the log contradicts the ledger, and words the warnings for the next commit.
+//!
+//! Other bytes alone are no disagreement, because a log in JSON has other bytes in every command. Their effect can show
+//! many entries later, so every replayed entry after the first variant is compared with the ledger's rows.
+
+use rusqlite::Result as Sqlite;
+
+use super::effect::EffectDifference;
+use super::entries::KeptEntry;
+use super::run::{NEVER, Run};
+use crate::ledger::disputed;
+use crate::ledger::sql::{CachedQueries, indexes};
+use crate::replay::Replayed;
+use crate::replay::clock::EntryTime;
+use crate::replay::notes::Notes;
+use crate::types::Index;
+use crate::words::{short_job_name, times};
+
+#[derive(Default)]
+pub(super) struct Disagreement {
+    /// True once a replayed entry has had other bytes than the ledger's.
+    pub has_variant: bool,
+    /// True once the replay has departed from the ledger's rows for another reason than the entries' content.
+    pub is_explained: bool,
+    /// The first entry with another effect since the last commit.
+    first: Option<DisputedEntry>,
+    removed_faults: Vec<String>,
+}
+
+struct DisputedEntry {
+    index: Index,
+    time: Option<EntryTime>,
+    difference: EffectDifference,
+}
+
+impl Disagreement {
+    /// Takes an entry whose effect differs from the stored one, and decides whether that is a disagreement.
+    pub fn note_difference(
+        &mut self,
+        run: &Run<'_>,
+        entry: &Replayed<'_>,
+        kept: &KeptEntry,
+        difference: EffectDifference,
+    ) -> Sqlite<()> {
+        let index = entry.record.index;
+        // An entry that can be read is better than one that could not, under any rules.
+        self.is_explained = !kept.is_unreadable() && replays_differently(run, index)?;
+        if !self.is_explained {
+            self.first.get_or_insert(DisputedEntry { index, time: EntryTime::of(entry), difference });
+        }
+        Ok(())
+    }
+
+    /// Makes the next commit name a fault that this run has removed from the ledger.
+    #[expect(dead_code, reason = "the merging of faults does not call it yet")]
+    pub fn note_removed_fault(&mut self, description: String) {
+        self.removed_faults.push(description);
+    }
+
+    pub fn save(&self, run: &Run<'_>) -> Sqlite<()> {
+        self.first.as_ref().map_or(Ok(()), |entry| disputed::add(run.conn(), entry.index))
+    }
+
+    /// Gives the warnings after a commit. The first commit of a run also recalls the disagreements of earlier runs.
+    pub fn report(&mut self, run: &Run<'_>, is_first_commit: bool, mut notes: impl Notes) -> Sqlite<()> {
+        if let Some(entry) = self.first.take() {
+            notes.warn(entry.warning());
+        } else if is_first_commit && let Some(clause) = disputed::clause(&disputed::read(run.conn(), NEVER)?) {
+            notes.note(clause);
+        }
+        for fault in self.removed_faults.drain(..) {
+            notes.warn(format!("removed a fault from the ledger: {fault}"));
+        }
+        Ok(())
+    }
+}
+
+impl DisputedEntry {
+    fn warning(&self) -> String {
+        let time = self.time.map(|time| format!(" ({})", times::of_entry(time))).unwrap_or_default();
+        let difference = match &self.difference {
+            EffectDifference::Outcome { stored, replayed } => format!("its outcome is {replayed} instead of {stored}"),
+            EffectDifference::Job(job) => format!("it has another effect on the job {}", short_job_name(job)),
+        };
+        format!(
+            "this log disagrees with the ledger on entry {}{time}: {difference}; the ledger now follows this log, but \
+             either copy may be damaged, so compare them with another server's log",
+            self.index
+        )
+    }
+}
+
+/// Returns true if the same entries would have another effect at this index than the ledger has. That is so under other
+/// rules, after lost entries, and after a snapshot that corrected only the ledger's replay.
+fn replays_differently(run: &Run<'_>, at: Index) -> Sqlite<bool> {
+    if !run.is_trusted() {
+        return Ok(true);
+    }
+    let conn = run.conn();
+    let earlier_rules = "SELECT rules FROM snapshot
+                          WHERE idx < ?1 AND EXISTS (SELECT 1 FROM snapshot WHERE role = 'rules' AND idx >= ?1)
+                          ORDER BY idx DESC, id DESC LIMIT 1";
+    if conn.value::<String>(earlier_rules, indexes([at]))?.is_some_and(|rules| rules != run.rules.name) {
+        return Ok(true);
+    }
+    let correction = "SELECT max(idx) FROM snapshot WHERE role = 'differs' AND idx > ? AND idx < ?";
+    let Some(corrected) = conn.find_index(correction, indexes([run.ranges.base, at]))? else { return Ok(false) };
+    let mut snapshots = run.copy.evidence.iter().flat_map(|evidence| &evidence.snapshots);
+    Ok(!snapshots.any(|snapshot| (corrected..at).contains(&snapshot.info().index)))
+}
