@@ -23,19 +23,35 @@ mkdir -p "$reports"
 # A cache can restore the ledger with a wider mode, or with another owner. If chmod fails, a private copy replaces it below.
 if [ -f "$reports/ledger.db" ]; then chmod go= "$reports/ledger.db" || true; fi
 
-# Each report starts from the ledger of the last run, so that all agree on what is new.
-audit() (
+# Each report starts from the ledger of the last run, so that all agree on what is new. After a killed run, a part of a
+# ledger is in the -wal or -journal file beside it, which fits no other file.
+copy_ledger() (
     umask 077
-    rm -f "$reports/ledger.new"
-    if [ -f "$reports/ledger.db" ]; then cp "$reports/ledger.db" "$reports/ledger.new"; fi
-    "${RAFTSCOPE:-raftscope}" audit --progress never --db "$reports/ledger.new" "$@" "$evidence"
+    for ending in "" -wal -shm -journal; do rm -f "$reports/ledger.new$ending"; done
+    if [ ! -s "$reports/ledger.db" ]; then exit 0; fi
+    for ending in "" -wal -journal; do
+        if [ -f "$reports/ledger.db$ending" ]; then cp "$reports/ledger.db$ending" "$reports/ledger.new$ending"; fi
+    done
 )
 
-audit --quiet --exit-zero "$@" --format json >"$reports/audit.json"
-audit --quiet --exit-zero "$@" --format sarif >"$reports/audit.sarif"
-audit --quiet --exit-zero "$@" --format junit >"$reports/audit.xml"
+audit() (
+    umask 077
+    "${RAFTSCOPE:-raftscope}" audit --progress never "$@" "$evidence"
+)
+
+for report in json:json sarif:sarif junit:xml; do
+    copy_ledger
+    audit --db "$reports/ledger.new" --quiet --exit-zero "$@" --format "${report%:*}" >"$reports/audit.${report#*:}"
+done
 code=0
-audit "$@" >"$reports/audit.txt" || code=$?
-mv "$reports/ledger.new" "$reports/ledger.db"
+if [ -e "$reports/ledger.db-wal" ] || [ -e "$reports/ledger.db-shm" ] || [ -e "$reports/ledger.db-journal" ]; then
+    # Those files would damage a copy that took the ledger's name. raftscope takes them in, or moves them aside.
+    rm -f "$reports/ledger.new"
+    audit --db "$reports/ledger.db" "$@" >"$reports/audit.txt" || code=$?
+else
+    copy_ledger
+    audit --db "$reports/ledger.new" "$@" >"$reports/audit.txt" || code=$?
+    mv "$reports/ledger.new" "$reports/ledger.db"
+fi
 cat "$reports/audit.txt"
 exit "$code"

@@ -1,14 +1,17 @@
-//! Reserves a ledger and the files beside it for SQLite, and notices if somebody removes or replaces one.
+//! Looks after the files that SQLite keeps beside a ledger. It reserves them, notices if somebody removes or replaces
+//! one, and moves those of a removed ledger out of a new one's way.
 
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::LedgerProblem;
 use crate::evidence::reserved::{FileIdentity, FileReservation};
+use crate::replay::notes::Notes;
 
 pub(super) const LOCK_SUFFIX: &str = "-lock";
 
-const SUFFIXES: [&str; 5] = ["", "-wal", "-shm", "-journal", LOCK_SUFFIX];
+const SQLITE_SUFFIXES: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// Returns the path of a file beside the ledger. Like SQLite, it follows a link to the ledger first.
 pub(super) fn beside(ledger: &Path, suffix: &str) -> PathBuf {
@@ -25,7 +28,8 @@ pub(super) struct LedgerFiles {
 
 impl LedgerFiles {
     pub fn reserve(ledger: &Path) -> Self {
-        let paths = SUFFIXES.map(|suffix| beside(ledger, suffix)).into_iter().chain([ledger.to_owned()]);
+        let suffixes = [""].into_iter().chain(SQLITE_SUFFIXES).chain([LOCK_SUFFIX]);
+        let paths = suffixes.map(|suffix| beside(ledger, suffix)).chain([ledger.to_owned()]);
         LedgerFiles { reservation: FileReservation::new(paths), watched: Vec::new() }
     }
 
@@ -51,4 +55,80 @@ impl LedgerFiles {
         }
         Ok(())
     }
+}
+
+/// The files that an earlier database has left beside a name. SQLite would write their pages into any new database of
+/// that name. They can hold the only copy of some entries, so they are renamed and never deleted.
+#[derive(Debug, Default)]
+pub(super) struct OldCompanions(Vec<MovedFile>);
+
+#[derive(Debug)]
+struct MovedFile {
+    from: PathBuf,
+    to: PathBuf,
+}
+
+impl OldCompanions {
+    /// Moves all of them, or none.
+    pub fn move_aside(database: &Path) -> io::Result<Self> {
+        let mut moved = OldCompanions::default();
+        for from in SQLITE_SUFFIXES.map(|suffix| beside(database, suffix)) {
+            if !from.is_file() {
+                continue;
+            }
+            match rename_as_old(&from) {
+                Ok(to) => moved.0.push(MovedFile { from, to }),
+                Err(error) => {
+                    moved.put_back();
+                    let text = format!(
+                        "{} belongs to an earlier database and cannot be moved aside ({error}); move it, or name \
+                         another file",
+                        from.display()
+                    );
+                    return Err(io::Error::other(text));
+                }
+            }
+        }
+        Ok(moved)
+    }
+
+    /// Undoes the moves after a failure. A file that cannot be moved back is still safe under its new name.
+    pub fn put_back(self) {
+        for MovedFile { from, to } in self.0 {
+            let _ = rename_without_overwriting(&to, &from);
+        }
+    }
+
+    pub fn report(self, mut notes: impl Notes) {
+        for MovedFile { from, to } in self.0 {
+            notes.warn(format!(
+                "moved {} aside to {}, because it belongs to an earlier database and could damage the new one",
+                from.display(),
+                to.display()
+            ));
+        }
+    }
+}
+
+/// Appends `.old` to the name, or `.old-2` and so on if that is taken. Returns the new path.
+fn rename_as_old(path: &Path) -> io::Result<PathBuf> {
+    let mut number = 1;
+    loop {
+        let mut name = path.as_os_str().to_owned();
+        name.push(if number == 1 { ".old".to_owned() } else { format!(".old-{number}") });
+        match rename_without_overwriting(path, name.as_ref()) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+            renamed => return renamed.map(|()| name.into()),
+        }
+    }
+}
+
+/// An empty file claims the name first, because a rename replaces whatever has it.
+fn rename_without_overwriting(from: &Path, to: &Path) -> io::Result<()> {
+    File::create_new(to)?;
+    let renamed = fs::rename(from, to);
+    if renamed.is_err() {
+        let _ = fs::remove_file(to);
+    }
+    renamed
 }

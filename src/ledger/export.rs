@@ -6,8 +6,10 @@ use std::path::Path;
 use rusqlite::Connection;
 use tempfile::NamedTempFile;
 
+use super::companions::OldCompanions;
 use super::{Ledger, LedgerError, LedgerFile, LedgerProblem, OutputFile, SCHEMA_VERSION, file, older, schema};
 use crate::error::Error;
+use crate::replay::notes::Notes;
 
 /// Each table with its columns and the order of its rows. Scripts read CSV by position, so columns keep their places.
 const TABLES: [[&str; 3]; 9] = [
@@ -78,10 +80,18 @@ impl Ledger {
     /// Copies a finished ledger to `path`. It replaces an earlier export, but never a ledger that was kept from run to
     /// run, whose history may exist nowhere else.
     pub fn export_to(&self, path: &Path) -> Result<(), LedgerError> {
-        self.copy_to(path).map_err(|problem| LedgerError { file: path.display().to_string(), problem })
+        self.export_with_notes(path, ())
     }
 
-    fn copy_to(&self, path: &Path) -> Result<(), LedgerProblem> {
+    /// Works like [`Ledger::export_to`], and warns of each file of an earlier database that it moves aside.
+    #[doc(hidden)]
+    pub fn export_with_notes(&self, path: &Path, notes: impl Notes) -> Result<(), LedgerError> {
+        let moved = self.copy_to(path).map_err(|problem| LedgerError { file: path.display().to_string(), problem })?;
+        moved.report(notes);
+        Ok(())
+    }
+
+    fn copy_to(&self, path: &Path) -> Result<OldCompanions, LedgerProblem> {
         let is_export = file::open_to_read(path)?.map(|conn| is_export(&conn)).transpose()?;
         if is_export == Some(false) {
             return Err(io::Error::other("this ledger is kept with --db and would be lost; name another file").into());
@@ -91,7 +101,7 @@ impl Ledger {
         self.conn.execute("VACUUM INTO ?", [copy.path().as_os_str().to_string_lossy()])?;
         Connection::open(copy.path())?.execute_batch("INSERT OR REPLACE INTO meta VALUES ('export', 1)")?;
         output.file = copy.reopen()?;
-        Ok(output.finish()?)
+        Ok(output.finish_database()?)
     }
 }
 

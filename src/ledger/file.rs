@@ -8,7 +8,7 @@ use std::time::Duration;
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use tempfile::NamedTempFile;
 
-use super::companions::LedgerFiles;
+use super::companions::{LedgerFiles, OldCompanions};
 use super::error::damaged;
 use super::output::OutputFile;
 use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, older, schema};
@@ -43,9 +43,9 @@ impl NewLedger {
         Ok((conn, NewLedger { content, output }))
     }
 
-    pub(super) fn finish(mut self) -> Result<(), LedgerProblem> {
+    pub(super) fn finish(mut self) -> Result<OldCompanions, LedgerProblem> {
         self.output.file = self.content.as_file().try_clone()?;
-        self.output.finish().map_err(|error| match error.kind() {
+        self.output.finish_database().map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => LedgerProblem::Busy,
             _ => error.into(),
         })

@@ -43,7 +43,7 @@ use std::time::Duration;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use companions::LedgerFiles;
+use companions::{LedgerFiles, OldCompanions};
 use file::NewLedger;
 use lock::RecorderLock;
 
@@ -107,6 +107,8 @@ pub struct Ledger {
     lock: Option<RecorderLock>,
     /// This is `None` for a temporary ledger.
     files: Option<LedgerFiles>,
+    /// The files that the first commit has moved aside, until the writer reports them.
+    old_companions: OldCompanions,
 }
 
 impl Ledger {
@@ -136,7 +138,17 @@ impl Ledger {
         }
         let is_migrating = older::migrate(&conn).map_err(|problem| triggers::explain(&conn, problem))?;
         conn.execute_batch("SAVEPOINT uncommitted")?;
-        Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, has_unflushed: false, lock, files })
+        Ok(Ledger {
+            conn,
+            path: path.to_owned(),
+            new,
+            is_migrating,
+            is_recording,
+            has_unflushed: false,
+            lock,
+            files,
+            old_companions: OldCompanions::default(),
+        })
     }
 
     /// An empty ledger in a temporary file, which SQLite deletes when it is closed.
@@ -158,6 +170,7 @@ impl Ledger {
             has_unflushed: false,
             lock: None,
             files: None,
+            old_companions: OldCompanions::default(),
         }
     }
 
@@ -177,7 +190,10 @@ impl Ledger {
             other => other,
         })?;
         (self.is_migrating, self.has_unflushed) = (false, false);
-        let was_new = self.new.take().map(NewLedger::finish).transpose()?.is_some();
+        let was_new = self.new.is_some();
+        if let Some(new) = self.new.take() {
+            self.old_companions = new.finish()?;
+        }
         if !self.is_recording {
             return Ok(());
         }

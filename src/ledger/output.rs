@@ -4,8 +4,9 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Seek};
 use std::path::{Path, PathBuf};
 
-use tempfile::Builder;
+use tempfile::{Builder, NamedTempFile};
 
+use super::companions::OldCompanions;
 use crate::evidence::reserved::{DRAFT_PREFIX, open_unreserved};
 
 /// A file that gets its name when it is complete. Until then it has none, so a run that is killed leaves nothing behind.
@@ -16,7 +17,8 @@ pub struct OutputFile {
     /// The nearest folder that exists.
     pub folder: PathBuf,
     path: PathBuf,
-    is_new: bool,
+    /// The size of the file that is to be replaced, if there is one.
+    replaced_bytes: Option<u64>,
     /// Nobody but its owner may read it.
     pub is_private: bool,
 }
@@ -30,18 +32,40 @@ impl OutputFile {
             Err(e) if e.kind() == ErrorKind::NotFound => (std::path::absolute(path)?, true),
             Err(e) => return Err(e),
         };
+        let mut replaced_bytes = None;
         if !is_new {
             let found = path.metadata()?;
+            replaced_bytes = Some(found.len());
             if !found.is_file() || (found.len() > 0 && !is_ours(open_unreserved(&path)?)) {
                 return Err(io::Error::other("raftscope did not write what is there; name another file"));
             }
         }
         let folder = path.ancestors().skip(1).find(|folder| folder.is_dir()).unwrap_or(&path).to_owned();
-        Ok(OutputFile { file: tempfile::tempfile_in(&folder)?, folder, path, is_new, is_private: false })
+        Ok(OutputFile { file: tempfile::tempfile_in(&folder)?, folder, path, replaced_bytes, is_private: false })
     }
 
     /// Gives the file its name, in folders that are made if they are missing.
     pub fn finish(mut self) -> io::Result<()> {
+        let draft = self.write_draft()?;
+        self.give_name(draft)
+    }
+
+    /// Gives a SQLite file its name, after moving aside the files that an earlier database has left beside that name.
+    pub(super) fn finish_database(mut self) -> io::Result<OldCompanions> {
+        let draft = self.write_draft()?;
+        // If another run has created a database since, those files are in use.
+        if self.path.metadata().ok().map(|found| found.len()) != self.replaced_bytes {
+            return Err(io::Error::new(ErrorKind::AlreadyExists, "another program has just written this file"));
+        }
+        let companions = OldCompanions::move_aside(&self.path)?;
+        if let Err(error) = self.give_name(draft) {
+            companions.put_back();
+            return Err(error);
+        }
+        Ok(companions)
+    }
+
+    fn write_draft(&mut self) -> io::Result<NamedTempFile> {
         let folder = self.path.parent().unwrap_or(&self.path);
         fs::create_dir_all(folder)?;
         let mut builder = Builder::new();
@@ -56,8 +80,13 @@ impl OutputFile {
         // From file to file, the kernel copies.
         io::copy(&mut self.file, named.as_file_mut())?;
         named.as_file().sync_all()?;
+        Ok(named)
+    }
+
+    fn give_name(&self, draft: NamedTempFile) -> io::Result<()> {
         // Another program's file can have appeared since.
-        let done = if self.is_new { named.persist_noclobber(&self.path) } else { named.persist(&self.path) };
+        let is_new = self.replaced_bytes.is_none();
+        let done = if is_new { draft.persist_noclobber(&self.path) } else { draft.persist(&self.path) };
         done.map(drop).map_err(|e| e.error)
     }
 }

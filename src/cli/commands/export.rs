@@ -124,7 +124,7 @@ impl ExportCommand {
     ) -> Result<(), Error> {
         let mut note = format!("exported entries up to {last} to {}", self.output.display());
         match format {
-            ExportFormat::Sqlite => ledger.export_to(&self.output)?,
+            ExportFormat::Sqlite => ledger.export_with_notes(&self.output, &reporter.for_ledger())?,
             ExportFormat::Csv => write_csv(ledger, &self.output)?,
             ExportFormat::Ndjson => write_ndjson(ledger, &self.output)?,
             ExportFormat::Parquet => {

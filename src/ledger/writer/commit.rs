@@ -137,7 +137,10 @@ impl LedgerWriter<'_> {
             || !run.removed.is_empty()
             || !run.ranges.is_past_ledger(run.ranges.end);
         let is_first_commit = !run.has_committed;
-        self.run.commit(durability)?;
+        let committed = self.run.commit(durability);
+        // A recorder's first commit can fail after it has created the file.
+        take(&mut self.run.ledger.old_companions).report(&mut notes);
+        committed?;
         self.disagreement.report(&self.run, is_first_commit, &mut notes)?;
         for warning in self.findings.warnings.drain(..) {
             notes.warn(warning);

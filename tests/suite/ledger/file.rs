@@ -10,6 +10,8 @@ use raftscope::ledger::{Ledger, LedgerProblem, SCHEMA_VERSION};
 use rusqlite::Connection;
 use tempfile::tempdir;
 
+use crate::support::commands::{fixture, run_to};
+
 /// Unpacks a ledger that an earlier release wrote.
 pub fn released(schema: i64, name: &str) -> (tempfile::TempDir, String) {
     let dir = tempdir().unwrap();
@@ -122,4 +124,92 @@ fn a_run_that_was_killed_leaves_the_ledger_as_it_was() {
     let ask =
         |table| again.connection().query_row(&format!("SELECT count(*) FROM {table}"), [], |r| r.get::<_, i64>(0));
     assert!(ask("entry").unwrap() == 0 && ask("meta").unwrap() > 0);
+}
+
+/// Leaves the files of a database that was killed in a journal mode, and then removed. Returns their names and bytes.
+fn leave_companions(dir: &Path, journal_mode: &str) -> Vec<(String, Vec<u8>)> {
+    let elsewhere = tempdir().unwrap();
+    let conn = Connection::open(elsewhere.path().join("ledger.db")).unwrap();
+    conn.execute_batch(&format!(
+        "PRAGMA journal_mode = {journal_mode}; PRAGMA synchronous = OFF; CREATE TABLE t AS SELECT zeroblob(20000) AS x;
+         BEGIN; DELETE FROM t"
+    ))
+    .unwrap();
+    let mut left = Vec::new();
+    for name in names(elsewhere.path()).into_iter().filter(|name| name != "ledger.db") {
+        let bytes = fs::read(elsewhere.path().join(&name)).unwrap();
+        fs::write(dir.join(&name), &bytes).unwrap();
+        left.push((name, bytes));
+    }
+    assert!(!left.is_empty());
+    left
+}
+
+#[test]
+fn the_files_of_a_removed_ledger_are_moved_aside_without_overwriting_any() {
+    let log = fixture("oracles/healthy");
+    let (audit, export) = (["audit", "--db"], ["export", "-o"]);
+    for (command, journal_mode, is_empty) in [(audit, "wal", false), (audit, "delete", true), (export, "wal", true)] {
+        let dir = tempdir().unwrap();
+        let path = dir.path().join("ledger.db");
+        let left = leave_companions(dir.path(), journal_mode);
+        for (name, _) in &left {
+            fs::write(dir.path().join(format!("{name}.old")), "taken").unwrap();
+        }
+        if is_empty {
+            fs::write(&path, "").unwrap();
+        }
+        let db = path.to_str().unwrap();
+        let warnings = run_to(0, &[&command[..], &[db, "--quiet", &log]].concat()).stderr;
+        for (name, bytes) in &left {
+            assert!(warnings.contains(&format!("{name}.old-2")), "{warnings}");
+            assert!(fs::read(dir.path().join(format!("{name}.old-2"))).unwrap() == *bytes);
+            assert_eq!(fs::read(dir.path().join(format!("{name}.old"))).unwrap(), b"taken");
+        }
+        assert_eq!(names(dir.path()).len(), 1 + 2 * left.len());
+        run_to(0, &["audit", db]);
+    }
+}
+
+#[test]
+fn a_recorder_begins_a_sound_ledger_beside_the_files_of_a_removed_one() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("ledger.db");
+    leave_companions(dir.path(), "wal");
+    let writer = Ledger::open_to_record(&path).unwrap().writer("2.0.5".into(), MessageTypes::new()).unwrap();
+    writer.finish(&State::new(true), &mut Audited::default()).unwrap();
+    Ledger::open(&path).unwrap();
+    assert_eq!(names(dir.path()), ["ledger.db", "ledger.db-shm.old", "ledger.db-wal.old"]);
+}
+
+#[test]
+fn a_run_that_fails_moves_nothing_aside() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("ledger.db");
+    leave_companions(dir.path(), "wal");
+    drop(Ledger::open(&path).unwrap());
+    assert_eq!(names(dir.path()), ["ledger.db-shm", "ledger.db-wal"]);
+
+    // Another run takes the empty file first, so the files beside it are that run's.
+    fs::write(&path, "").unwrap();
+    let writer = Ledger::open(&path).unwrap().writer("2.0.5".into(), MessageTypes::new()).unwrap();
+    fs::write(&path, "another ledger").unwrap();
+    let error = writer.finish(&State::new(true), &mut Audited::default()).unwrap_err();
+    assert!(matches!(error.problem, LedgerProblem::Busy), "{error}");
+    assert_eq!(names(dir.path()), ["ledger.db", "ledger.db-shm", "ledger.db-wal"]);
+}
+
+#[cfg(unix)]
+#[test]
+fn the_audit_script_puts_no_ledger_beside_the_files_of_another() {
+    let dir = tempdir().unwrap();
+    leave_companions(dir.path(), "wal");
+    let mut script = std::process::Command::new("sh");
+    script
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/ci/audit.sh"))
+        .arg(fixture("oracles/healthy"))
+        .arg(dir.path());
+    let output = script.env("RAFTSCOPE", env!("CARGO_BIN_EXE_raftscope")).output().unwrap();
+    assert!(output.status.success() && String::from_utf8_lossy(&output.stderr).contains("ledger.db-wal.old"));
+    run_to(0, &["audit", dir.path().join("ledger.db").to_str().unwrap()]);
 }
