@@ -7,6 +7,7 @@ use rusqlite::Result as Sqlite;
 
 use super::effect::EffectDifference;
 use super::entries::KeptEntry;
+use super::rules::RulesFit;
 use super::run::{NEVER, Run};
 use crate::ledger::disputed;
 use crate::ledger::sql::{CachedQueries, indexes};
@@ -20,6 +21,8 @@ use crate::words::{short_job_name, times};
 pub(super) struct Disagreement {
     /// True once a replayed entry has had other bytes than the ledger's.
     pub has_variant: bool,
+    /// True once a command has had the same bytes in both, which shows that this is not a log beside its own JSON.
+    pub shares_bytes: bool,
     /// True once the replay has departed from the ledger's rows for another reason than the entries' content.
     pub is_explained: bool,
     /// The first entry with another effect since the last commit.
@@ -44,11 +47,20 @@ impl Disagreement {
     ) -> Sqlite<()> {
         let index = entry.record.index;
         // An entry that can be read is better than one that could not, under any rules.
-        self.is_explained = !kept.is_unreadable() && replays_differently(run, index)?;
+        self.is_explained = !kept.is_unreadable() && self.replays_differently(run, index)?;
         if !self.is_explained {
             self.first.get_or_insert(DisputedEntry { index, time: EntryTime::of(entry), difference });
         }
         Ok(())
+    }
+
+    /// Returns true if the same entries could have another effect at this index than the ledger has.
+    fn replays_differently(&self, run: &Run<'_>, at: Index) -> Sqlite<bool> {
+        if !run.is_trusted() || lacks_correction(run, at)? {
+            return Ok(true);
+        }
+        // JSON lacks the snapshots and times that show the version, so it can be replayed as another one than its log.
+        Ok(!self.shares_bytes && infers_other_version(run, at)?)
     }
 
     /// Makes the next commit name a fault that this run has removed from the ledger.
@@ -90,21 +102,21 @@ impl DisputedEntry {
     }
 }
 
-/// Returns true if the same entries would have another effect at this index than the ledger has. That is so under other
-/// rules, after lost entries, and after a snapshot that corrected only the ledger's replay.
-fn replays_differently(run: &Run<'_>, at: Index) -> Sqlite<bool> {
-    if !run.is_trusted() {
-        return Ok(true);
+/// Returns true if the ledger's entry at this index was replayed as another version of Nomad than this run has chosen.
+fn infers_other_version(run: &Run<'_>, at: Index) -> Sqlite<bool> {
+    let before_upgrade = "SELECT rules FROM snapshot
+                           WHERE idx < ?1 AND EXISTS (SELECT 1 FROM snapshot WHERE role = 'rules' AND idx >= ?1)
+                           ORDER BY idx DESC, id DESC LIMIT 1";
+    match run.conn().value::<String>(before_upgrade, indexes([at]))? {
+        Some(rules) => Ok(rules != run.rules.name),
+        None => Ok(run.rules.fit != RulesFit::Same),
     }
-    let conn = run.conn();
-    let earlier_rules = "SELECT rules FROM snapshot
-                          WHERE idx < ?1 AND EXISTS (SELECT 1 FROM snapshot WHERE role = 'rules' AND idx >= ?1)
-                          ORDER BY idx DESC, id DESC LIMIT 1";
-    if conn.value::<String>(earlier_rules, indexes([at]))?.is_some_and(|rules| rules != run.rules.name) {
-        return Ok(true);
-    }
-    let correction = "SELECT max(idx) FROM snapshot WHERE role = 'differs' AND idx > ? AND idx < ?";
-    let Some(corrected) = conn.find_index(correction, indexes([run.ranges.base, at]))? else { return Ok(false) };
+}
+
+/// Returns true if a snapshot that this copy lacks has corrected the ledger's replay before this index.
+fn lacks_correction(run: &Run<'_>, at: Index) -> Sqlite<bool> {
+    let sql = "SELECT max(idx) FROM snapshot WHERE role = 'differs' AND idx > ? AND idx < ?";
+    let Some(corrected) = run.conn().find_index(sql, indexes([run.ranges.base, at]))? else { return Ok(false) };
     let mut snapshots = run.copy.evidence.iter().flat_map(|evidence| &evidence.snapshots);
     Ok(!snapshots.any(|snapshot| (corrected..at).contains(&snapshot.info().index)))
 }

@@ -87,6 +87,10 @@ impl EntryRow {
         }
     }
 
+    pub fn is_command(&self) -> bool {
+        self.kind == LogType::Command
+    }
+
     /// Gives the entry the time that another copy has for it.
     pub fn set_time(&mut self, appended_at: Timestamp) {
         self.appended_at = Some(appended_at);
@@ -156,7 +160,7 @@ impl EntryRow {
             return Ok(EntryMatch::New);
         }
         // Each server writes the first configuration by itself.
-        if is_same || (self.index == Index(1) && self.kind != LogType::Command) {
+        if is_same || (self.index == Index(1) && !self.is_command()) {
             return Ok(EntryMatch::Same(kept));
         }
         if kept.term == self.term && is_same_time != Some(false) {

@@ -243,6 +243,7 @@ impl LedgerWriter<'_> {
         detail: Option<String>,
     ) -> Sqlite<()> {
         self.sources.prove(row.proves);
+        self.disagreement.shares_bytes |= matches!(found, EntryMatch::Same(_)) && row.is_command();
         let Run { ledger, details, .. } = &mut self.run;
         if let Some(kept) = found.kept() {
             details.share_time(&ledger.conn, row, kept)?;
@@ -285,12 +286,24 @@ impl LedgerWriter<'_> {
                 let actions = match found {
                     EntryMatch::New => RangeActions::ADD,
                     EntryMatch::Same(_) => self.sources.planned_actions(&self.run)?,
+                    EntryMatch::Variant(ref kept) if self.may_name_sender(row.index, kept)? => {
+                        row.replace_bytes(self.run.conn())?;
+                        RangeActions::REPLACE_ACTS
+                    }
                     EntryMatch::Variant(_) | EntryMatch::Stale => RangeActions::KEEP,
                 };
                 self.write_entry(row, &found, actions, UNKNOWN_OUTCOME, None)?;
             }
         }
         Ok(())
+    }
+
+    /// Returns true if the ledger may have this entry only from JSON that has hidden its sender's secret.
+    fn may_name_sender(&self, entry: Index, kept: &KeptEntry) -> Sqlite<bool> {
+        if self.run.copy.is_json() || kept.is_replayed() {
+            return Ok(false);
+        }
+        self.run.conn().has("SELECT 1 FROM event WHERE idx = ? AND sender_kind = 'unknown_token'", indexes([entry]))
     }
 
     /// Writes the entries without a state before the next state is known, and returns false if that is not possible.

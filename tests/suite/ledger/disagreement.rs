@@ -8,6 +8,7 @@ use tempfile::TempDir;
 
 use crate::ledger::queries::rows;
 use crate::support::commands::{check_schema, fixture, refused, run_to};
+use crate::support::parts::RecordedLog;
 
 const CLUSTER: &str = "0ebc9057-9fba-aa82-a700-b98c7dacddfd";
 const CHILD: &str = "etl/dispatch-1800000000-0000000a";
@@ -183,6 +184,17 @@ fn a_sender_that_a_later_copy_hides_is_kept() {
     assert_eq!(folder.ask("SELECT done_by FROM event WHERE idx = 5").trim(), "ci");
 }
 
+#[test]
+fn json_that_suggests_another_version_than_its_log_is_no_disagreement() {
+    let log = fixture("oracles/compacted_old_rules");
+    let folder = Folder::new();
+    folder.add(&[&log]);
+    let faults = folder.ask("SELECT job, idx FROM fault");
+    let printed = folder.write("log.json", run_to(0, &["logs", "--json", &log]).json().as_array().unwrap());
+    assert!(!folder.add(&[&printed]).contains("disagrees with the ledger"));
+    assert!(!faults.is_empty() && folder.ask("SELECT job, idx FROM fault") == faults);
+}
+
 /// Adds a log and its JSON in both orders, with and without the times that `nomad operator raft logs` leaves out.
 fn assert_agrees_with_its_json(log: &str) {
     let expected = Folder::new();
@@ -215,4 +227,18 @@ fn a_log_and_its_json_agree_and_the_ledger_keeps_the_details_of_the_log() {
 #[ignore = "slow"]
 fn a_real_log_and_its_json_agree() {
     assert_agrees_with_its_json(&fixture("oracles/real-2.0.5/s1"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_compacted_log_names_the_senders_that_its_json_has_hidden() {
+    let recorded = RecordedLog::open("servers/production/run-3.tar.xz");
+    let log = recorded.path.to_str().unwrap();
+    let (expected, folder) = (Folder::new(), Folder::new());
+    expected.add(&[log]);
+    let printed = folder.write("log.json", run_to(0, &["logs", "--json", log]).json().as_array().unwrap());
+    folder.add(&[&printed, "--backup", &format!("{log}/snapshots")]);
+    assert!(!folder.add(&[log]).contains("disagrees with the ledger"));
+    let senders = "SELECT idx, done_by, accessor FROM event ORDER BY idx, done_by";
+    assert_eq!(folder.ask(senders), expected.ask(senders));
 }
