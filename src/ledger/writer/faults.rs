@@ -8,6 +8,7 @@ use super::wrong_counts;
 use crate::audit::Audited;
 use crate::audit::fault::Fault;
 use crate::audit::fault::negative::NegativeChildren;
+use crate::audit::words::job_name;
 use crate::fsm::state::State;
 use crate::ledger::alarms::{self, OpenAlarms};
 use crate::ledger::findings::{self, FaultRow, FindingBatch, MergedJob, Side};
@@ -24,8 +25,6 @@ pub(super) struct FindingWriter {
     pub is_up_to_date: bool,
     /// The next commit gives these warnings.
     pub warnings: Vec<String>,
-    /// The stored faults that this run has removed since its last commit.
-    pub refuted: Vec<FaultRow>,
 }
 
 impl FindingWriter {
@@ -82,7 +81,9 @@ impl FindingWriter {
                 self.warnings.extend(self.handover.unexplained_changes(conn, fault)?);
             }
         }
-        self.refuted.extend(merged.iter().flat_map(MergedJob::refuted_faults).cloned());
+        let refuted = merged.iter().flat_map(MergedJob::refuted_faults);
+        self.warnings
+            .extend(refuted.filter(|fault| run.ranges.replaced.contains(fault.since.at.index)).map(removal_warning));
 
         let earlier_alarms = OpenAlarms::read(conn, &jobs)?;
         findings::write(conn, &mut merged, &scope)?;
@@ -94,6 +95,14 @@ impl FindingWriter {
         }
         findings::recall(conn, &mut batch.audited.faults, batch.complete_from)
     }
+}
+
+fn removal_warning(fault: &FaultRow) -> String {
+    format!(
+        "removed a fault from the ledger: an earlier copy showed a wrong count of {} since entry {}, and this log does not",
+        job_name(&fault.job),
+        fault.since.at.index
+    )
 }
 
 /// `merged` must be in order of job.

@@ -5,7 +5,6 @@ use std::ops::RangeInclusive;
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::plan::{CopyRange, CopyRank, RangeActions, RangePlan, StoredRanges, StoredSource};
-use super::rules::RulesFit;
 use super::run::{NEVER, Run};
 use crate::ledger::CountGap;
 use crate::ledger::sql::{CachedQueries, index, indexes, stored};
@@ -87,7 +86,7 @@ impl SourceWriter {
         let copy = CopyRange {
             rank: CopyRank { base: row.base.unwrap_or(NEVER), first: row.first },
             state: row.state,
-            is_trusted: (run.rules.fit != RulesFit::Other && !run.copy.is_damaged) || run.ledger.is_migrating,
+            is_trusted: run.is_trusted() || run.ledger.is_migrating,
         };
         let plan = match self.plan.take() {
             Some((planned, plan)) if planned == copy => plan,
