@@ -87,7 +87,8 @@ pub(crate) use limits::DoctorQuestion;
 pub use problems::headline::ViewHeadline;
 #[doc(hidden)]
 pub use problems::hint::ProblemHint;
-pub(crate) use problems::identity::{EndingSign, ProblemKey};
+pub(crate) use problems::identity::ProblemKey;
+pub(crate) use problems::joining::EndingSign;
 #[doc(hidden)]
 pub use problems::node_table::{NodeTable, NodeTableRow};
 #[doc(hidden)]

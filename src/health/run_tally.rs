@@ -7,7 +7,7 @@ use crate::types::Index;
 /// The usual rate of failures follows about this many runs.
 const REMEMBERED_RUNS: u32 = 400;
 /// A job whose runs mostly failed has recovered after this many successes in a row.
-const SUCCESSES_TO_RECOVER: u32 = 6;
+pub(crate) const SUCCESSES_TO_RECOVER: u32 = 6;
 /// A streak that has ended counts as at most this many recent failures, so that a repaired job starts afresh.
 const LONGEST_REMEMBERED_STREAK: u32 = 5;
 /// Failures in a row are unusual if the usual rate makes them less likely than this.

@@ -10,7 +10,7 @@ pub struct RunsFailing {
     pub outcome: RunOutcome,
     /// A few runs have succeeded between these failures.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    has_successes: bool,
+    pub(in crate::doctor) has_successes: bool,
 }
 
 impl Check for RunsFailing {

@@ -12,7 +12,7 @@ use super::problem::Problem;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::causes::handover::CauseHandover;
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::ActChange;
 use crate::health::timeline::JobMeasure;
 use crate::types::{Index, JobKey};
@@ -34,23 +34,6 @@ pub(crate) struct ProblemKey {
 pub(crate) enum ProblemTopic {
     Outage,
     Check(CheckId),
-}
-
-/// Evidence that a problem has ended.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum EndingSign {
-    /// Every state shows the problem, so one that lacks it is enough.
-    AnyState,
-    /// Entries are missing in which the problem can have ended without a trace.
-    Gap,
-    /// The job asks for allocations again.
-    JobStarted,
-    /// Somebody has updated, stopped or purged the job.
-    JobChanged,
-    /// All allocations of the job work, or it has had another run.
-    JobWorks,
-    /// The servers have enough voters again.
-    VotersRestored,
 }
 
 impl Problem {
@@ -117,36 +100,6 @@ impl Problem {
     /// In a gap, a problem can have ended and come back for another reason. A restore brings back only what was before.
     pub(crate) fn has_cause_after(&self, entry: Index) -> bool {
         self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore() && !cause.may_be_older())
-    }
-
-    /// Returns what shows the end of an open problem in the account of a replay that never saw it. Time can end it too.
-    pub(crate) fn ending_signs(&self) -> &'static [EndingSign] {
-        use EndingSign::*;
-        let is_collected = self.links.facts.as_ref().is_some_and(|facts| facts.job_collected.is_some());
-        match CheckId::named(&self.check) {
-            Some(CheckId::VoterLost) => &[VotersRestored, Gap],
-            Some(CheckId::StoppedInBulk) => &[JobStarted],
-            Some(CheckId::FrequentElections | CheckId::NodeFlapping) => &[],
-            Some(_) if is_collected => &[JobStarted],
-            Some(CheckId::RunsFailing) => &[JobWorks, JobChanged, Gap],
-            Some(_) if self.is_outage() => &[JobWorks, JobChanged, Gap],
-            Some(CheckId::DeploymentFailed | CheckId::FrequentRestarts | CheckId::FrequentRollbacks) => {
-                &[JobChanged, Gap]
-            }
-            _ => &[AnyState],
-        }
-    }
-
-    /// Returns false if the problem was only remembered after this entry, or its job was only recovering.
-    pub(crate) fn has_symptom_after(&self, entry: Index) -> bool {
-        let mut stages = self.stage_facts().peekable();
-        self.ending_signs() != [EndingSign::JobStarted]
-            && (stages.peek().is_none() || stages.any(|stage| stage.until.is_none_or(|until| until.index > entry)))
-    }
-
-    /// Returns true if the problem is a loss of voters that this change in their number ends.
-    pub(crate) fn ends_with_voters(&self, change: isize) -> bool {
-        self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::VoterLost(lost) if lost.ends_with(change)))
     }
 
     /// Returns true if the problem says that allocations are missing, but not why.

@@ -8,6 +8,7 @@ pub mod harm;
 pub mod headline;
 pub mod hint;
 pub mod identity;
+pub mod joining;
 pub mod links;
 pub mod node_table;
 pub mod older;

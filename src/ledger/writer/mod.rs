@@ -39,7 +39,6 @@ mod states;
 mod stretches;
 mod tokens;
 mod undone;
-mod unseen_problems;
 mod wrong_counts;
 
 use std::path::PathBuf;
@@ -68,7 +67,7 @@ use commit::Upkeep;
 use disagreement::Disagreement;
 use events::ActWriter;
 use faults::FindingWriter;
-use problems::ProblemWriter;
+use problems::{ProblemForecast, ProblemWriter};
 use replay::WaitingEntries;
 use rules::RunRules;
 use run::Run;
@@ -77,7 +76,6 @@ use specs::SpecWriter;
 use states::StateWriter;
 use stretches::StretchWriter;
 use undone::RebuildWriter;
-use unseen_problems::ProblemForecast;
 
 /// Writes what a replay shows and the ledger lacks, or knows less well. [`LedgerWriter::finish`] returns the first error.
 pub struct LedgerWriter<'b> {

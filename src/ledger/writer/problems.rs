@@ -1,13 +1,20 @@
 //! Decides for which entries the doctor of this run knows best, and saves its problems and observations there.
+//!
+//! `problems/merge.rs` has an overview of how they are joined to the ledger's.
+
+mod chain;
+mod merge;
+mod signs;
+mod unseen;
+mod weighing;
 
 use std::collections::{HashMap, HashSet};
 
 use rusqlite::Result as Sqlite;
 
 use super::health;
-use super::problem_rows::{self, EndedProblems, outlasts};
+use super::problem_rows::outlasts;
 use super::run::Run;
-use super::unseen_problems::ProblemForecast;
 use crate::doctor::{Problem, ProblemRevision, RecordedProblems, StandingChange};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::problem_at;
@@ -15,6 +22,9 @@ use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, indexes};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::types::Index;
+use merge::MergedObjects;
+pub(super) use unseen::ProblemForecast;
+use weighing::EndedProblems;
 
 #[derive(Default)]
 pub(super) struct ProblemWriter {
@@ -164,15 +174,16 @@ impl ProblemWriter {
         for problem in &mut problems {
             (problem.seconds, problem.shortfall, problem.availability) = (None, None, None);
         }
+        // `wrong_counts.rs` writes the wrong counts, from the stored faults.
         problems.retain(|problem| problem.check != Problem::WRONG_COUNT && outlasts(problem, from));
-        let changed = match &self.saved {
+        let objects = match &self.saved {
             // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.
-            Some(saved) if run.ranges.is_past_ledger(from) => Some(changed_objects(&saved.problems, &problems)),
-            _ => None,
+            Some(saved) if run.ranges.is_past_ledger(from) => {
+                MergedObjects::Only(changed_objects(&saved.problems, &problems))
+            }
+            _ => MergedObjects::All,
         };
-        if changed.as_ref().is_none_or(|objects| !objects.is_empty()) {
-            problem_rows::merge(run, &problems, from, changed.as_ref(), forecast)?;
-        }
+        merge::merge(run, &problems, from, &objects, forecast)?;
         self.saved = Some(SavedProblems { end: run.ranges.end, problems });
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use rusqlite::{Connection, Result as Sqlite, params};
 
-use super::problem_rows::{ProblemRow, insert_problem};
+use super::problem_rows::{ProblemRow, delete_problem, insert_problem};
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd, WrongCount};
 use crate::audit::finding::{Counter, Finding, FindingKind, UNKNOWN_RESULT};
 use crate::doctor::{Problem, final_pass, wrong_count};
@@ -44,7 +44,7 @@ pub(super) fn write(conn: &Connection, merged: &MergedJob, first: Index, version
         }
     }
     for row in outdated.into_iter().chain(rows) {
-        conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+        delete_problem(conn, &row)?;
     }
     // A new row must not take the ID of one that is yet to be written back.
     due.sort_by_key(|row| row.id.is_none());

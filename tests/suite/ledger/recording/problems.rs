@@ -4,6 +4,7 @@ use jiff::ToSpan;
 use serde_json::{Value, json};
 
 use super::{PROBLEMS, TestLedger};
+use crate::follow::recordings::Playback;
 use crate::history::command::history;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run, run_to};
@@ -75,4 +76,44 @@ fn a_problem_has_ended_at_the_entry_that_closes_it() {
     story.ask(&["audit", "--db", &ledger.path]).expect_code(0);
     let problems = ledger.run(0, &["doctor", "--all", "--jq", "[.problems[] | [.object, .open]]"]).json();
     assert_eq!(problems, json!([["ash", false]]));
+}
+
+fn ledger_of_failing_runs(copies: &[&str]) -> TestLedger {
+    let ledger = TestLedger::new();
+    for copy in copies {
+        ledger.add(&[&fixture(&format!("reports/launch-ends-failing-runs/{copy}.tar.xz"))]);
+    }
+    ledger
+}
+
+#[track_caller]
+fn assert_five_runs_have_failed(copies: &[&str]) {
+    let ledger = ledger_of_failing_runs(copies);
+    assert_eq!(
+        ledger.ask("SELECT severity, idx, until_idx, text FROM problem WHERE object = 'backup'"),
+        "error|20||backup failed in its last 5 runs: task t ended with exit code 3\n",
+        "{copies:?}"
+    );
+    ledger.run(1, &["doctor", "backup"]);
+}
+
+#[test]
+fn a_launch_in_a_later_copy_does_not_end_failing_runs() {
+    assert_five_runs_have_failed(&["third", "second", "first"]);
+    assert_five_runs_have_failed(&["third", "first", "second"]);
+}
+
+#[test]
+fn a_gap_does_not_end_failing_runs_in_either_order() {
+    assert_five_runs_have_failed(&["first", "third"]);
+    assert_five_runs_have_failed(&["third", "first"]);
+}
+
+#[test]
+fn an_outage_that_the_later_copy_shows_to_be_repaired_ends_at_the_gap() {
+    let (playback, ledger) = (Playback::of(&["servers/copies/s1.tar.xz"]), TestLedger::new());
+    for (base, last) in [(433, 450), (159, 182)] {
+        ledger.add(&[playback.compacted(base, 1, last).path().to_str().unwrap()]);
+    }
+    assert_eq!(ledger.ask("SELECT idx, until_idx FROM problem WHERE object = 'picky'"), "172|433\n");
 }

@@ -1,0 +1,131 @@
+//! What a ledger needs to join the accounts that two replays give of one problem.
+//!
+//! The later replay began at a snapshot, so it can know less than the earlier one. Neither its silence nor its milder
+//! words are good news. The rules here follow those by which a doctor that never stopped would have ended the problem.
+
+use std::sync::Arc;
+
+use super::problem::Problem;
+use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::severity::{self, ProblemCourse};
+use crate::health::run_tally::SUCCESSES_TO_RECOVER;
+use crate::types::Index;
+
+/// Evidence that a problem has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EndingSign {
+    /// Every state shows the problem, so one that lacks it is enough.
+    AnyState,
+    /// Entries are missing in which the problem can have ended without a trace.
+    Gap,
+    /// After a gap, the job is neither degraded nor has it ended without success.
+    UntroubledAfterGap,
+    /// Somebody has restored a backup.
+    Restore,
+    /// The job asks for allocations again.
+    JobStarted,
+    /// Somebody has stopped the job, purged it or scaled it to 0, or the job is gone after a gap.
+    JobStopped,
+    /// All allocations of the job work, or a batch job runs again.
+    JobWorks,
+    /// The job has another version.
+    NewVersion,
+    /// A batch job has another version, and so starts afresh.
+    NewBatchVersion,
+    /// The job works in a version that somebody has submitted since its last rollback.
+    VersionAccepted,
+    /// This many later runs of a periodic or parameterized job have succeeded.
+    RunsSucceeded(u32),
+    /// The servers have enough voters again.
+    VotersRestored,
+}
+
+impl Problem {
+    /// Returns what shows the end of an open problem in the account of a replay that never saw it. Time can end it too.
+    pub(crate) fn ending_signs(&self) -> Vec<EndingSign> {
+        use CheckId::*;
+        use EndingSign::*;
+        let is_collected = self.links.facts.as_ref().is_some_and(|facts| facts.job_collected.is_some());
+        // After a gap, the doctor goes on with a serious problem even if garbage collection has removed its symptom.
+        let is_serious = self.links.is_fault || self.severity == ProblemSeverity::Error;
+        let lost_track = if is_serious { Restore } else { Gap };
+        match CheckId::named(&self.check) {
+            Some(VoterLost) => vec![VotersRestored, Gap],
+            Some(StoppedInBulk) => vec![JobStarted],
+            Some(FrequentElections | NodeFlapping | NodeIdShared | TokenExpired) => Vec::new(),
+            Some(_) if is_collected => vec![JobStarted],
+            Some(RunsFailing) => vec![RunsSucceeded(self.successes_to_recover()), JobStopped, Restore],
+            Some(_) if self.is_outage() => vec![JobWorks, NewBatchVersion, JobStopped, UntroubledAfterGap, lost_track],
+            Some(DeploymentFailed) => vec![NewVersion, JobStopped, lost_track],
+            Some(FrequentRestarts) => vec![NewVersion, JobStopped, Gap],
+            Some(FrequentRollbacks) => vec![VersionAccepted, JobStopped, Gap],
+            _ => vec![AnyState],
+        }
+    }
+
+    fn successes_to_recover(&self) -> u32 {
+        let fails_mostly =
+            self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::RunsFailing(runs) if runs.has_successes));
+        if fails_mostly { SUCCESSES_TO_RECOVER } else { 1 }
+    }
+
+    /// Returns true if the problem is a loss of voters that this change in their number ends.
+    pub(crate) fn ends_with_voters(&self, change: isize) -> bool {
+        self.stage_facts().any(|stage| matches!(&stage.symptom, Symptom::VoterLost(lost) if lost.ends_with(change)))
+    }
+
+    /// Returns false if the problem was only remembered after this entry, or its job was only recovering.
+    pub(crate) fn has_symptom_after(&self, entry: Index) -> bool {
+        let mut stages = self.stage_facts().peekable();
+        self.ending_signs() != [EndingSign::JobStarted]
+            && (stages.peek().is_none() || stages.any(|stage| stage.until.is_none_or(|until| until.index > entry)))
+    }
+
+    /// Continues the problem with the account of a later replay, and keeps the bad news which that replay lacks.
+    pub(crate) fn joined(&self, later: &Problem) -> Problem {
+        let mut whole = self.continued(later);
+        // Garbage collection can leave a later replay nothing but the shortfall itself.
+        if later.lacks_reason() && !self.lacks_reason() {
+            whole = Problem { open: later.open, until: later.until, ..self.clone() };
+            whole.links.closed = later.links.closed;
+        }
+        whole.severity = severity::of_problem(later.severity, self.course_with(later));
+        whole.set_failed_runs(self.failed_runs().max(later.failed_runs()));
+        whole
+    }
+
+    fn course_with(&self, later: &Problem) -> ProblemCourse {
+        let is_series = CheckId::named(&later.check).is_some_and(|check| check.info().is_series);
+        ProblemCourse {
+            // A problem without facts is a wrong count, or was judged by the rules of an older release.
+            has_paged: self.severity == ProblemSeverity::Error && self.links.facts.is_some(),
+            has_ended: !later.open,
+            can_relapse: later.is_outage() || is_series,
+        }
+    }
+
+    /// Adds the failed runs of an earlier problem. This problem must not have counted any of them.
+    pub(crate) fn add_failed_runs_of(&mut self, earlier: &Problem) {
+        self.set_failed_runs(self.failed_runs().saturating_add(earlier.failed_runs()));
+    }
+
+    /// Returns 0 unless the problem is that runs fail.
+    fn failed_runs(&self) -> usize {
+        match self.stage_facts().next().map(|stage| &stage.symptom) {
+            Some(Symptom::RunsFailing(runs)) => runs.count,
+            _ => 0,
+        }
+    }
+
+    fn set_failed_runs(&mut self, count: usize) {
+        if count != self.failed_runs()
+            && let Some(facts) = &mut self.links.facts
+            && let Some(stage) = Arc::make_mut(facts).stages.first_mut()
+            && let Symptom::RunsFailing(runs) = &mut stage.symptom
+        {
+            runs.count = count;
+            self.word();
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Searches the ledger for the good news that ends a problem.
+//!
+//! In each query, `?1` is the entry after which to search, and `?2` and `?3` are the namespace and the ID of the job.
+
+use rusqlite::{Connection, Result as Sqlite, params};
+
+use crate::doctor::{EndingSign, Problem};
+use crate::ledger::sql::{CachedQueries, index, indexes, stored};
+use crate::types::Index;
+
+const GAP: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored')";
+
+const UNTROUBLED_AFTER_GAP: &str = "
+    SELECT min(idx) FROM snapshot JOIN health USING (idx)
+     WHERE idx > ?1 AND role IN ('base', 'gap') AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+       AND condition NOT IN ('degraded', 'failed', 'ended')";
+
+const RESTORE: &str = "SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role = 'restored'";
+
+const JOB_STARTED: &str = "
+    SELECT min(idx) FROM health
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition != 'idle'";
+
+/// A run that begins at a snapshot has no row of health for a job that is gone by then.
+const JOB_STOPPED: &str = "
+    SELECT min(idx) FROM (
+        SELECT min(idx) AS idx FROM health
+         WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'idle'
+           AND facts ->> '$.idle.reason' NOT IN ('collected', 'without_nodes')
+         UNION ALL
+        SELECT min(idx) FROM snapshot
+         WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
+               SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL))";
+
+/// A batch job has no number of wanted allocations, and works as soon as it is under way again.
+const JOB_WORKS: &str = "
+    SELECT min(idx) FROM health
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+       AND (condition IN ('working', 'succeeded', 'parent') OR condition = 'running' AND wanted IS NULL)";
+
+/// With `?4`, only a version of a batch job counts. A job that is registered again after its removal is new too.
+const NEW_VERSION: &str = "
+    SELECT min(idx) FROM (SELECT idx, type, version, lag(version) OVER (ORDER BY idx, id) AS earlier
+                            FROM job_row WHERE namespace = ?2 AND job = ?3)
+     WHERE idx > ?1 AND version NOT NULL AND version IS NOT earlier AND (NOT ?4 OR type IN ('batch', 'sysbatch'))";
+
+/// `?4` is the entry of the job's next version. A version that a rollback made counts once somebody has submitted it.
+const VERSION_ACCEPTED: &str = "
+    SELECT min(idx) FROM health
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition = 'working'
+       AND (facts ->> '$.working.is_resubmitted' OR idx >= ?4 AND facts ->> '$.working.rollback' IS NULL)";
+
+/// Finds the success that follows `?5` others. A run that is older than the failed run `?4` does not count.
+const RUNS_SUCCEEDED: &str = "
+    WITH run (job, launch) AS MATERIALIZED (
+        SELECT job, min(idx) FROM job_row WHERE namespace = ?2 AND parent = ?3 GROUP BY job)
+    SELECT min(idx) FROM health JOIN run ON object = job
+     WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND condition = 'succeeded'
+       AND facts ->> '$.ended.at.index' > ?1 AND launch >= coalesce((SELECT launch FROM run WHERE job = ?4), 0)
+     GROUP BY object ORDER BY 1 LIMIT 1 OFFSET ?5";
+
+/// Finds each change of the servers, with the sum of the changes in voters so far. A new server gets its vote in an
+/// entry that adds no address. Before Nomad 1.3, whose entries have no times, it had the vote at once.
+const VOTER_CHANGES: &str = "
+    SELECT idx, sum(CASE WHEN removed THEN -removed WHEN added THEN appended_at IS NULL ELSE 1 END) OVER (ORDER BY idx)
+      FROM (SELECT idx, json_array_length(facts, '$.details.added') AS added,
+                   json_array_length(facts, '$.details.removed') AS removed
+              FROM event WHERE idx > ?1 AND verb IN ('servers', 'servers_changed'))
+      JOIN entry USING (idx) ORDER BY idx";
+
+/// Returns the first entry after `after` that has this sign. For [`EndingSign::AnyState`], that is the next entry,
+/// whether or not the ledger has its state.
+pub(super) fn find(conn: &Connection, sign: EndingSign, problem: &Problem, after: Index) -> Sqlite<Option<Index>> {
+    let Problem { namespace, object: job, .. } = problem;
+    let idx = stored(after);
+    match sign {
+        EndingSign::AnyState => Ok(Some(after.next())),
+        EndingSign::Gap => conn.find_index(GAP, [idx]),
+        EndingSign::UntroubledAfterGap => conn.find_index(UNTROUBLED_AFTER_GAP, params![idx, namespace, job]),
+        EndingSign::Restore => conn.find_index(RESTORE, [idx]),
+        EndingSign::JobStarted => conn.find_index(JOB_STARTED, params![idx, namespace, job]),
+        EndingSign::JobStopped => conn.find_index(JOB_STOPPED, params![idx, namespace, job]),
+        EndingSign::JobWorks => conn.find_index(JOB_WORKS, params![idx, namespace, job]),
+        EndingSign::NewVersion => conn.find_index(NEW_VERSION, params![idx, namespace, job, false]),
+        EndingSign::NewBatchVersion => conn.find_index(NEW_VERSION, params![idx, namespace, job, true]),
+        EndingSign::VersionAccepted => {
+            let new_version = find(conn, EndingSign::NewVersion, problem, after)?;
+            conn.find_index(VERSION_ACCEPTED, params![idx, namespace, job, new_version.map(stored)])
+        }
+        EndingSign::RunsSucceeded(count) => {
+            let failed_run = problem.evidence.jobs.first();
+            conn.find_index(RUNS_SUCCEEDED, params![idx, namespace, job, failed_run, count.saturating_sub(1)])
+        }
+        EndingSign::VotersRestored => {
+            let changes = conn.rows(VOTER_CHANGES, indexes([after]), |row| Ok((index(row.get(0)?), row.get(1)?)))?;
+            Ok(changes.into_iter().find(|(_, change)| problem.ends_with_voters(*change)).map(|(entry, _)| entry))
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Finds out how a problem went on that is open at a run's end, and that the ledger's later runs could not see.
+//!
+//! A snapshot does not show that a voter has left, or why a collected job failed. So a run that began at one says
+//! nothing against such a problem. It lasts until the ledger shows good news for it, or until its time is up.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use rusqlite::{Result as Sqlite, params};
+
+use super::chain::{MergeBoundary, ProblemChain};
+use super::signs;
+use crate::doctor::{EndingSign, Problem};
+use crate::ledger::reader::problems::mark;
+use crate::ledger::sql::{CachedQueries, stored};
+use crate::ledger::writer::problem_rows::ProblemRow;
+use crate::ledger::writer::run::{NEVER, Run};
+use crate::types::Index;
+
+/// Returns the run's problems as they would be if this much time passed without an entry.
+pub(crate) type ProblemForecast<'f> = &'f dyn Fn(Duration) -> Vec<Problem>;
+
+pub(super) struct UnseenProblems<'r> {
+    run: &'r Run<'r>,
+    forecast: ProblemForecast<'r>,
+    /// The forecast for the time of each entry that was asked about.
+    forecasts: HashMap<Index, Vec<Problem>>,
+}
+
+impl<'r> UnseenProblems<'r> {
+    pub fn new(run: &'r Run<'r>, forecast: ProblemForecast<'r>) -> Self {
+        UnseenProblems { run, forecast, forecasts: HashMap::new() }
+    }
+
+    /// Decides how the run's last problem went on, if it is open. A later run may have noticed it before it ended.
+    pub fn follow(&mut self, chain: &mut ProblemChain, end: MergeBoundary) -> Sqlite<()> {
+        let Some(own) = chain.due.last_mut().filter(|row| row.problem.open) else { return Ok(()) };
+        let ended = self.ended_by(&own.problem, end.end.index)?;
+        if let Some(later) = self.noticed_later(&own.problem, end.idx, ended.unwrap_or(NEVER))? {
+            let mut rest = later.problem.clone();
+            if rest.since.index > end.idx {
+                rest.add_failed_runs_of(&own.problem);
+            }
+            *own = own.continued(&rest);
+            chain.stored.push(later);
+        } else if let Some(ended) = ended {
+            own.close(mark(self.run.conn(), ended)?.at_the_latest());
+        }
+        Ok(())
+    }
+
+    /// Returns the first stored problem with the same key that was found after `after`, and began before `ended`.
+    fn noticed_later(&self, problem: &Problem, after: Index, ended: Index) -> Sqlite<Option<ProblemRow>> {
+        let sql = "SELECT id, found_idx, json FROM problem WHERE object = ? AND found_idx > ? AND idx < ?
+                    ORDER BY found_idx";
+        let rows =
+            self.run.conn().rows(sql, params![problem.object, stored(after), stored(ended)], ProblemRow::read)?;
+        Ok(rows.into_iter().find(|row| row.problem.key() == problem.key()))
+    }
+
+    /// Returns the entry by which the problem had ended, or `None` if it is open at the ledger's end.
+    /// `next_state` is the first state that the ledger has after the run's end.
+    fn ended_by(&mut self, problem: &Problem, next_state: Index) -> Sqlite<Option<Index>> {
+        let mut entries = Vec::new();
+        for sign in problem.ending_signs() {
+            if sign == EndingSign::AnyState {
+                return Ok(Some(next_state));
+            }
+            entries.extend(signs::find(self.run.conn(), sign, problem, self.run.ranges.end)?);
+        }
+        let first_sign = entries.into_iter().min();
+        let expired = self.expired_by(problem, first_sign.unwrap_or(self.run.ranges.last_known()))?;
+        Ok(expired.or(first_sign).map(|ended| ended.max(next_state)))
+    }
+
+    /// Bisects the entries up to `last` for the first one whose time alone ends the problem.
+    fn expired_by(&mut self, problem: &Problem, last: Index) -> Sqlite<Option<Index>> {
+        if self.is_open_at(problem, last)? {
+            return Ok(None);
+        }
+        let (mut open, mut ended) = (self.run.ranges.end, last);
+        while open.next() < ended {
+            let middle = Index(open.0.midpoint(ended.0));
+            if self.is_open_at(problem, middle)? { open = middle } else { ended = middle }
+        }
+        Ok(Some(ended))
+    }
+
+    fn is_open_at(&mut self, problem: &Problem, entry: Index) -> Sqlite<bool> {
+        let (now, then) = (mark(self.run.conn(), self.run.ranges.end)?, mark(self.run.conn(), entry)?);
+        let quiet = then.elapsed(now).and_then(|quiet| quiet.try_into().ok()).unwrap_or_default();
+        let problems = self.forecasts.entry(entry).or_insert_with(|| (self.forecast)(quiet));
+        Ok(problems.iter().any(|later| later.open && later.object == problem.object && later.key() == problem.key()))
+    }
+}
