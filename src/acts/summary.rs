@@ -19,11 +19,15 @@ pub(crate) struct RestartSummary {
     /// How many allocations were replaced; `None` for a restart in place.
     pub replaced: Option<usize>,
     pub batch_size: Option<u64>,
+    /// The lowest count of the whole restart.
     pub least: Option<RunningCount>,
+    /// The lowest count in the parts that replays have seen. It takes the place of `least` if none saw the whole restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub least_in_parts: Option<RunningCount>,
     /// How long the restart took. It is set only once the restart has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nanos: Option<i64>,
-    /// The group that `least` counts, if the restart touched several.
+    /// The group that has the lowest count, if the restart touched several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// The status, as `restarts` prints it; `None` if nothing shows how it ended.

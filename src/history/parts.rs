@@ -1,4 +1,7 @@
 //! Joins the parts of a job restart or a shortfall that different replays have seen.
+//!
+//! A part has the lowest count only from its first batch to its last, and no part counts the time between two parts. So a
+//! joined restart says how many allocations ran at least only if one replay has seen all of it.
 
 use super::SummedUp;
 use crate::acts::{
@@ -45,11 +48,20 @@ impl SummedUp {
         }
     }
 
-    /// Returns true if this is a restart, and the other is a shortfall that began during it.
+    /// Returns true if this is a restart, and its line stands for a shortfall that began during it. If only parts of the
+    /// restart were seen, it does not stand for a shortfall that is worse than those parts.
     pub fn covers_shortfall(&self, other: &SummedUp) -> bool {
-        self.restart().is_some()
-            && matches!(other.act.action, Action::Summary(_, ActSummary::Shortfall(_)))
-            && (self.act.index()..=self.last).contains(&other.act.index())
+        let Some(restart) = self.restart() else { return false };
+        let Action::Summary(_, ActSummary::Shortfall(shortfall)) = &other.act.action else { return false };
+        let is_counted =
+            restart.least.is_some() || restart.least_in_parts.is_some_and(|least| !is_worse(shortfall.least, least));
+        is_counted && (self.act.index()..=self.last).contains(&other.act.index())
+    }
+
+    /// Returns the restart if its lowest count also holds for the entries of another part.
+    fn counted_with(&self, other: &SummedUp) -> Option<&RestartSummary> {
+        let spans_other = self.act.index() <= other.act.index() && other.last <= self.last;
+        self.restart().filter(|restart| spans_other && restart.least.is_some())
     }
 
     /// Returns true if two replays have seen parts of one stretch. Both parts must be of the same job.
@@ -80,6 +92,10 @@ impl SummedUp {
         match (first, second) {
             (ActSummary::Restarted(first), ActSummary::Restarted(second)) => {
                 first.add_steps(second);
+                match self.counted_with(other).or(other.counted_with(self)) {
+                    Some(counted) => first.copy_count(counted),
+                    None => first.add_partial_count(second),
+                }
                 if ends_later {
                     first.take_ending(second, delay);
                 }
@@ -116,6 +132,16 @@ impl RestartSummary {
             && (self.is_driven || !self.has_status(RestartStatus::Failed))
     }
 
+    pub fn lowest_seen(&self) -> Option<RunningCount> {
+        self.least.or(self.least_in_parts)
+    }
+
+    /// Notes that the restart reaches into entries that its lowest count does not cover.
+    pub fn mark_partial(&mut self) {
+        self.least_in_parts = self.lowest_seen();
+        self.least = None;
+    }
+
     fn has_restarted(&self, alloc: &str) -> bool {
         self.steps.iter().any(|step| step.object == alloc)
     }
@@ -137,9 +163,29 @@ impl RestartSummary {
         self.replaced = self.replaced.map(|count| count + new_steps.len());
         self.steps.extend(new_steps);
         self.steps.sort_by_key(|step| step.index);
-        if later.least.is_some_and(|least| self.least.is_none_or(|own| is_worse(least, own))) {
-            (self.least, self.group) = (later.least, later.group.clone());
+    }
+
+    fn copy_count(&mut self, whole: &RestartSummary) {
+        self.least = whole.least;
+        self.least_in_parts = None;
+        self.group.clone_from(&whole.group);
+    }
+
+    fn add_partial_count(&mut self, other: &RestartSummary) {
+        self.mark_partial();
+        if let Some(count) = other.lowest_seen() {
+            self.add_count(count, other.group.clone());
         }
+    }
+
+    /// Notes a count from some moment of a partly seen restart. Returns true if it is the lowest so far.
+    pub fn add_count(&mut self, count: RunningCount, group: Option<String>) -> bool {
+        let is_lowest = self.least_in_parts.is_none_or(|lowest| is_worse(count, lowest));
+        if is_lowest {
+            self.least_in_parts = Some(count);
+            self.group = group;
+        }
+        is_lowest
     }
 
     /// `delay` is the time between the starts of the two parts, in nanoseconds.
@@ -149,7 +195,8 @@ impl RestartSummary {
         }
         self.nanos = later.nanos.zip(delay).map(|(nanos, delay)| nanos.saturating_add(delay));
         // The later replay takes the allocations of the earlier part for ones that are still due, or were left out.
-        let is_whole = self.group.is_none() && self.least.is_some_and(|least| self.steps.len() as i64 >= least.wanted);
+        let is_whole =
+            self.group.is_none() && self.lowest_seen().is_some_and(|least| self.steps.len() as i64 >= least.wanted);
         self.status = match later.nanos {
             Some(_) if is_whole && !self.is_driven && !later.has_status(RestartStatus::Failed) => {
                 Some(RestartStatus::Complete.to_string())

@@ -309,6 +309,7 @@ impl ActHistory<'_> {
             batch_size: restart.batch_size,
             nanos: restart.finished.and(restart.duration),
             least: least.as_ref().map(|least| RunningCount { running: least.value.running, wanted: least.value.count }),
+            least_in_parts: None,
             group: least.filter(|_| restart.groups.len() > 1).map(|least| least.group.to_string()),
             status: (restart.status != RestartStatus::unknown()).then(|| restart.status.to_string()),
             is_driven: !restart.driver.entries.is_empty(),

@@ -19,14 +19,6 @@ fn restarted(restart: &RestartSummary) -> String {
         Some(count) => format!("{} replaced", counted(count, "allocation")),
         None => "restarted in place".to_owned(),
     };
-    let least = restart.least.map(|RunningCount { running, wanted }| {
-        let group = restart.group.as_ref().map(|group| format!(" {group}")).unwrap_or_default();
-        if running == 0 {
-            format!("; down to 0 of {wanted}{group} running")
-        } else {
-            format!("; at least {running} of {wanted}{group} running (not necessarily serving)")
-        }
-    });
     let is_intervention = |change: &&RunChange| {
         change.verb.is_interruption() || matches!(change.verb, RunVerb::Resumed | RunVerb::TakenOver)
     };
@@ -38,17 +30,31 @@ fn restarted(restart: &RestartSummary) -> String {
         None => Some("ending unknown".to_owned()),
     });
     let course: String = course.iter().map(|change| format!("; {change}")).collect();
-    format!("{what}{}{}{course}", pace(restart), least.unwrap_or_default())
+    format!("{what}{}{}{course}", pace(restart), lowest_count(restart))
+}
+
+/// If only parts of a restart were seen, no count is certain to be the lowest, except for 0.
+fn lowest_count(restart: &RestartSummary) -> String {
+    let group = restart.group.as_ref().map(|group| format!(" {group}")).unwrap_or_default();
+    match restart.lowest_seen() {
+        Some(RunningCount { running: 0, wanted }) => format!("; down to 0 of {wanted}{group} running"),
+        Some(RunningCount { running, wanted }) if restart.least.is_some() => {
+            format!("; at least {running} of {wanted}{group} running (not necessarily serving)")
+        }
+        _ => String::new(),
+    }
 }
 
 /// The size of a batch is only how many allocations were asked at once. More can be down if batches overlap.
 fn pace(restart: &RestartSummary) -> String {
     let Some(size) = restart.batch_size else { return String::new() };
-    let down = restart.least.and_then(|least| u64::try_from(least.wanted.saturating_sub(least.running)).ok());
+    let down = restart.lowest_seen().and_then(|least| u64::try_from(least.wanted.saturating_sub(least.running)).ok());
     match down {
         Some(down) if down > size => {
             let took = restart.nanos.map(|nanos| format!(", which took {}", time_span(nanos))).unwrap_or_default();
-            format!("{took}; requested in batches of {size}, but {down} were down together")
+            let may_be_more = restart.least_in_parts.is_some_and(|least| least.running > 0);
+            let or_more = if may_be_more { " or more" } else { "" };
+            format!("{took}; requested in batches of {size}, but {down}{or_more} were down together")
         }
         _ => format!(", {size} at a time"),
     }

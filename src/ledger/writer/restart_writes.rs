@@ -46,6 +46,7 @@ pub(super) fn last_write(conn: &Connection) -> Sqlite<Option<Index>> {
 }
 
 /// Gives a restart the course that all its stored writes show. Returns the last of them, or `None` without labels.
+/// If the restart's replay has missed a write, it may also have missed a batch.
 pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Option<Index>> {
     let conn = run.conn();
     let Some(first_seen) = restart.first_write() else { return Ok(None) };
@@ -68,7 +69,11 @@ pub(super) fn complete(run: &Run<'_>, restart: &mut RestartSummary) -> Sqlite<Op
     if !record.entries.iter().all(is_stored) {
         return Ok(None);
     }
+    let has_missed_writes = won.iter().any(|write| !record.entries.contains(&write.index));
     record.entries = won.iter().chain(&lost).map(|write| write.index).collect();
+    if has_missed_writes {
+        restart.mark_partial();
+    }
 
     let (started, written) = (mark(conn, first.index)?, mark(conn, last.index)?);
     let has_start = restart.changes.first().is_some_and(|change| change.verb == RunVerb::Started)

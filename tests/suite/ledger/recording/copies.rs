@@ -215,7 +215,7 @@ fn the_copy_that_fills_a_gap_completes_a_restart_across_it() {
         ledger.ask("SELECT text FROM event WHERE job = 'api' AND until_idx NOT NULL")
     };
     add(182, 200);
-    assert!(add(329, 365).ends_with("serving); complete\n"), "nobody is known to have taken it over");
+    assert!(add(329, 365).ends_with("at a time; complete\n"), "nobody is known to have taken it over");
     assert!(add(182, 345).ends_with("; paused by alice; resumed by bob; complete\n"));
 }
 

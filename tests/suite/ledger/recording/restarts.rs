@@ -191,3 +191,28 @@ fn a_rebuild_does_not_take_the_blame_for_an_older_incident() {
         assert!(text.contains("alice updated prod/cart") && !text.contains("backup was restored"), "{text}");
     }
 }
+
+#[test]
+fn an_outage_in_the_last_copy_of_a_job_restart_stays_in_either_order() {
+    for copies in [["first", "second"], ["second", "first"]] {
+        let ledger = TestLedger::new();
+        for copy in copies {
+            add(&ledger, fixture(&format!("reports/restart-hides-outage/{copy}.tar.xz")).as_ref());
+        }
+        let history = ledger.run(0, &["history", "web"]).stdout;
+        assert!(history.contains("restarted in place") && history.contains("down to 0 of 3 running"), "{history}");
+        assert!(!history.contains("at least"), "{history}");
+    }
+}
+
+#[test]
+fn a_job_restart_has_a_lowest_count_only_once_a_copy_has_all_of_it() {
+    let (playback, ledger) = (Playback::of(&["servers/copies/s1.tar.xz"]), TestLedger::new());
+    let line_after = |base, last| {
+        add(&ledger, playback.compacted(base, 1, last).path());
+        ledger.ask("SELECT text FROM event WHERE job = 'api' AND verb = 'restarted' AND until_idx NOT NULL")
+    };
+    assert!(line_after(182, 200).contains("at least"));
+    assert!(!line_after(329, 365).contains("at least"));
+    assert!(line_after(182, 365).contains("at least"));
+}

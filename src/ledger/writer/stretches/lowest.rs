@@ -1,0 +1,56 @@
+//! Finds the lowest count of a restart that no replay has seen whole.
+//!
+//! A later replay may recognise neither the rest of the restart nor a shortfall that was already under way. It does
+//! record the job's health, so an outage is taken from there.
+
+use rusqlite::{Connection, Result as Sqlite, params};
+
+use super::stretch::Stretch;
+use crate::acts::RunningCount;
+use crate::health::timeline::Supply;
+use crate::ledger::sql::{CachedQueries, index, json_in, stored};
+use crate::ledger::writer::run::NEVER;
+use crate::types::{Index, JobKey};
+
+const SUPPLIES: &str = "
+    SELECT idx, coalesce(facts -> '$.degraded.supply', facts -> '$.deploying.supply', facts -> '$.starting',
+                         facts -> '$.between_runs') AS supply
+      FROM health
+     WHERE idx BETWEEN ? AND ? AND object_kind = 'job' AND namespace = ? AND object = ? AND working < wanted
+     ORDER BY idx";
+
+/// Lowers the count of a partly seen restart to the worst that the ledger shows up to the entry `last`.
+pub(super) fn add_recorded(conn: &Connection, stretch: &mut Stretch, last: Index) -> Sqlite<()> {
+    let (job, first) = (stretch.job(), stretch.first());
+    let Some(restart) = stretch.summary.restart_mut().filter(|restart| restart.least.is_none()) else { return Ok(()) };
+    let values = params![stored(first), stored(last), &*job.namespace, &*job.id];
+    let rows =
+        conn.rows(SUPPLIES, values, |row| Ok((index(row.get(0)?), json_in::<Option<Supply>>(row, "supply")?)))?;
+    for (entry, supply) in rows {
+        // A restart counts the allocations that run, whether or not they are known to work.
+        if let Some(Supply { running, wanted, group, unknown: 0, counts_working: false, .. }) = supply
+            && restart.add_count(RunningCount { running, wanted }, group)
+        {
+            stretch.known = stretch.known.max(Some(entry));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the last entry of the shortfall that a job had at an entry, as far as no gap comes first. Without such a
+/// shortfall, it returns the entry itself.
+pub(super) fn end_of_shortfall(conn: &Connection, job: &JobKey, at: Index) -> Sqlite<Index> {
+    let values = params![stored(at), &*job.namespace, &*job.id];
+    let sql =
+        "SELECT working < wanted FROM health WHERE idx <= ? AND object_kind = 'job' AND namespace = ? AND object = ?
+                ORDER BY idx DESC LIMIT 1";
+    if conn.value(sql, values)? != Some(true) {
+        return Ok(at);
+    }
+    let sql = "SELECT min(idx) FROM (
+                   SELECT min(idx) AS idx FROM health
+                    WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3
+                      AND coalesce(working >= wanted, 1)
+                    UNION ALL SELECT min(idx) FROM snapshot WHERE idx > ?1 AND role IN ('base', 'gap', 'restored'))";
+    Ok(conn.find_index(sql, values)?.map_or(NEVER, Index::prev))
+}
