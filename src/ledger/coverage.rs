@@ -92,6 +92,12 @@ impl CountGap {
         })
     }
 
+    /// Returns those of the ordered `gaps` that have one of the entries from `first` to `last`.
+    pub(super) fn touching(gaps: &[Self], first: Index, last: Index) -> &[Self] {
+        let later = &gaps[gaps.partition_point(|gap| gap.last_index < first)..];
+        &later[..later.partition_point(|gap| gap.first_index <= last)]
+    }
+
     pub fn entries(&self) -> LedgerGap {
         LedgerGap { first_index: self.first_index, last_index: self.last_index, ..LedgerGap::default() }
     }

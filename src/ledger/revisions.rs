@@ -94,8 +94,8 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
     // An older schema filed the revisions of an outage under the check of that time.
     let sql = "WITH same(name) AS (SELECT value FROM json_each(?7) UNION SELECT ?6)
                SELECT block FROM problem_revision r
-                WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx <= ?4 AND (since_idx = ?5 OR (
-                      idx >= ?5 AND since_idx >= ?5 AND check_name IN (?2, ?6) AND NOT EXISTS (
+                WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx BETWEEN ?5 AND ?4
+                  AND (since_idx = ?5 OR (since_idx >= ?5 AND check_name IN (?2, ?6) AND NOT EXISTS (
                           SELECT 1 FROM problem
                            WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx = r.since_idx)))
                   AND (check_name IN (?2, ?6) OR ?8)

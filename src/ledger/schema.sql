@@ -213,6 +213,7 @@ CREATE TABLE snapshot (
     differences INTEGER        -- how many rows differed
 );
 CREATE INDEX snapshot_by_idx ON snapshot (idx);
+CREATE INDEX snapshot_of_base ON snapshot (role) WHERE role = 'base';
 
 -- An unbroken run of entries that one copy of the log contributed. Where several cover an entry, the events are those
 -- of the copy with the lowest base_idx, then the lowest first_idx. The view gap has what none covers.
@@ -285,6 +286,7 @@ CREATE TABLE problem (
     cause_basis TEXT           -- proven, suspected; NULL without a cause, and in a row from before schema 11
 );
 CREATE INDEX problem_by_object ON problem (object, check_name, until_idx);
+CREATE INDEX problem_by_start ON problem (object, idx);
 CREATE INDEX problem_by_end ON problem (until_idx);
 CREATE INDEX problem_by_close ON problem (closed_idx);
 
@@ -537,24 +539,33 @@ CREATE VIEW count_gap AS
 -- of a snapshot at last_idx. coverage is 'entries_only', or 'missing' for the entries that are also in the view gap.
 -- counted_idx is the last index before the range at which all counts are known, or 0. It is NULL if a replay went on
 -- past the range, as it does past an entry that cannot be decoded.
-WITH resumption (idx) AS (
-    SELECT idx FROM snapshot UNION SELECT max(idx) FROM entry
+WITH resumption (idx, previous_idx) AS (
+    SELECT idx, coalesce((SELECT max(idx) FROM snapshot WHERE idx < state.idx), 0)
+      FROM (SELECT idx FROM snapshot UNION SELECT max(idx) FROM entry) AS state
+), skipped AS MATERIALIZED (
+    SELECT min(first_idx) AS first_idx, last_idx FROM source WHERE kind = 'restore' GROUP BY last_idx
 ), stateless AS MATERIALIZED (
-    SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= r.idx AND outcome != 'unknown'), 0),
-               coalesce((SELECT max(idx) FROM snapshot WHERE idx < r.idx), 0)) AS counted_idx,
-           coalesce((SELECT min(first_idx) - 1 FROM source WHERE kind = 'restore' AND last_idx = r.idx), r.idx) AS last_idx
-      FROM resumption r
+    SELECT coalesce((SELECT max(idx) FROM entry WHERE idx > r.previous_idx AND idx <= r.idx AND outcome != 'unknown'),
+                    r.previous_idx) AS counted_idx,
+           coalesce(s.first_idx - 1, r.idx) AS last_idx
+      FROM resumption r LEFT JOIN skipped s ON s.last_idx = r.idx
 ), missing AS MATERIALIZED (
     SELECT first_idx, last_idx FROM gap
-), edge (idx) AS (
-    SELECT max(counted_idx + 1, (SELECT min(first_idx) FROM source)) FROM stateless
-    UNION SELECT last_idx + 1 FROM stateless
-    UNION SELECT first_idx FROM missing
-    UNION SELECT last_idx + 1 FROM missing
+), edge (idx, counted_idx, missing_idx) AS (
+    -- The edge after a range also says where that range begins. Running minima from the last edge backwards then show
+    -- which ranges include an edge. A join would compare every edge with every range.
+    SELECT max(counted_idx + 1, (SELECT min(first_idx) FROM source)), NULL, NULL FROM stateless
+    UNION ALL SELECT last_idx + 1, counted_idx, NULL FROM stateless
+    UNION ALL SELECT first_idx, NULL, NULL FROM missing
+    UNION ALL SELECT last_idx + 1, NULL, first_idx FROM missing
+), part AS (
+    SELECT idx AS first_idx, min(idx) OVER later - 1 AS last_idx,
+           min(min(counted_idx)) OVER later AS counted_idx, min(min(missing_idx)) OVER later AS missing_idx
+      FROM edge GROUP BY idx WINDOW later AS (ORDER BY idx DESC ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)
 )
-SELECT e.first_idx, e.last_idx, e.last_idx - e.first_idx + 1 AS entries,
-       iif(m.first_idx IS NULL, 'entries_only', 'missing') AS coverage, s.counted_idx
-  FROM (SELECT idx AS first_idx, lead(idx) OVER (ORDER BY idx) - 1 AS last_idx FROM edge) e
-  LEFT JOIN stateless s ON e.first_idx BETWEEN s.counted_idx + 1 AND s.last_idx
-  LEFT JOIN missing m ON e.first_idx BETWEEN m.first_idx AND m.last_idx
- WHERE s.counted_idx NOT NULL OR m.first_idx NOT NULL;
+SELECT first_idx, last_idx, last_idx - first_idx + 1 AS entries,
+       iif(missing_idx <= first_idx, 'missing', 'entries_only') AS coverage,
+       iif(counted_idx < first_idx, counted_idx, NULL) AS counted_idx
+  FROM part
+ WHERE counted_idx < first_idx OR missing_idx <= first_idx
+ ORDER BY first_idx;

@@ -49,10 +49,11 @@ impl Unrecorded {
     pub(super) fn meta_rows(version: i64, stored: &str) -> String {
         let missing = Self::ALL.into_iter().filter(|what| what.is_missing_in(version));
         let keys = serde_json::Value::from_iter(missing.map(Self::key));
+        // Without the inner query, SQLite adds a caller's condition to the maximum, and then reads every entry.
         format!(
             "SELECT key, value FROM {stored} WHERE key NOT IN (SELECT value FROM json_each('{keys}'))
              UNION ALL
-             SELECT value, last FROM json_each('{keys}'), (SELECT max(idx) AS last FROM entry) WHERE last NOT NULL"
+             SELECT value, last FROM json_each('{keys}'), (SELECT (SELECT max(idx) FROM entry) AS last) WHERE last NOT NULL"
         )
     }
 

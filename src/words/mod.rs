@@ -88,6 +88,17 @@ pub fn first_of(items: &[String], shown: usize) -> String {
     }
 }
 
+/// Returns the lines of a short list. Of a long list, it returns the first and the last few, and between them the line
+/// that `omission` makes from the number of the others.
+#[doc(hidden)]
+pub fn abridged(mut lines: Vec<String>, omission: impl FnOnce(usize) -> String) -> Vec<String> {
+    const SHOWN_AT_EACH_END: usize = 5;
+    if let omitted @ 3.. = lines.len().saturating_sub(2 * SHOWN_AT_EACH_END) {
+        lines.splice(SHOWN_AT_EACH_END..SHOWN_AT_EACH_END + omitted, [omission(omitted)]);
+    }
+    lines
+}
+
 /// `: reason`, or nothing.
 fn colon(reason: Option<&str>) -> String {
     reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()

@@ -226,6 +226,7 @@ fn server(server: &ServerSummary) -> String {
     if let Some(snapshot) = server.snapshot_index {
         text.push_str(&format!(", snapshot at {snapshot}"));
     }
+    let mut ranges = Vec::new();
     for missing in &server.missing {
         let why = match missing.why {
             Why::Compacted => "compacted",
@@ -235,9 +236,9 @@ fn server(server: &ServerSummary) -> String {
         };
         let (first, last) = (missing.first_index, missing.last_index);
         let range = if first == last { first.to_string() } else { format!("{first} to {last}") };
-        text.push_str(&format!("; {why}: {range}"));
+        ranges.push(format!("; {why}: {range}"));
     }
-    text
+    text + &raftscope::words::abridged(ranges, |count| format!("; {count} more ranges, which --json lists")).concat()
 }
 
 fn committed(comparison: &Comparison) -> String {

@@ -10,6 +10,7 @@ use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::runs::RunOutcome;
 use crate::health::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
+use crate::types::Index;
 
 /// The stretch between a known state and the snapshot that has the next one.
 #[derive(Clone, Copy)]
@@ -20,21 +21,29 @@ pub(crate) struct StateGap {
 }
 
 impl StateGap {
+    /// Returns the gap that ends with the snapshot at this index. The `gaps` must be in order.
+    pub fn ending_at(gaps: &[StateGap], snapshot: Index) -> Option<&StateGap> {
+        gaps.get(gaps.binary_search_by_key(&snapshot, |gap| gap.snapshot.index).ok()?)
+    }
+
     /// A wrong count has no time for the snapshot, and the recorder of 0.4.0 gave it the last time before the gap.
-    fn correct_time(self, mark: &mut Mark) {
-        if mark.index == self.snapshot.index && (mark.time.is_none() || mark.time == self.last_known.time) {
-            mark.time = self.snapshot.time;
+    fn correct_time(gaps: &[StateGap], mark: &mut Mark) {
+        if let Some(gap) = StateGap::ending_at(gaps, mark.index)
+            && (mark.time.is_none() || mark.time == gap.last_known.time)
+        {
+            mark.time = gap.snapshot.time;
         }
     }
 
-    pub fn correct_times(self, problem: &mut Problem) {
+    /// The `gaps` must be in order.
+    pub fn correct_times(gaps: &[StateGap], problem: &mut Problem) {
         let facts = problem.links.facts.iter_mut().flat_map(|facts| &mut Arc::make_mut(facts).stages);
         let periods = facts
             .map(|stage| (&mut stage.since, &mut stage.until))
             .chain(problem.stages.iter_mut().map(|stage| (&mut stage.since, &mut stage.until)))
             .chain([(&mut problem.since, &mut problem.until)]);
         for (since, until) in periods {
-            until.iter_mut().chain([since]).for_each(|mark| self.correct_time(mark));
+            until.iter_mut().chain([since]).for_each(|mark| StateGap::correct_time(gaps, mark));
         }
     }
 
@@ -154,7 +163,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::types::Index;
 
     fn ago(seconds: i64) -> Mark {
         Mark::at(Index(1), (10_000 - seconds) * 1_000_000_000)

@@ -109,7 +109,7 @@ impl LedgerFile {
         self.each_page(subject, wanted.scope(), from..=to, more, &mut |mut page| {
             page.retain(|act| act.standing != ActStanding::Current || !summaries.stand_for(act));
             for act in page.iter_mut().filter(|act| act.standing == ActStanding::Current && !act.is_gap()) {
-                if unproven.iter().any(|entries| entries.contains(&act.at.index)) {
+                if unproven.contains(act.at.index) {
                     act.standing = ActStanding::Unproven;
                 }
             }

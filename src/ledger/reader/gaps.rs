@@ -2,16 +2,19 @@
 //!
 //! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in part.
 
+use std::collections::HashMap;
+
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::health::{self, HealthObject};
-use super::problems::{mark, problem_at};
-use crate::doctor::{EndEvidence, Mark, Problem, ProblemObject, StateGap};
+use super::problems::mark;
+use crate::doctor::{EndEvidence, Mark, Problem, ProblemKey, ProblemObject, StateGap};
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::replay::clock::{EntryRef, EntryTime, TimeSource};
 use crate::types::Index;
 
+/// The gaps are in order.
 pub(super) struct StateGaps(Vec<StateGap>);
 
 impl StateGaps {
@@ -33,7 +36,7 @@ impl StateGaps {
     /// Gives the snapshot after a gap its own time. Older releases stored the time of the last entry before the gap.
     pub fn date_state(&self, state: &mut EntryRef) {
         if state.is_state()
-            && let Some(gap) = self.0.iter().find(|gap| gap.snapshot.index == state.index)
+            && let Some(gap) = StateGap::ending_at(&self.0, state.index)
             && let Some(time) = gap.snapshot.time
             && state.time.is_none_or(|own| own.time < time)
         {
@@ -44,7 +47,9 @@ impl StateGaps {
     /// Returns the gap in which the problem ended, or may have.
     fn gap_with_end(&self, conn: &Connection, problem: &Problem) -> Sqlite<Option<&StateGap>> {
         let Some(until) = problem.until else { return Ok(None) };
-        for gap in &self.0 {
+        let end = problem.closed().unwrap_or_default().max(until.index);
+        let later = self.0.iter().skip(self.0.partition_point(|gap| gap.last_known.index < problem.since.index));
+        for gap in later.take_while(|gap| gap.last_known.index < end) {
             if gap.hides_end_of(problem)
                 || (gap.may_hide_last_start(problem)
                     && recovery(conn, problem, until.index)?.is_some_and(|whole| whole.index <= gap.snapshot.index))
@@ -56,26 +61,59 @@ impl StateGaps {
     }
 
     /// Only the entries up to `now` count as evidence that the problem ended.
-    pub fn bound(&self, conn: &Connection, problem: &mut Problem, now: Index) -> Sqlite<()> {
-        self.0.iter().for_each(|gap| gap.correct_times(problem));
+    pub fn bound(&self, conn: &Connection, problem: &mut Problem, others: &OpenTimes, now: Index) -> Sqlite<()> {
+        StateGap::correct_times(&self.0, problem);
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
         let before = revisions::of(conn, problem, gap.last_known.index)?;
         problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest.take());
         let recovered = recovery(conn, problem, gap.last_known.index)?;
         gap.bound_end(problem, recovered);
-        let next_gap = self.0.iter().find(|next| next.snapshot.index > gap.snapshot.index);
+        let next_gap = self.0.get(self.0.partition_point(|next| next.snapshot.index <= gap.snapshot.index));
         let seen_through = next_gap.map_or(now, |next| next.last_known.index.min(now));
-        problem.may_have_continued =
-            gap.hides_end_of(problem) && !end_evidence(conn, problem, *gap, seen_through)?.proves_end_of(problem);
+        problem.may_have_continued = gap.hides_end_of(problem)
+            && !end_evidence(conn, problem, others, *gap, seen_through)?.proves_end_of(problem);
         Ok(())
     }
 }
 
-fn end_evidence(conn: &Connection, problem: &Problem, gap: StateGap, seen_through: Index) -> Sqlite<EndEvidence> {
+/// The entries during which each stored problem was open.
+#[derive(Default)]
+pub(super) struct OpenTimes(HashMap<ProblemKey, Vec<OpenTime>>);
+
+struct OpenTime {
+    id: String,
+    since: Index,
+    closed: Index,
+    /// The entry by which this problem and all earlier ones with its key had been closed.
+    all_closed: Index,
+}
+
+impl OpenTimes {
+    /// The problems must be added in order of their starts.
+    pub fn add(&mut self, problem: &Problem) {
+        let times = self.0.entry(problem.key()).or_default();
+        let closed = problem.closed().unwrap_or(Index(u64::MAX));
+        let all_closed = times.last().map_or(closed, |earlier| earlier.all_closed.max(closed));
+        times.push(OpenTime { id: problem.id.clone(), since: problem.since.index, closed, all_closed });
+    }
+
+    /// Returns true if another problem with the same key was open after the entry `at`.
+    fn has_other(&self, problem: &Problem, at: Index) -> bool {
+        let Some(times) = self.0.get(&problem.key()) else { return false };
+        let begun = &times[..times.partition_point(|time| time.since <= at)];
+        let mut latest = begun.iter().rev().take_while(|time| time.all_closed > at);
+        latest.any(|time| time.closed > at && time.id != problem.id)
+    }
+}
+
+fn end_evidence(
+    conn: &Connection,
+    problem: &Problem,
+    others: &OpenTimes,
+    gap: StateGap,
+    seen_through: Index,
+) -> Sqlite<EndEvidence> {
     let snapshot = int(gap.snapshot.index.0);
-    let sql = "SELECT json FROM problem
-                WHERE namespace IS ?1 AND object = ?2 AND idx <= ?3 AND (closed_idx IS NULL OR closed_idx > ?3)";
-    let open = conn.rows(sql, params![problem.namespace, problem.object, snapshot], |row| problem_at(row, 0))?;
     let mut standing = None;
     let mut unchanged_until = gap.snapshot;
     if let Some(object) = health_object(problem) {
@@ -90,7 +128,7 @@ fn end_evidence(conn: &Connection, problem: &Problem, gap: StateGap, seen_throug
         unchanged_until,
         is_long_running: before.is_some_and(|job| job.is_long_running),
         has_new_version: before.zip(after).is_some_and(|(before, after)| before.version != after.version),
-        has_same_trouble: open.iter().any(|other| other.id != problem.id && other.key() == problem.key()),
+        has_same_trouble: others.has_other(problem, gap.snapshot.index),
     })
 }
 
@@ -111,6 +149,9 @@ struct RecordedJob {
 
 /// Returns the problem's job as it last existed by the entry `at`.
 fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<RecordedJob>> {
+    if problem.object_kind != ProblemObject::Job {
+        return Ok(None);
+    }
     let sql = "SELECT version, type IN ('service', 'system') FROM job_row
                 WHERE namespace = ? AND job = ? AND idx <= ? AND version NOT NULL AND type NOT NULL
                 ORDER BY idx DESC, id DESC LIMIT 1";
@@ -122,8 +163,9 @@ fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Reco
 
 /// Returns the last entry up to `at` that was replayed, or else the last snapshot before `at`, whichever is later.
 pub(in crate::ledger) fn state_before(conn: &Connection, at: Index) -> Sqlite<Index> {
-    let sql = "SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= ?1 AND outcome != 'unknown'), 0),
-                          coalesce((SELECT max(idx) FROM snapshot WHERE idx < ?1), 0))";
+    let sql =
+        "SELECT coalesce((SELECT max(idx) FROM entry WHERE idx > state AND idx <= ?1 AND outcome != 'unknown'), state)
+                 FROM (SELECT coalesce(max(idx), 0) AS state FROM snapshot WHERE idx < ?1)";
     Ok(conn.find_index(sql, [int(at.0)])?.unwrap_or(at))
 }
 

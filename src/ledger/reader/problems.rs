@@ -4,7 +4,7 @@ use rusqlite::types::Type;
 use rusqlite::{Connection, Result as Sqlite, Row};
 
 use super::LedgerFile;
-use super::gaps::StateGaps;
+use super::gaps::{OpenTimes, StateGaps};
 use crate::doctor::{Mark, Problem};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -19,7 +19,10 @@ impl LedgerFile {
         self.read(|conn| {
             let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
             let (gaps, mut problems) = (StateGaps::read(conn)?, Vec::new());
-            for mut problem in conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))? {
+            let stored = conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))?;
+            let mut open_times = OpenTimes::default();
+            stored.iter().for_each(|problem| open_times.add(problem));
+            for mut problem in stored {
                 if problem.closed().is_none_or(|closed| closed > until) {
                     (problem.open, problem.until, problem.links.closed) = (true, None, None);
                     if has_revisions {
@@ -27,7 +30,7 @@ impl LedgerFile {
                         problem = then.worded();
                     }
                 }
-                gaps.bound(conn, &mut problem, until)?;
+                gaps.bound(conn, &mut problem, &open_times, until)?;
                 problem.measure(now);
                 problems.push(problem);
             }

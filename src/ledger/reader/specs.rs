@@ -63,7 +63,7 @@ impl LedgerFile {
             let sql = "SELECT max(idx) FROM spec WHERE namespace = ? AND job = ? AND idx <= ? AND version IN (?, -1)";
             let made = conn.value(sql, params![key.namespace, key.id, int(until.0), int(spec.version)])?.map(index);
             let (unproven, mut entries) = (self.unproven()?, made.into_iter().chain(spec.purged.map(|(at, _)| at)));
-            Ok(entries.find(|at| unproven.iter().any(|entries| entries.contains(at))))
+            Ok(entries.find(|at| unproven.contains(*at)))
         })
     }
 

@@ -1,47 +1,59 @@
 //! The acts that are not certainly part of the current history: those that were undone, and those without proof.
 
-use std::ops::RangeInclusive;
+use std::collections::BTreeMap;
 
-use rusqlite::Result as Sqlite;
+use rusqlite::{Connection, Result as Sqlite};
 
 use super::events::PlacedAct;
 use super::{LedgerFile, LedgerSpan};
 use crate::acts::ActStanding;
 use crate::ledger::LedgerError;
-use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::ranges::EntryRanges;
+use crate::ledger::sql::{CachedQueries, index, indexes, int};
 use crate::replay::range::{LogTimes, Range};
 use crate::types::Index;
+
+/// For the last entry of each copy with a proof, this has the last entry that the copies up to it have proven.
+struct CommitProofs(BTreeMap<Index, Index>);
+
+impl CommitProofs {
+    fn read(conn: &Connection) -> Sqlite<Self> {
+        let sql = "SELECT last_idx, max(min(proven_idx, last_idx)) OVER (ORDER BY last_idx) FROM source
+                    WHERE proven_idx NOT NULL";
+        let proofs = conn.rows(sql, [], |row| Ok((index(row.get(0)?), index(row.get(1)?))))?;
+        Ok(CommitProofs(BTreeMap::from_iter(proofs)))
+    }
+
+    /// A proof counts only within an unbroken run of entries; this one ends at `last`.
+    fn proven_up_to(&self, conn: &Connection, last: Index) -> Sqlite<Index> {
+        let by_snapshot = "SELECT max(idx) FROM snapshot WHERE idx <= ? AND role != 'rules'";
+        let by_copy = self.0.range(..=last).next_back().map(|(_, proven)| *proven);
+        Ok(conn.find_index(by_snapshot, indexes([last]))?.max(by_copy).unwrap_or_default())
+    }
+}
 
 impl LedgerFile {
     /// The last entry of the current history that is proven to be committed.
     #[doc(hidden)]
     pub fn proven(&self) -> Result<Index, LedgerError> {
-        self.read(|_| Ok(self.proven_up_to(self.last)?))
-    }
-
-    /// A proof counts only within an unbroken run of entries; this one ends at `last`.
-    fn proven_up_to(&self, last: Index) -> Sqlite<Index> {
-        let by_snapshot = "SELECT max(idx) FROM snapshot WHERE idx <= ? AND role != 'rules'";
-        let by_copy = "SELECT max(min(proven_idx, last_idx)) FROM source WHERE last_idx <= ?";
-        let proven = self.conn.value::<i64>(by_snapshot, [int(last.0)])?.max(self.conn.value(by_copy, [int(last.0)])?);
-        Ok(index(proven.unwrap_or_default()))
+        self.query(|conn| CommitProofs::read(conn)?.proven_up_to(conn, self.last))
     }
 
     /// The last entries before each gap with an election in it.
-    pub(super) fn unproven(&self) -> Sqlite<Vec<RangeInclusive<Index>>> {
+    pub(super) fn unproven(&self) -> Sqlite<EntryRanges> {
+        let proofs = CommitProofs::read(&self.conn)?;
+        let has_election = "SELECT 1 FROM entry WHERE idx = ?1
+                               AND term < coalesce((SELECT term FROM snapshot WHERE idx = ?2),
+                                                   (SELECT term FROM entry WHERE idx = ?2 + 1))";
         let mut before_gaps = Vec::new();
         for gap in &self.gaps {
             let last = gap.first_index.prev();
             // An older schema kept no proofs, and would put nearly everything in doubt.
-            let is_in_doubt = "SELECT 1 FROM entry WHERE idx = ?1
-                                  AND EXISTS (SELECT 1 FROM source WHERE last_idx = ?1 AND proven_idx NOT NULL)
-                                  AND term < coalesce((SELECT term FROM snapshot WHERE idx = ?2),
-                                                      (SELECT term FROM entry WHERE idx = ?2 + 1))";
-            if self.conn.has(is_in_doubt, [int(last.0), int(gap.last_index.0)])? {
-                before_gaps.push(self.proven_up_to(last)?.next()..=last);
+            if proofs.0.contains_key(&last) && self.conn.has(has_election, indexes([last, gap.last_index]))? {
+                before_gaps.push(proofs.proven_up_to(&self.conn, last)?.next()..=last);
             }
         }
-        Ok(before_gaps)
+        Ok(EntryRanges::from_iter(before_gaps))
     }
 
     /// The undone acts of a range, in order of time.

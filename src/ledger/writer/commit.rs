@@ -1,5 +1,6 @@
 //! Ends a transaction: tidies up, commits, and says what changed.
 
+use std::collections::HashSet;
 use std::mem::take;
 
 use rusqlite::{Connection, Result as Sqlite};
@@ -11,11 +12,13 @@ use super::{LedgerWriter, Written};
 use crate::audit::Audited;
 use crate::audit::fault::negative::NegativeChildren;
 use crate::fsm::state::State;
+use crate::ledger::ranges::EntryRanges;
 use crate::ledger::retention::Pruner;
 use crate::ledger::sql::CachedQueries;
 use crate::ledger::{CountGap, Durability, FindingBatch, Ledger, LedgerError, LedgerGap, RangeCoverage, coverage};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
+use crate::words::abridged;
 
 /// The work of a commit that concerns the whole file.
 pub(super) struct Upkeep {
@@ -34,23 +37,32 @@ impl Upkeep {
     fn report_gaps(&mut self, conn: &Connection, mut notes: impl Notes) -> Sqlite<()> {
         let gaps = coverage::gaps(conn)?;
         let first = conn.find_index("SELECT min(first_idx) FROM source", [])?.unwrap_or_default();
-        for old in self.gaps.iter().filter(|old| old.first_index >= first) {
-            if gaps.iter().any(|gap| gap.touches(old.first_index, old.last_index)) {
-                continue;
-            }
-            notes.note(format!("filled the ledger's gap, {old}"));
-            for rest in CountGap::read_all(conn)?.iter().filter(|rest| rest.coverage == RangeCoverage::EntriesOnly) {
-                if rest.entries().touches(old.first_index, old.last_index.next()) {
-                    notes.note(format!(
+        let missing = EntryRanges::from_iter(gaps.iter().map(|gap| gap.first_index..=gap.last_index));
+        let is_filled =
+            |old: &&LedgerGap| old.first_index >= first && !missing.touches(old.first_index, old.last_index);
+        let filled = Vec::from_iter(self.gaps.iter().filter(is_filled));
+        let count_gaps = if filled.is_empty() { Vec::new() } else { CountGap::read_all(conn)? };
+        let mut news = Vec::new();
+        for old in filled {
+            news.push(format!("filled the ledger's gap, {old}"));
+            for rest in CountGap::touching(&count_gaps, old.first_index, old.last_index.next()) {
+                if rest.coverage == RangeCoverage::EntriesOnly {
+                    news.push(format!(
                         "{} could not be replayed; a copy with an older snapshot adds all counts",
                         rest.entries()
                     ));
                 }
             }
         }
-        let is_known = |first, last| self.gaps.iter().any(|old| (old.first_index, old.last_index) == (first, last));
-        for gap in gaps.iter().filter(|gap| !is_known(gap.first_index, gap.last_index)) {
-            notes.warn(format!("the ledger lacks {gap}; add an older copy or another server's log to fill the gap"));
+        for note in abridged(news, |count| format!("{count} more notes on filled gaps are left out")) {
+            notes.note(note);
+        }
+        let known = HashSet::<_>::from_iter(self.gaps.iter().map(|old| (old.first_index, old.last_index)));
+        let new = gaps.iter().filter(|gap| !known.contains(&(gap.first_index, gap.last_index)));
+        let warnings =
+            new.map(|gap| format!("the ledger lacks {gap}; add an older copy or another server's log to fill the gap"));
+        for warning in abridged(warnings.collect(), |count| format!("the ledger has {count} more new gaps")) {
+            notes.warn(warning);
         }
         self.gaps = gaps;
         Ok(())
@@ -165,8 +177,8 @@ fn save_meta(run: &Run<'_>) -> Sqlite<()> {
     }
     conn.put_meta("raftscope", env!("CARGO_PKG_VERSION"))?;
     let steps = [
-        "UPDATE snapshot SET role = iif(role = 'base', 'gap', 'base')
-          WHERE (role = 'base') != (id = (SELECT id FROM snapshot ORDER BY idx, id LIMIT 1))",
+        "UPDATE snapshot SET role = 'gap' WHERE role = 'base' AND id != (SELECT id FROM snapshot ORDER BY idx, id LIMIT 1)",
+        "UPDATE snapshot SET role = 'base' WHERE role != 'base' AND id = (SELECT id FROM snapshot ORDER BY idx, id LIMIT 1)",
         "INSERT OR REPLACE INTO meta SELECT 'first_idx', min(idx) FROM entry",
         "INSERT OR REPLACE INTO meta SELECT 'last_idx', max(idx) FROM entry",
         "INSERT OR REPLACE INTO meta

@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use crate::ledger::ranges::EntryRanges;
 use crate::ledger::{CountGap, RangeCoverage};
 use crate::types::Index;
 
@@ -53,6 +54,7 @@ pub(super) struct StoredSource {
 pub(super) struct StoredRanges {
     /// The first and the last entry.
     pub entries: RangeInclusive<Index>,
+    /// These are in order.
     pub count_gaps: Vec<CountGap>,
     pub sources: Vec<StoredSource>,
 }
@@ -78,8 +80,9 @@ impl RangePlan {
             stored.sources.iter().map(|source| source.entries.clone()).chain(gaps).chain([stored.entries.clone()]);
         let mut edges = BTreeSet::from([copy.rank.first, copy.state.next()]);
         edges.extend(ranges.flat_map(|range| [*range.start(), range.end().next()]));
+        let better = BetterSources::new(&stored.sources, copy.rank);
         let mut planned =
-            Vec::from_iter(edges.range(copy.rank.first..).map(|&first| (first, decide(stored, copy, first))));
+            Vec::from_iter(edges.range(copy.rank.first..).map(|&first| (first, decide(stored, &better, copy, first))));
         planned.dedup_by_key(|(_, actions)| *actions);
         RangePlan(planned.into_iter().collect())
     }
@@ -89,10 +92,25 @@ impl RangePlan {
     }
 }
 
-fn decide(stored: &StoredRanges, copy: CopyRange, index: Index) -> RangeActions {
+/// The entries whose acts came from a copy that knew at least as much as this one.
+struct BetterSources {
+    ranked: EntryRanges,
+    /// What an older schema recorded counts only where this copy has no state.
+    migrated: EntryRanges,
+}
+
+impl BetterSources {
+    fn new(sources: &[StoredSource], own: CopyRank) -> Self {
+        let entries = |source: &StoredSource| source.entries.clone();
+        let ranked = sources.iter().filter(|source| source.rank.is_some_and(|rank| rank <= own)).map(entries);
+        let migrated = sources.iter().filter(|source| source.rank.is_none()).map(entries);
+        BetterSources { ranked: ranked.collect(), migrated: migrated.collect() }
+    }
+}
+
+fn decide(stored: &StoredRanges, better: &BetterSources, copy: CopyRange, index: Index) -> RangeActions {
     let is_replayed = index > copy.state;
-    let mut rivals = stored.sources.iter().filter(|source| source.entries.contains(&index));
-    let knows_more = rivals.all(|rival| rival.rank.map_or(is_replayed, |rank| copy.rank < rank));
+    let knows_more = !better.ranked.contains(index) && (is_replayed || !better.migrated.contains(index));
     match stored.coverage_at(index) {
         RangeCoverage::Missing => RangeActions::ADD,
         RangeCoverage::EntriesOnly if is_replayed => RangeActions::REPLACE,
@@ -106,7 +124,7 @@ impl StoredRanges {
         if !self.entries.contains(&index) {
             return RangeCoverage::Missing;
         }
-        let gap = self.count_gaps.iter().find(|gap| (gap.first_index..=gap.last_index).contains(&index));
+        let gap = CountGap::touching(&self.count_gaps, index, index).first();
         gap.map_or(RangeCoverage::Replayed, |gap| gap.coverage)
     }
 }

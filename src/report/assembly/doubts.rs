@@ -7,6 +7,7 @@ use crate::error::Error;
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::replay::Replay;
 use crate::types::Index;
+use crate::words::abridged;
 
 pub(super) fn of_replay(replay: &Replay, audit: &AuditReport, diagnosis: &DoctorReport) -> Vec<String> {
     let mut doubts = Vec::new();
@@ -28,7 +29,9 @@ pub(super) fn of_replay(replay: &Replay, audit: &AuditReport, diagnosis: &Doctor
 pub(super) fn of_ledger(ledger: &LedgerFile, span: &LedgerSpan, unrecorded: Vec<String>) -> Result<Vec<String>, Error> {
     let (first, _) = span.entries.unwrap_or_default();
     let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));
-    Ok(gaps.chain(unrecorded).chain(not_listed_before(ledger.first_examined()?.index, first)).collect())
+    let gaps =
+        abridged(gaps.collect(), |count| format!("the ledger has {count} more gaps; see `raftscope info --json`"));
+    Ok(gaps.into_iter().chain(unrecorded).chain(not_listed_before(ledger.first_examined()?.index, first)).collect())
 }
 
 /// `base` is the first entry with a state, and `first` is where the report begins.

@@ -8,6 +8,7 @@ use crate::ledger::LedgerGap;
 use crate::report::outline::ReportOutline;
 use crate::report::postmortem::PostMortem;
 use crate::report::{LogView, ReportPage};
+use crate::words::abridged;
 
 /// What the page says about the ledger itself.
 pub struct LedgerEvidence<'e> {
@@ -37,7 +38,7 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
             None => (header::diagnosis(&page, mortem, title)),
         }
         @if !outline.beyond_limit.is_empty() { p.warn { (outline.omission(mortem).unwrap_or_default()) } }
-        @for gap in evidence.gaps { p.warn { "The ledger lacks " (gap) ". A problem could hide there." } }
+        @for warning in gap_warnings(evidence.gaps) { p.warn { (warning) } }
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
     };
     let main = html! {
@@ -46,4 +47,9 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
         p { "This page was made from a ledger. A report on a server's log also explains single entries, and draws Nomad's counts." }
     };
     frame(&page, review_title.as_ref().unwrap_or(title), header, main)
+}
+
+fn gap_warnings(gaps: &[LedgerGap]) -> Vec<String> {
+    let warnings = gaps.iter().map(|gap| format!("The ledger lacks {gap}. A problem could hide there."));
+    abridged(warnings.collect(), |count| format!("The ledger has {count} more gaps between these."))
 }

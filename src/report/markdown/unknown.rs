@@ -19,7 +19,7 @@ pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[N
     };
     let mut lines = Vec::from_iter(source.doubts.iter().take(DOUBTS).map(|doubt| sentence(doubt)));
     if let more @ 1.. = source.doubts.len().saturating_sub(DOUBTS) {
-        lines.push(format!("The evidence has {more} more such faults; see `raftscope info`."));
+        lines.push(format!("The evidence has {more} more such faults; see `raftscope info --json`."));
     }
     let without_cause = those(|incident| {
         incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())

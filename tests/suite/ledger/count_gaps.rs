@@ -1,7 +1,7 @@
 //! A ledger says nothing about the counts at entries that no run has replayed.
 
 use raftscope::ledger::SCHEMA_VERSION;
-use rusqlite::Connection;
+use rusqlite::{Connection, StatementStatus};
 
 use super::file::released;
 use super::migration::migrate;
@@ -45,4 +45,51 @@ fn a_job_that_was_registered_in_a_gap_is_found_by_name() {
 fn an_unknown_entry_before_the_range_makes_a_history_incomplete() {
     let (_dir, db) = released(14, "unknown-entry");
     assert!(run_to(3, &["history", "--since", "40", &db]).stderr.contains("18"));
+}
+
+/// Gives a released ledger this many gaps after its end. Each is followed by two entries without a state, a snapshot,
+/// and two replayed entries.
+fn add_gaps(db: &str, gaps: usize) {
+    let sql = format!(
+        "CREATE TEMP TABLE copy AS
+           WITH RECURSIVE copy (first) AS (SELECT 10000 UNION ALL SELECT first + 10 FROM copy LIMIT {gaps})
+           SELECT first FROM copy;
+         INSERT INTO source (first_idx, last_idx, base_idx, kind) SELECT first, first + 3, first + 1, 'log' FROM copy;
+         INSERT INTO snapshot (idx, term, role, rules) SELECT first + 1, 9, 'gap', '1.11.3' FROM copy;
+         INSERT INTO entry (idx, term, log_type, bytes, outcome, hash)
+           SELECT first + value, 9, 'LogNoop', 0, iif(value < 2, 'unknown', 'raft'), '' FROM copy, json_each('[0,1,2,3]');
+         INSERT INTO count_row (idx, namespace, parent, pending, running, dead)
+           SELECT first + 1, 'default', 'work', 0, -1, 0 FROM copy;
+         INSERT INTO job_row (idx, namespace, job, status, groups, from_snapshot)
+           SELECT first + 1, 'default', 'work', 'running', '{{}}', 1 FROM copy;"
+    );
+    Connection::open(db).unwrap().execute_batch(&sql).unwrap();
+}
+
+#[test]
+fn each_gap_adds_the_same_number_of_steps_to_a_view() {
+    let steps_by_view = |gaps| {
+        let (_dir, db) = released(14, "born-in-a-gap");
+        migrate(&db);
+        add_gaps(&db, gaps);
+        let conn = Connection::open(&db).unwrap();
+        let views = rows(&conn, "SELECT name FROM sqlite_schema WHERE type = 'view'");
+        Vec::from_iter(views.lines().map(|view| {
+            let mut statement = conn.prepare(&format!("SELECT * FROM {view}")).unwrap();
+            statement.query_map([], |_| Ok(())).unwrap().for_each(Result::unwrap);
+            (view.to_owned(), statement.get_status(StatementStatus::VmStep))
+        }))
+    };
+    for ((view, few), (_, many)) in steps_by_view(200).into_iter().zip(steps_by_view(800)) {
+        assert!(many <= few * 9 / 2, "{view} takes {few} steps with 200 gaps, and {many} with 800");
+    }
+}
+
+#[test]
+fn only_the_json_of_info_lists_all_of_many_gaps() {
+    let (_dir, db) = released(14, "born-in-a-gap");
+    add_gaps(&db, 99);
+    let text = run_to(3, &["info", &db]).stdout;
+    assert!(text.contains("(90 more; all are in --json)") && text.lines().count() < 40, "{text}");
+    assert_eq!(run_to(3, &["info", "--jq", ".gaps | length", &db]).stdout.trim(), "100");
 }

@@ -17,7 +17,7 @@ pub fn judge(span: &LedgerSpan, flags: &ReplayFlags, reporter: &Reporter) -> Exi
     let gaps = &span.gaps;
     gaps.iter().take(SHOWN).for_each(|gap| reporter.warn(format!("the ledger lacks {gap}")));
     if gaps.len() > SHOWN {
-        reporter.warn(format!("there are {} gaps; `raftscope info` lists them all", gaps.len()));
+        reporter.warn(format!("there are {} gaps; `raftscope info --json` lists them all", gaps.len()));
     }
     if span.is_sure() || flags.allow_incomplete { Exit::Success } else { Exit::Incomplete }
 }

@@ -1,10 +1,11 @@
 //! `info` on a ledger.
 
 use raftscope::error::Error;
-use raftscope::ledger::{LedgerFile, LedgerInfo, RangeCoverage};
+use raftscope::ledger::{CountGap, LedgerFile, LedgerInfo, RangeCoverage};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
 
+use super::shortened;
 use crate::cli::output::exit::Exit;
 use crate::cli::output::format::Output;
 use crate::cli::output::terminal::Reporter;
@@ -50,18 +51,22 @@ fn summary(info: &LedgerInfo) -> String {
         let partly = "no entry is missing, but the entries without a state lack some counts";
         line("Gaps", if info.entries_without_state > 0 { partly } else { "none" });
     }
-    for (at, gap) in info.gaps.iter().enumerate() {
-        line(if at == 0 { "Gaps" } else { "" }, &gap.to_string());
-    }
-    for (at, gap) in info.count_gaps.iter().enumerate() {
-        let reason = match gap.coverage {
-            RangeCoverage::Missing => "missing",
-            _ => "not replayed; some counts of children may be reconstructed",
-        };
-        line(if at == 0 { "No counts" } else { "" }, &format!("{} ({reason})", gap.entries()));
+    let gaps = info.gaps.iter().map(ToString::to_string);
+    for (label, ranges) in [("Gaps", shortened(gaps)), ("No counts", shortened(info.count_gaps.iter().map(lack)))] {
+        for (at, range) in ranges.iter().enumerate() {
+            line(if at == 0 { label } else { "" }, range);
+        }
     }
     for (label, rows) in [("Events", info.events), ("Specs", info.specs), ("Problems", info.problems)] {
         line(label, &rows.to_string());
     }
     text
+}
+
+fn lack(gap: &CountGap) -> String {
+    let reason = match gap.coverage {
+        RangeCoverage::Missing => "missing",
+        _ => "not replayed; some counts of children may be reconstructed",
+    };
+    format!("{} ({reason})", gap.entries())
 }

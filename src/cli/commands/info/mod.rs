@@ -226,11 +226,11 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
         let entries = if count == 1 { "entry" } else { "entries" };
         line("Enterprise", &format!("{count} {entries} of Nomad Enterprise, which raftscope cannot replay"));
     }
-    for gap in &report.gaps {
-        line("Gap", &format!("indexes {} to {} are missing", gap.first, gap.last));
+    for gap in shortened(report.gaps.iter().map(|gap| format!("indexes {} to {} are missing", gap.first, gap.last))) {
+        line("Gap", &gap);
     }
-    for damage in &report.damage {
-        line("Damage", &damage.detail);
+    for damage in shortened(report.damage.iter().map(|damage| damage.detail.clone())) {
+        line("Damage", &damage);
     }
     if let Some(first) = report.undecodable_first {
         let n = report.undecodable;
@@ -286,6 +286,15 @@ fn carved_words(found: &SalvageCount) -> String {
     )
 }
 
+/// Leaves out the middle of a long list.
+fn shortened(lines: impl Iterator<Item = String>) -> Vec<String> {
+    raftscope::words::abridged(lines.collect(), omission)
+}
+
+fn omission(count: usize) -> String {
+    format!("({count} more; all are in --json)")
+}
+
 /// The terms; of many the first and the last.
 fn terms(report: &EvidenceInfo<'_>) -> Vec<String> {
     const SHOWN: usize = 12;
@@ -295,7 +304,7 @@ fn terms(report: &EvidenceInfo<'_>) -> Vec<String> {
     };
     match &report.terms[..] {
         [first, .., last] if report.terms.len() > SHOWN => {
-            vec![one(first), format!("({} more; all are in --json)", report.terms.len() - 2), one(last)]
+            vec![one(first), omission(report.terms.len() - 2), one(last)]
         }
         all => all.iter().map(one).collect(),
     }
@@ -335,7 +344,7 @@ fn reach_words(reach: &ReplayReach) -> (String, String) {
     let run = |run: &IndexRun| {
         if run.first == run.last { run.first.to_string() } else { format!("{} to {}", run.first, run.last) }
     };
-    let states: Vec<String> = reach.states.iter().map(run).collect();
+    let states = shortened(reach.states.iter().map(run));
     let states = if states.is_empty() { "none".to_owned() } else { format!("after index {}", states.join(", ")) };
     (base, states)
 }

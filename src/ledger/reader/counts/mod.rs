@@ -14,6 +14,7 @@ use super::LedgerFile;
 use super::gaps::state_before;
 use crate::audit::answer::reconstructed::{ReconstructedRange, ReconstructedRanges};
 use crate::error::Error;
+use crate::ledger::ranges::EntryRanges;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{CountGap, LedgerError, LedgerGap};
@@ -59,11 +60,9 @@ impl LedgerFile {
         if reached < to && self.excerpt().is_none() {
             gaps.push(gap_after(reached, to));
         }
-        for gap in span.gaps.into_iter().filter(|gap| gap.first_index > base) {
-            if !gaps.iter().any(|known| known.touches(gap.first_index, gap.last_index)) {
-                gaps.push(gap);
-            }
-        }
+        let known = EntryRanges::from_iter(gaps.iter().map(|gap| gap.first_index..=gap.last_index));
+        let later = span.gaps.into_iter().filter(|gap| gap.first_index > base);
+        gaps.extend(later.filter(|gap| !known.touches(gap.first_index, gap.last_index)));
         gaps.sort_by_key(|gap| gap.first_index);
         // A recorder can have added entries since the ledger was opened.
         let is_last = self.query(|conn| conn.last_idx())? == Some(int(to.0));
