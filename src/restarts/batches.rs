@@ -16,13 +16,34 @@ const AT_ONCE: (i64, i64) = (SECOND / 20, SECOND / 4);
 /// The longest wait between two batches that are believed to be of one restart.
 pub(super) const LONGEST_WAIT: i64 = 3600 * SECOND;
 
+/// The traces of a job that no record claims, as runs of batches.
+pub(super) struct TracedRuns {
+    pub signaled: Vec<Vec<Batch>>,
+    /// True if clocks had to be corrected for the signals.
+    pub rough: bool,
+    pub stopped: Vec<Vec<Batch>>,
+    /// The stops that somebody else sent while a batch was on its way down.
+    pub apart: Vec<Batch>,
+}
+
+impl TracedRuns {
+    pub fn new(signals: &[Signal], stops: &[Stop], clocks: &Clocks, rough: bool) -> Self {
+        let (stopped, apart) = reschedule(stops);
+        TracedRuns { signaled: restarts(in_place(signals, clocks, rough)), rough, stopped: restarts(stopped), apart }
+    }
+}
+
+/// Returns true if the clock of one of the signals' nodes has to be corrected.
+pub(super) fn is_rough(signals: &[Signal], clocks: &Clocks) -> bool {
+    signals.iter().any(|signal| clocks.correction(&signal.node).is_some())
+}
+
 /// Batches of restarts in place, by the times of their events. A signal belongs to the open batch while not all of its
-/// tasks have ended, since the command waits for that before it goes on. If clocks had to be corrected that is too fine,
-/// and only gaps count; the second value says so.
-pub(super) fn in_place(signals: &[Signal], clocks: &Clocks) -> (Vec<Batch>, bool) {
+/// tasks have ended, since the command waits for that before it goes on. If the times are `rough`, that is too fine,
+/// and only gaps count.
+pub(super) fn in_place(signals: &[Signal], clocks: &Clocks, rough: bool) -> Vec<Batch> {
     let mut sorted: Vec<(&Signal, i64)> = signals.iter().map(|s| (s, s.time(clocks))).collect();
     sorted.sort_by_key(|(signal, time)| (*time, signal.member.asked.index));
-    let rough = signals.iter().any(|s| clocks.correction(&s.node).is_some());
     let mut batches: Vec<Vec<&Signal>> = Vec::new();
     let (mut last, mut ended) = (i64::MIN, i64::MIN);
     for (signal, time) in sorted {
@@ -43,7 +64,7 @@ pub(super) fn in_place(signals: &[Signal], clocks: &Clocks) -> (Vec<Batch>, bool
         let end = signal.member.down.or(signal.member.back).and_then(|at| clocks.moment(&signal.node, at).time);
         ended = ended.max(end.unwrap_or(time.saturating_add(TOGETHER)));
     }
-    (batches.iter().map(|signals| signaled(signals, clocks)).collect(), rough)
+    batches.iter().map(|signals| signaled(signals, clocks)).collect()
 }
 
 /// One batch of signals, in order of time; the tasks of an allocation become one member.
@@ -62,7 +83,8 @@ pub(super) fn signaled(signals: &[&Signal], clocks: &Clocks) -> Batch {
             None => members.push(Member { asked: moment(member.asked), down, back, ..member.clone() }),
         }
     }
-    Batch::new(members, |member| member.down.or(member.back))
+    let last = signals.iter().map(|signal| signal.member.asked.index).max().unwrap_or_default();
+    Batch { last, ..Batch::new(members, |member| member.down.or(member.back)) }
 }
 
 /// The later of two moments; `None` while one is missing.
@@ -97,7 +119,7 @@ pub(super) fn stopped(stops: &[&Stop]) -> Batch {
 }
 
 /// Restarts: runs of batches in which no allocation comes twice and all waits are alike, since the wait is one option.
-pub(super) fn restarts(batches: Vec<Batch>) -> Vec<Vec<Batch>> {
+fn restarts(batches: Vec<Batch>) -> Vec<Vec<Batch>> {
     let mut runs: Vec<Vec<Batch>> = Vec::new();
     for batch in batches {
         if !runs.last().is_some_and(|run| goes_on(run, &batch)) {
@@ -111,7 +133,9 @@ pub(super) fn restarts(batches: Vec<Batch>) -> Vec<Vec<Batch>> {
             let begun = runs.last_mut().filter(|_| begins).and_then(Vec::pop);
             runs.push(begun.into_iter().collect());
         }
-        runs.last_mut().into_iter().for_each(|run| run.push(batch.clone()));
+        if let Some(run) = runs.last_mut() {
+            run.push(batch);
+        }
     }
     runs
 }

@@ -20,6 +20,8 @@ const LATENCY: i64 = SECOND * 3 / 10;
 pub(super) struct Clocks {
     /// The smallest difference seen between the server's time of a report and the newest event in it.
     fastest: HashMap<Id, i64>,
+    /// How often the correction of a node has changed.
+    pub corrections: u64,
 }
 
 impl Clocks {
@@ -30,7 +32,9 @@ impl Clocks {
     /// Notes a report: the server took it at `server`, its newest event is of `client`.
     pub(super) fn note(&mut self, node: &Id, server: i64, client: i64) {
         let delay = server.saturating_sub(client);
+        let before = self.correction(node);
         self.fastest.entry(node.clone()).and_modify(|d| *d = delay.min(*d)).or_insert(delay);
+        self.corrections += u64::from(self.correction(node) != before);
     }
 
     /// What is to be added to the node's times to come to the server's; `None` where its clock is right.

@@ -3,13 +3,15 @@
 //! `Collector` is the subscriber, and its `finish` method assembles the traces into restarts. `collect/details.rs`
 //! provides further details of a restart. `collect/settle.rs` forgets settled restarts, so that memory stays bounded
 //! while raftscope follows a log. It also forgets removed jobs that were never restarted, in every replay.
+//! `collect/recent.rs` judges only the restarts that the last entries can have changed.
 
 mod details;
+mod recent;
 mod settle;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::batches::{in_place, reschedule, restarts};
+use super::batches::{TracedRuns, is_rough};
 use super::clock::{Clocks, SECOND};
 use super::counts::{Counts, JobCounts};
 use super::driven::DriverRecords;
@@ -32,11 +34,13 @@ use crate::fsm::state::State;
 use crate::replay::clock::written_at;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, JobKey, Term};
+use recent::JudgedTraces;
 
 #[derive(Debug, Default)]
 pub(super) struct RestartTraces {
     pub signals: Vec<Signal>,
     pub stops: Vec<Stop>,
+    judged: JudgedTraces,
 }
 
 pub(super) type TracesByJob = BTreeMap<JobKey, RestartTraces>;
@@ -45,6 +49,8 @@ pub(super) type TracesByJob = BTreeMap<JobKey, RestartTraces>;
 pub struct Collector {
     jobs: TracesByJob,
     counts: Counts,
+    /// The counts of a job that never had an allocation.
+    never_ran: JobCounts,
     rings: Rings,
     books: Vec<Book>,
     records: DriverRecords,
@@ -82,67 +88,77 @@ impl Collector {
 
     /// The restarts so far. `min_running` asks for the time below a threshold.
     pub fn finish(&self, min_running: Option<Amount>) -> FoundRestarts {
-        self.finish_among(&mut self.jobs.iter(), min_running)
+        let (mut restarts, mut singles) = (Vec::new(), Vec::new());
+        for (job, traces) in &self.jobs {
+            let bench = self.bench(job, min_running);
+            let runs = self.judge_job(&bench, traces, &mut restarts);
+            singles.extend(bench.single_restarts(&runs));
+        }
+        sort(&mut restarts);
+        sort(&mut singles);
+        FoundRestarts { restarts, singles, notes: self.notes() }
     }
 
     /// The restarts of one job so far, or of all jobs if `job` is `None`.
     pub(crate) fn restarts_of(&self, job: Option<&JobKey>) -> Vec<Restart> {
-        match job {
-            Some(job) => self.finish_among(&mut self.jobs.get_key_value(job).into_iter(), None).restarts,
-            None => self.finish(None).restarts,
+        let jobs = match job {
+            Some(job) => Vec::from_iter(self.jobs.get_key_value(job)),
+            None => Vec::from_iter(&self.jobs),
+        };
+        let mut restarts = Vec::new();
+        for (job, traces) in jobs {
+            self.judge_job(&self.bench(job, None), traces, &mut restarts);
+        }
+        sort(&mut restarts);
+        restarts
+    }
+
+    fn bench<'c>(&'c self, job: &'c JobKey, min_running: Option<Amount>) -> Bench<'c> {
+        Bench {
+            job,
+            kind: RestartKind::Entry,
+            counts: self.counts.jobs.get(job).unwrap_or(&self.never_ran),
+            clocks: &self.clocks,
+            rough: false,
+            began: self.began,
+            end: self.last,
+            min_running,
+            variable: None,
         }
     }
 
-    fn finish_among<'c>(
-        &self,
-        jobs: &mut dyn Iterator<Item = (&'c JobKey, &'c RestartTraces)>,
-        min_running: Option<Amount>,
-    ) -> FoundRestarts {
-        let (mut found, mut singles) = (Vec::new(), Vec::new());
-        let never_ran = JobCounts::default();
-        for (job, traces) in jobs {
-            let counts = self.counts.jobs.get(job).unwrap_or(&never_ran);
-            let (clocks, began, end) = (&self.clocks, self.began, self.last);
-            let bench =
-                |kind, rough| Bench { job, kind, counts, clocks, rough, began, end, min_running, variable: None };
-            // A restart that has entries of its own is not listed a second time for its traces.
-            let books: Vec<&Book> = self.books.iter().filter(|book| book.job == *job).collect();
-            let is_new = |trace: &Member| !books.iter().any(|book| book.covers(trace));
-            let mut others = RestartTraces {
-                signals: traces.signals.iter().filter(|s| is_new(&s.member)).cloned().collect(),
-                stops: traces.stops.iter().filter(|s| is_new(&s.member)).cloned().collect(),
-            };
-            if let Some(record) = self.records.0.get(job) {
-                let runs;
-                (runs, others) = record.runs(&others, clocks);
-                let mut runs = runs.into_iter().peekable();
-                while let Some(run) = runs.next() {
-                    let is_stop = run.batches.iter().any(Batch::is_stop);
-                    let kind = if is_stop { RestartKind::Reschedule } else { RestartKind::InPlace };
-                    let bench = Bench { variable: Some(record.path.clone()), ..bench(kind, run.rough && !is_stop) };
-                    let next = runs.peek().and_then(|next| next.intents.first()).copied();
-                    found.push(record.restart(&bench, run, next));
-                }
+    /// Adds the restarts of a job to `found`, and returns the runs of the traces that no record claims.
+    fn judge_job(&self, bench: &Bench<'_>, traces: &RestartTraces, found: &mut Vec<Restart>) -> TracedRuns {
+        // A restart that has entries of its own is not listed a second time for its traces.
+        let books: Vec<&Book> = self.books.iter().filter(|book| book.job == *bench.job).collect();
+        let is_new = |trace: &Member| !books.iter().any(|book| book.covers(trace));
+        let mut others = RestartTraces {
+            signals: traces.signals.iter().filter(|s| is_new(&s.member)).cloned().collect(),
+            stops: traces.stops.iter().filter(|s| is_new(&s.member)).cloned().collect(),
+            ..RestartTraces::default()
+        };
+        if let Some(record) = self.records.0.get(bench.job) {
+            let runs;
+            (runs, others) = record.runs(&others, &self.clocks);
+            let mut runs = runs.into_iter().peekable();
+            while let Some(run) = runs.next() {
+                let is_stop = run.batches.iter().any(Batch::is_stop);
+                let kind = if is_stop { RestartKind::Reschedule } else { RestartKind::InPlace };
+                let bench = Bench { kind, rough: run.rough && !is_stop, variable: Some(record.path.clone()), ..*bench };
+                let next = runs.peek().and_then(|next| next.intents.first()).copied();
+                found.push(record.restart(&bench, run, next));
             }
-            let (signaled, rough) = in_place(&others.signals, clocks);
-            let (stopped, apart) = reschedule(&others.stops);
-            let stopped = restarts(stopped).into_iter().chain(apart.into_iter().map(|batch| vec![batch])).collect();
-            for (bench, runs) in [
-                (bench(RestartKind::InPlace, rough), restarts(signaled)),
-                (bench(RestartKind::Reschedule, false), stopped),
-            ] {
-                for (restart, alone) in runs.into_iter().map(|run| bench.judge(run)) {
-                    found.extend(restart);
-                    singles.extend(alone);
-                }
-            }
-            let bench = bench(RestartKind::Entry, false);
-            found.extend(books.iter().map(|book| book.restart(&bench, &traces.signals, &traces.stops)));
         }
-        for list in [&mut found, &mut singles] {
-            list.sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
-        }
-        FoundRestarts { restarts: found, singles, notes: self.notes() }
+        let rough = is_rough(&others.signals, &self.clocks);
+        let runs = TracedRuns::new(&others.signals, &others.stops, &self.clocks, rough);
+        found.extend(bench.job_restarts(&runs));
+        found.extend(books.iter().map(|book| book.restart(bench, &traces.signals, &traces.stops)));
+        runs
+    }
+
+    /// Returns true if `nomad-restart` has written a record for the job, or if it has entries of the early design.
+    fn has_records(&self, job: &JobKey) -> bool {
+        self.records.0.contains_key(job) || self.books.iter().any(|book| book.job == *job)
     }
 
     fn notes(&self) -> Vec<String> {
@@ -213,10 +229,14 @@ impl Collector {
             status: &body.client_status,
             oldest: if in_log { None } else { self.began.map(|t| t.saturating_sub(5 * SECOND)) },
         };
-        let signals = &mut self.jobs.entry(alloc.job_key.clone()).or_default().signals;
-        let known = signals.len();
-        let newest = self.rings.report(report, &tasks, signals);
-        if signals.len() > known {
+        let traces = self.jobs.entry(alloc.job_key.clone()).or_default();
+        if let Some(open) = self.rings.first_open(&id) {
+            traces.note_changed_signal(open);
+        }
+        let known = traces.signals.len();
+        let newest = self.rings.report(report, &tasks, &mut traces.signals);
+        if traces.signals.len() > known {
+            traces.note_new_signals(known, &self.clocks);
             self.news.push(id);
         }
         if in_log && let (Some(server), Some(newest)) = (server, newest) {
@@ -235,6 +255,7 @@ impl Collector {
             let system = entry.state.job(job).is_some_and(|row| is_on_every_node(row.kind.as_str()));
             let traces = self.jobs.entry(job.clone()).or_default();
             self.stops.ask(alloc, system, at, &mut traces.stops);
+            traces.note_changed_stop(at.index);
         }
     }
 
@@ -248,6 +269,10 @@ impl Collector {
     }
 }
 
+fn sort(restarts: &mut [Restart]) {
+    restarts.sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
+}
+
 impl Subscriber for Collector {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.base = index;
@@ -257,6 +282,9 @@ impl Subscriber for Collector {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.counts.base(rebased.state, self.last);
+        for traces in self.jobs.values_mut() {
+            traces.judged = JudgedTraces::default();
+        }
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {

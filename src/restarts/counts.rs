@@ -1,8 +1,8 @@
 //! How many allocations ran while a job was restarted. The phases are those of the record of health, but an allocation
 //! that was told to stop counts until it has ended, because it serves requests for as long as the restart waits for it.
 
-use std::collections::{BTreeMap, HashMap};
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use super::Moment;
@@ -51,6 +51,11 @@ struct Tenure {
 }
 
 impl Tenure {
+    /// A tenure that lasts ends after every entry.
+    fn end(&self) -> Index {
+        self.until.unwrap_or(Index(u64::MAX))
+    }
+
     /// Returns true if it had not ended by `last`, and was not absent between the two entries.
     fn lasts_through(&self, first: Index, last: Index) -> bool {
         self.until.is_none_or(|until| until > last)
@@ -66,6 +71,8 @@ pub(crate) struct JobCounts {
     /// By group, in order of the log.
     samples: Vec<(Arc<str>, CountSample)>,
     tenures: HashMap<Id, Tenure>,
+    /// The allocations that have a tenure, by [`Tenure::end`].
+    ends: BTreeMap<Index, BTreeSet<Id>>,
 }
 
 #[derive(Debug, Default)]
@@ -81,6 +88,10 @@ impl Counts {
                 return true;
             }
             counts.tenures.retain(|alloc, tenure| tenure.until.is_none() && state.alloc(alloc).is_some());
+            counts.ends.retain(|_, allocs| {
+                allocs.retain(|alloc| counts.tenures.contains_key(alloc));
+                !allocs.is_empty()
+            });
             counts.forget_samples();
             is_in_state(job, state)
         });
@@ -147,6 +158,7 @@ impl JobCounts {
         }
         let is_linked = !alloc.next.is_empty();
         let is_over = after.is_none() || alloc.is_terminal() || (is_linked && !is_in_service(alloc));
+        let old_end = self.tenures.get(&alloc.id).map(Tenure::end);
         match self.tenures.get_mut(&alloc.id) {
             Some(tenure) if is_over => _ = tenure.until.get_or_insert(at.index),
             Some(tenure) if is_linked => tenure.absences.extend(tenure.until.take().map(|left| left..at.index)),
@@ -156,6 +168,14 @@ impl JobCounts {
                     .insert(alloc.id.clone(), Tenure { group: group.clone(), from: at.index, until: None, absences });
             }
             _ => {}
+        }
+        if let Some(end) = self.tenures.get(&alloc.id).map(Tenure::end)
+            && old_end != Some(end)
+        {
+            if let Some(allocs) = old_end.and_then(|old| self.ends.get_mut(&old)) {
+                allocs.remove(&alloc.id);
+            }
+            self.ends.entry(end).or_default().insert(alloc.id.clone());
         }
     }
 
@@ -202,18 +222,25 @@ impl JobCounts {
     /// The allocations of these groups that ran from before `first` until after `last`, in order.
     pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
         let ran = |tenure: &Tenure| tenure.from < first && tenure.lasts_through(first, last);
-        let ran = self.tenures.iter().filter(|(_, tenure)| ran(tenure) && groups.contains(&tenure.group));
-        let mut ids: Vec<Id> = ran.map(|(id, _)| id.clone()).collect();
+        let is_wanted = |id: &&Id| self.tenures.get(*id).is_some_and(|own| ran(own) && groups.contains(&own.group));
+        let mut ids = Vec::from_iter(self.ends.range(last..).flat_map(|(_, allocs)| allocs).filter(is_wanted).cloned());
         ids.sort();
         ids
     }
 
-    /// The sum over some groups, after each entry that changed one of them. Only the scheduler knows on which nodes a
-    /// system job belongs, so such a job wants the allocations that it had before the entry `first`.
-    pub(super) fn totals(&self, groups: &[Arc<str>], first: Index) -> Vec<CountSample> {
+    /// The sum over some groups, after each of the `entries` that changed one of them, and before those entries. Only the
+    /// scheduler knows on which nodes a system job belongs, so such a job wants the allocations that it had before the
+    /// entry `first`, which is one of the `entries`.
+    pub(super) fn totals(&self, groups: &[Arc<str>], first: Index, entries: RangeInclusive<Index>) -> Vec<CountSample> {
+        let position = self.samples.partition_point(|(_, sample)| sample.at.index < *entries.start());
+        let (earlier, later) = self.samples.split_at(position);
+        let last_of = |wanted: &Arc<str>| earlier.iter().rposition(|(group, _)| group == wanted);
+        let opening = BTreeSet::from_iter(groups.iter().filter_map(last_of));
+        let within = later.iter().take_while(|(_, sample)| entries.contains(&sample.at.index));
+        let samples = opening.iter().filter_map(|&position| earlier.get(position)).chain(within);
         let mut now: BTreeMap<&Arc<str>, AllocCounts> = BTreeMap::new();
         let mut totals: Vec<CountSample> = Vec::new();
-        for (group, sample) in self.samples.iter().filter(|(group, _)| groups.contains(group)) {
+        for (group, sample) in samples.filter(|(group, _)| groups.contains(group)) {
             let mut own = sample.counts;
             if self.is_on_every_node && own.wanted > 0 {
                 let before = now.get(group).filter(|_| sample.at.index >= first);

@@ -1,9 +1,9 @@
 //! What a restart came to: how it went, how few ran meanwhile, what was left out, what is unsure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use super::batches::{median, waits};
+use super::batches::{TracedRuns, median, waits};
 use super::clock::{Clocks, SECOND};
 use super::counts::{AllocCounts, CountSample, JobCounts};
 use super::groups;
@@ -19,6 +19,7 @@ pub(crate) const PATIENCE: i64 = 600 * SECOND;
 const GIVEN_UP: i64 = 3600 * SECOND;
 
 /// What all restarts of a job are judged by.
+#[derive(Clone)]
 pub(super) struct Bench<'a> {
     pub job: &'a JobKey,
     pub kind: RestartKind,
@@ -36,24 +37,43 @@ pub(super) struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    /// What these batches make: one restart of the job, or else restarts of single allocations.
-    pub(super) fn judge(&self, batches: Vec<Batch>) -> (Option<Restart>, Vec<Restart>) {
-        let restart = self.traced(batches.clone());
-        match self.is_of_job(&restart) {
-            true => (Some(restart), Vec::new()),
-            false => (None, batches.into_iter().map(|one| self.traced(vec![one])).collect()),
+    /// Returns the runs that are restarts of the job.
+    pub(super) fn job_restarts(&self, runs: &TracedRuns) -> Vec<Restart> {
+        let mut restarts = Vec::new();
+        for (bench, runs) in self.by_kind(runs) {
+            restarts.extend(runs.iter().filter(|run| self.is_of_job(run)).map(|run| bench.traced(run.clone())));
         }
+        restarts
+    }
+
+    /// Returns a restart for each batch that belongs to no restart of the job.
+    pub(super) fn single_restarts(&self, runs: &TracedRuns) -> Vec<Restart> {
+        let mut singles = Vec::new();
+        for (bench, own) in self.by_kind(runs) {
+            let apart = if bench.kind == RestartKind::Reschedule { &runs.apart[..] } else { &[] };
+            let batches = own.iter().filter(|run| !self.is_of_job(run)).flatten().chain(apart);
+            singles.extend(batches.map(|batch| bench.traced(vec![batch.clone()])));
+        }
+        singles
+    }
+
+    fn by_kind<'r>(&self, runs: &'r TracedRuns) -> [(Self, &'r [Vec<Batch>]); 2] {
+        [
+            (Bench { kind: RestartKind::InPlace, rough: runs.rough, ..self.clone() }, &runs.signaled),
+            (Bench { kind: RestartKind::Reschedule, rough: false, ..self.clone() }, &runs.stopped),
+        ]
     }
 
     /// Whether this is a restart of the job, and not of single allocations by hand: `nomad alloc restart` and `nomad alloc
     /// stop` leave the same traces, so only the pattern of batches shows it.
-    fn is_of_job(&self, restart: &Restart) -> bool {
-        let members = || restart.batches.iter().flat_map(|batch| &batch.members);
-        match restart.batches.as_slice() {
+    fn is_of_job(&self, batches: &[Batch]) -> bool {
+        let members = || batches.iter().flat_map(|batch| &batch.members);
+        match batches {
             // Two calls for some of several allocations can come from anybody.
             [first, second] if members().count() == 2 => {
-                let all = self.counts.running_through(&restart.groups, restart.first, restart.first.prev());
-                let mut due = all.iter().filter(|id| !self.counts.had_returned(id, restart.first));
+                let start = first.first.min(second.first);
+                let all = self.counts.running_through(&groups_of(batches), start, start.prev());
+                let mut due = all.iter().filter(|id| !self.counts.had_returned(id, start));
                 let is_whole = due.all(|id| members().any(|member| member.alloc == *id));
                 is_whole && first.wait(second).is_none_or(|wait| wait >= 0)
             }
@@ -68,10 +88,8 @@ impl Bench<'_> {
 
     /// The restart that these batches make. Without a `last` entry of its own, it ends with them.
     pub(super) fn restart(&self, batches: Vec<Batch>, first: Index, last: Option<Index>) -> Restart {
-        let groups: BTreeSet<_> = batches.iter().flat_map(|b| &b.members).map(|member| member.group.clone()).collect();
-        let groups: Vec<Arc<str>> = groups.into_iter().filter(|group| !group.is_empty()).collect();
-        let counts = count_series(self.kind, self.counts, &groups, &batches, first);
-        let batches = measured(batches, &counts);
+        let groups = groups_of(&batches);
+        let batches = self.measured(batches, &groups, first);
         let last = last.or(batches.iter().map(|batch| batch.last).max()).unwrap_or_default();
         let left_out = self.left_out(&batches, &groups, first, last);
         let batch_wait = median(waits(&batches).into_iter().map(|w| w.max(0)).collect());
@@ -113,10 +131,24 @@ impl Bench<'_> {
         Restart { below: below.map(|below| below.value), ..restart }
     }
 
+    /// The batches with what happened while each lasted.
+    fn measured(&self, batches: Vec<Batch>, groups: &[Arc<str>], first: Index) -> Vec<Batch> {
+        let mut closed: Vec<Batch> = Vec::new();
+        for mut batch in batches.into_iter().rev() {
+            batch.close(closed.last());
+            closed.push(batch);
+        }
+        closed.reverse();
+        let counts = count_series(self.kind, self.counts, groups, &closed, first, last_entry(&closed));
+        let lows = Vec::from_iter(closed.iter().enumerate().map(|(i, batch)| worst(batch, closed.get(i + 1), &counts)));
+        closed.into_iter().zip(lows).map(|(batch, worst)| Batch { worst, ..batch }).collect()
+    }
+
     /// The allocations that could have been restarted, were not, and are still there.
     fn left_out(&self, batches: &[Batch], groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
         let mut ids = self.counts.running_through(groups, first, last);
-        ids.retain(|id| !batches.iter().flat_map(|b| &b.members).any(|m| m.alloc == *id));
+        let restarted: HashSet<&Id> = batches.iter().flat_map(|b| &b.members).map(|member| &member.alloc).collect();
+        ids.retain(|id| !restarted.contains(id));
         ids
     }
 
@@ -181,16 +213,28 @@ impl Bench<'_> {
     }
 }
 
-/// How many allocations of `groups` ran during a restart that begins at `first`: as the server saw it, and by the events
-/// of clients.
+fn groups_of(batches: &[Batch]) -> Vec<Arc<str>> {
+    let groups: BTreeSet<_> = batches.iter().flat_map(|b| &b.members).map(|member| member.group.clone()).collect();
+    groups.into_iter().filter(|group| !group.is_empty()).collect()
+}
+
+/// Returns the last entry whose counts bear on one of these batches.
+pub(super) fn last_entry(batches: &[Batch]) -> Index {
+    batches.iter().map(|batch| batch.last.max(batch.first)).max().unwrap_or_default()
+}
+
+/// How many allocations of `groups` ran during a restart that begins at `first`: as the server saw it up to the entry
+/// `last`, and by the events of clients.
 pub(super) fn count_series(
     kind: RestartKind,
     counts: &JobCounts,
     groups: &[Arc<str>],
     batches: &[Batch],
     first: Index,
+    last: Index,
 ) -> [Vec<CountSample>; 2] {
-    let seen = counts.totals(groups, first);
+    let start = batches.iter().map(|batch| batch.first).fold(first, Index::min);
+    let seen = counts.totals(groups, first, start..=last.max(first));
     let base = seen.iter().rev().find(|sample| sample.at.index < first).filter(|_| kind != RestartKind::Reschedule);
     let members = batches.iter().flat_map(|batch| &batch.members).filter(|member| groups.contains(&member.group));
     let reported = base.map(|base| reported(base.counts, members)).unwrap_or_default();
@@ -211,18 +255,6 @@ fn reported<'m>(mut now: AllocCounts, members: impl Iterator<Item = &'m Member>)
         CountSample { at, counts: now }
     };
     steps.into_iter().map(sample).collect()
-}
-
-/// The batches with what happened while each lasted.
-fn measured(batches: Vec<Batch>, counts: &[Vec<CountSample>; 2]) -> Vec<Batch> {
-    let mut measured: Vec<Batch> = Vec::new();
-    for mut batch in batches.into_iter().rev() {
-        batch.close(measured.last());
-        batch.worst = worst(&batch, measured.last(), counts);
-        measured.push(batch);
-    }
-    measured.reverse();
-    measured
 }
 
 pub(super) fn duration(started: Option<i64>, finished: Option<i64>) -> Option<i64> {

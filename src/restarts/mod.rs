@@ -195,13 +195,14 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// `done` is when the command could go on.
+    /// `done` is when the command could go on. Until the batch is judged, it ends with its last request.
     fn new(members: Vec<Member>, done: impl Fn(&Member) -> Option<Moment>) -> Self {
         let first = members.iter().map(|m| m.asked.index).min().unwrap_or_default();
+        let last = members.iter().map(|m| m.asked.index).max().unwrap_or_default();
         let started = members.iter().filter_map(|m| m.asked.time).min();
         let finished: Option<Vec<i64>> = members.iter().map(|m| done(m)?.time.max(m.asked.time)).collect();
         let finished = finished.and_then(|times| times.into_iter().max());
-        Batch { first, started, finished, members, ..Batch::default() }
+        Batch { first, last, started, finished, members, ..Batch::default() }
     }
 
     /// Whether its allocations were replaced, and not restarted in place.

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::batches::{TOGETHER, in_place, repeats, reschedule};
+use super::batches::{TOGETHER, in_place, is_rough, repeats, reschedule};
 use super::clock::{Clocks, SECOND};
 use super::collect::RestartTraces;
 use super::driven::{DriverRecord, RecordWrite, SILENCE};
@@ -177,7 +177,8 @@ fn batched(requests: &[Candidate<'_>], clocks: &Clocks) -> DrivenRun {
         intents.entry((&trace.member().alloc, asked.index)).or_insert(intent.at.index);
     }
     traces.stops.sort_by_key(|stop| stop.member.asked.index);
-    let (signaled, rough) = in_place(&traces.signals, clocks);
+    let rough = is_rough(&traces.signals, clocks);
+    let signaled = in_place(&traces.signals, clocks, rough);
     let (stopped, apart) = reschedule(&traces.stops);
     let mut batches = [signaled, stopped, apart].concat();
     batches.sort_by_key(|batch| batch.first);

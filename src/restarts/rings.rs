@@ -85,6 +85,11 @@ impl Rings {
         });
     }
 
+    /// Returns the position of the allocation's oldest signal that a report can still change.
+    pub(super) fn first_open(&self, alloc: &Id) -> Option<usize> {
+        self.allocs.get(alloc)?.values().filter_map(|task| task.open).min()
+    }
+
     /// Takes a report. `signals` are the job's restarts so far; those under way are moved on, and new ones are added.
     /// Returns the time of the last event that it shows for the first time, by the client's clock.
     pub(super) fn report(

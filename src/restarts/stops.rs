@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::collect::TracesByJob;
+use super::collect::{RestartTraces, TracesByJob};
 use super::{Member, Moment};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
@@ -44,11 +44,11 @@ impl Stops {
 
     pub(super) fn touched(&mut self, row: &NetRow<'_, Id, Alloc>, at: Moment, jobs: &mut TracesByJob) {
         if let Some((job, place)) = self.0.get(row.key) {
-            if let Some(stop) = jobs.get_mut(job).and_then(|job| job.stops.get_mut(*place)) {
-                match row.after {
-                    Some(after) => stop.member.moved(row.before.map(|a| &**a), after, at),
-                    None => stop.member.collected(row.key),
-                }
+            if let Some(traces) = jobs.get_mut(job) {
+                traces.change_stop(*place, |member| match row.after {
+                    Some(after) => member.moved(row.before.map(|a| &**a), after, at),
+                    None => member.collected(row.key),
+                });
             }
             return;
         }
@@ -67,10 +67,21 @@ impl Stops {
             }
         };
         if let Some((job, place)) = replaced
-            && let Some(stop) = jobs.get_mut(&job).and_then(|job| job.stops.get_mut(place))
+            && let Some(traces) = jobs.get_mut(&job)
         {
-            stop.member.replaced_by(after, at);
+            traces.change_stop(place, |member| member.replaced_by(after, at));
             self.0.insert(row.key.clone(), (job, place));
+        }
+    }
+}
+
+impl RestartTraces {
+    fn change_stop(&mut self, place: usize, change: impl FnOnce(&mut Member)) {
+        let Some(stop) = self.stops.get_mut(place) else { return };
+        let before = stop.member.clone();
+        change(&mut stop.member);
+        if stop.member != before {
+            self.note_changed_stop(before.asked.index);
         }
     }
 }

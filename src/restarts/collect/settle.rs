@@ -76,9 +76,7 @@ impl Collector {
     }
 
     fn has_traces(&self, job: &JobKey) -> bool {
-        self.jobs.get(job).is_some_and(|traces| traces.members().next().is_some())
-            || self.records.0.contains_key(job)
-            || self.books.iter().any(|book| book.job == *job)
+        self.jobs.get(job).is_some_and(|traces| traces.members().next().is_some()) || self.has_records(job)
     }
 
     fn is_settled(&self, job: &JobKey, is_unfinished: bool) -> bool {
@@ -95,6 +93,14 @@ impl Collector {
 
     pub(crate) fn restarted_jobs(&self) -> impl Iterator<Item = &JobKey> {
         self.jobs.keys()
+    }
+
+    /// Returns true if a remembered restart of the job, or a later one, can include this past entry.
+    pub(crate) fn may_include(&self, job: &JobKey, entry: Index) -> bool {
+        let Some(RestartTraces { signals, stops, .. }) = self.jobs.get(job) else { return false };
+        let mut oldest =
+            signals.first().map(|signal| &signal.member).into_iter().chain(stops.first().map(|s| &s.member));
+        oldest.any(|member| member.asked.index <= entry) || self.has_records(job)
     }
 
     pub(crate) fn restarted_allocs(&self) -> HashSet<&Id> {
