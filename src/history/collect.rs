@@ -161,7 +161,13 @@ impl<'b> ActHistory<'b> {
     }
 
     pub(super) fn summaries(&self) -> Summaries {
-        Summaries::new(self.stretches(None).into_iter().map(|stretch| stretch.act).collect(), self.folding.clone())
+        Summaries::new(self.stretches().into_iter().map(|stretch| stretch.act).collect(), self.folding.clone())
+    }
+
+    pub(super) fn reopen_shortfalls(&mut self) {
+        if let Some(revisions) = &mut self.revisions {
+            revisions.reopen_shortfalls();
+        }
     }
 
     fn collect(&mut self) {
@@ -231,6 +237,7 @@ impl Subscriber for ActHistory<'_> {
         self.restarts.rebase(rebased);
         self.shortfalls.load(rebased.state, rebased.index);
         self.reader.rebase(rebased);
+        self.reopen_shortfalls();
         self.collect();
     }
 
@@ -241,6 +248,7 @@ impl Subscriber for ActHistory<'_> {
             self.reader.before_rebuild(restored, subject);
         }
         self.reader.restore(restored);
+        self.reopen_shortfalls();
         self.collect();
     }
 

@@ -231,28 +231,45 @@ impl<'b> Shortfalls<'b> {
         Stamp { index: at.index, term, time: at.time.map(|time| EntryTime { time, time_from }) }
     }
 
-    /// The lines of one service, or of all, in order of their starts.
-    pub fn lines(&self, job: Option<&JobKey>) -> Vec<(JobKey, ShortfallLine)> {
-        let jobs = match job {
-            Some(job) => Vec::from_iter(self.jobs.get_key_value(job)),
-            None => Vec::from_iter(&self.jobs),
-        };
+    /// The lines of all services, in order of their starts.
+    pub fn lines(&self) -> Vec<(JobKey, ShortfallLine)> {
         let mut all = Vec::new();
-        for (job, JobLines { settled, recent, current }) in jobs {
-            let mut lines = settled.clone();
-            let current = current.as_ref().and_then(|current| current.listed(self.now));
-            recent.iter().cloned().chain(current).for_each(|line| line.append_to(&mut lines));
-            all.extend(lines.into_iter().map(|line| (job.clone(), line)));
+        for job in self.jobs.keys() {
+            all.extend(self.lines_since(job, Index(0)).into_iter().map(|line| (job.clone(), line)));
         }
         all.sort_by_key(|(_, line)| line.from.index);
         all
     }
 
-    /// Forgets the lines that no later entry can change. Those of a job for which `is_needed` holds are all kept.
-    pub fn forget_settled(&mut self, is_needed: impl Fn(&JobKey) -> bool) {
+    /// The lines of one service that begin at the entry `since` or later. That entry must not be later than
+    /// [`Shortfalls::first_changeable`].
+    pub fn lines_since(&self, job: &JobKey, since: Index) -> Vec<ShortfallLine> {
+        let Some(JobLines { settled, recent, current }) = self.jobs.get(job) else { return Vec::new() };
+        let mut lines = settled[settled.partition_point(|line| line.from.index < since)..].to_vec();
+        let current = current.as_ref().and_then(|current| current.listed(self.now));
+        recent.iter().cloned().chain(current).for_each(|line| line.append_to(&mut lines));
+        lines
+    }
+
+    /// No later entry can add or change a line of the job that begins before the returned entry.
+    pub fn first_changeable(&self, job: &JobKey) -> Index {
+        self.jobs.get(job).and_then(|lines| lines.settled.last()).map_or(Index(0), |line| line.from.index)
+    }
+
+    /// Forgets the lines that no later entry can change. A job for which `is_unsettled` holds keeps its last lines,
+    /// however old they are, and the earlier ones for which `is_needed` holds.
+    pub fn forget_settled(
+        &mut self,
+        is_unsettled: impl Fn(&JobKey) -> bool,
+        is_needed: impl Fn(&JobKey, &ShortfallLine) -> bool,
+    ) {
         self.edges.clear();
         self.jobs.retain(|job, lines| {
-            if !is_needed(job) {
+            if is_unsettled(job) {
+                let last = lines.settled.pop();
+                lines.settled.retain(|line| is_needed(job, line));
+                lines.settled.extend(last);
+            } else {
                 let ends_within = |line: &ShortfallLine, limit, at: Stamp| {
                     line.until.is_some_and(|until| mark(at).is_within(limit, mark(until)))
                 };

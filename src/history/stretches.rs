@@ -1,6 +1,6 @@
 //! What only a stretch of the log shows of a job: restarts, and other times in which too few allocations ran.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::shortfalls::{ShortfallEdge, ShortfallLine};
 use super::{ActHistory, Wanted};
@@ -106,11 +106,12 @@ impl Summaries {
 pub(super) struct Causes {
     /// When each drain of a node began, and who asked for it.
     drains: HashMap<Id, Vec<SentAt>>,
-    /// The requested stops and restarts of each allocation.
+    /// The requested stops and restarts of each allocation, in order.
     interruptions: HashMap<Id, Vec<Stamp>>,
     /// `nomad-restart` writes a variable before each batch.
     variable_writers: RunSenders,
-    rollouts: HashMap<JobKey, HashMap<Id, Rollout>>,
+    /// The deployments of each job, by the entry that created them.
+    rollouts: HashMap<JobKey, BTreeMap<Index, Rollout>>,
 }
 
 struct SentAt {
@@ -119,6 +120,7 @@ struct SentAt {
 }
 
 struct Rollout {
+    id: Id,
     version: u64,
     first: Index,
     /// `None` while it runs.
@@ -150,14 +152,15 @@ impl Causes {
 
     pub fn deployment(&mut self, deployment: &Deployment) {
         let rollouts = self.rollouts.entry(deployment.job.clone()).or_default();
-        if rollouts.get(&deployment.id).is_none_or(|rollout| rollout.last.is_none()) {
+        if rollouts.get(&deployment.indexes.create).is_none_or(|rollout| rollout.last.is_none()) {
             let rollout = Rollout {
+                id: deployment.id.clone(),
                 version: deployment.job_version,
                 first: deployment.indexes.create,
                 last: deployment.is_terminal().then_some(deployment.indexes.modify),
                 has_failed: deployment.status == "failed",
             };
-            rollouts.insert(deployment.id.clone(), rollout);
+            rollouts.insert(rollout.first, rollout);
         }
     }
 
@@ -175,29 +178,59 @@ impl Causes {
             is_cause || state.node(node).is_some()
         });
         self.rollouts.retain(|job, rollouts| {
-            rollouts.retain(|id, rollout| {
+            rollouts.retain(|_, rollout| {
                 let explains =
                     |(of, shortfall): &(JobKey, ShortfallLine)| of == job && rollout.covers(shortfall.from.index);
-                state.deployment(id).is_some() || shortfalls.iter().any(explains)
+                state.deployment(&rollout.id).is_some() || shortfalls.iter().any(explains)
             });
             !rollouts.is_empty()
         });
     }
 
     fn rollout(&self, job: &JobKey, at: Index) -> Option<&Rollout> {
-        let rollouts = self.rollouts.get(job)?.values();
-        rollouts.filter(|r| r.covers(at)).max_by_key(|r| r.first)
+        self.rollouts.get(job)?.range(..=at).map(|(_, rollout)| rollout).rfind(|rollout| rollout.covers(at))
     }
 
     /// The stops and restarts of one allocation that belong to a job restart.
     fn steps<'c>(&'c self, restart: &'c Restart, member: &Member) -> impl Iterator<Item = &'c Stamp> + use<'c> {
-        let all = self.interruptions.get(&member.alloc).into_iter().flatten();
+        let all = self.interruptions.get(&member.alloc).map_or(&[][..], Vec::as_slice);
         // The entries of the early design list an allocation only after its restart.
         let entries = match restart.kind {
             RestartKind::Entry => restart.first..=restart.last,
             _ => member.asked.index..=member.back.map_or(restart.last, |back| back.index).max(member.asked.index),
         };
-        all.filter(move |at| entries.contains(&at.index))
+        let later = &all[all.partition_point(|at| at.index < *entries.start())..];
+        later.iter().take_while(move |at| entries.contains(&at.index))
+    }
+}
+
+/// The entries that the restarts of one job include.
+#[derive(Default)]
+pub(super) struct RestartCover(Vec<CoveredEntries>);
+
+struct CoveredEntries {
+    /// The first entry of a restart.
+    first: Index,
+    /// The last entry of that restart and of all earlier ones.
+    last: Index,
+}
+
+impl RestartCover {
+    /// The restarts must be added in order of their first entries.
+    fn add(&mut self, restart: &Restart) {
+        let last = self.0.last().map_or(restart.last, |earlier| earlier.last.max(restart.last));
+        self.0.push(CoveredEntries { first: restart.first, last });
+    }
+
+    /// Replaces the restarts that begin at the entry `since` or later.
+    pub fn replace(&mut self, since: Index, restarts: &[Restart]) {
+        self.0.truncate(self.0.partition_point(|entries| entries.first < since));
+        restarts.iter().for_each(|restart| self.add(restart));
+    }
+
+    pub fn covers(&self, entry: Index) -> bool {
+        let begun = &self.0[..self.0.partition_point(|entries| entries.first <= entry)];
+        begun.last().is_some_and(|entries| entry <= entries.last)
     }
 }
 
@@ -211,36 +244,43 @@ impl ActHistory<'_> {
         self.reader.scope >= Scope::Job || self.has_summaries() && self.restarts.has_runs()
     }
 
-    pub(super) fn wanted_restarts(&self, job: Option<&JobKey>) -> Vec<Restart> {
-        let mut restarts = self.restarts.restarts_of(job);
+    pub(super) fn wanted_restarts(&self) -> Vec<Restart> {
+        let mut restarts = self.restarts.restarts_of(None);
         // The record of nomad-restart adds what no single allocation shows: the sender and the ending.
         restarts.retain(|restart| self.folding == Folding::Restarts || !restart.driver.entries.is_empty());
         restarts
     }
 
-    /// The restarts of one job or of all, and the shortfalls outside of them.
-    pub(crate) fn stretches(&self, job: Option<&JobKey>) -> Vec<SummedUp> {
+    /// The restarts of all jobs, and the shortfalls outside of them.
+    pub(crate) fn stretches(&self) -> Vec<SummedUp> {
         if !self.has_summaries() {
             return Vec::new();
         }
-        let restarts = self.wanted_restarts(job);
+        let restarts = self.wanted_restarts();
         let mut stretches: Vec<SummedUp> =
             restarts.iter().map(|restart| SummedUp { act: self.restarted(restart), last: restart.last }).collect();
         if self.reader.scope < Scope::Job {
             return stretches;
         }
-        for (job, shortfall) in self.shortfalls.lines(job) {
-            let at = shortfall.from.index;
-            if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
-                let course = match shortfall.until {
-                    Some(_) => ShortfallCourse::Lasted { nanos: shortfall.lasted },
-                    None => ShortfallCourse::Open(self.horizon),
-                };
-                let last = shortfall.until.map_or(self.restarts.now().index, |until| until.index);
-                stretches.push(SummedUp { act: self.shortfall(&job, &shortfall, course), last });
+        let mut covers: HashMap<&JobKey, RestartCover> = HashMap::new();
+        for restart in &restarts {
+            covers.entry(&restart.job).or_default().add(restart);
+        }
+        for (job, line) in self.shortfalls.lines() {
+            if !covers.get(&job).is_some_and(|cover| cover.covers(line.from.index)) {
+                stretches.push(self.summed_up(&job, &line));
             }
         }
         stretches
+    }
+
+    pub(super) fn summed_up(&self, job: &JobKey, line: &ShortfallLine) -> SummedUp {
+        let course = match line.until {
+            Some(_) => ShortfallCourse::Lasted { nanos: line.lasted },
+            None => ShortfallCourse::Open(self.horizon),
+        };
+        let last = line.until.map_or(self.restarts.now().index, |until| until.index);
+        SummedUp { act: self.shortfall(job, line, course), last }
     }
 
     /// An act for each beginning and each end of a shortfall since the last call.
@@ -296,7 +336,7 @@ impl ActHistory<'_> {
         act(at, sender, Some(cause))
     }
 
-    fn restarted(&self, restart: &Restart) -> Act {
+    pub(super) fn restarted(&self, restart: &Restart) -> Act {
         let least = self.restarts.least(restart);
         let changes = self.restarts.run_changes(restart, &self.causes.variable_writers);
         let steps = members(restart).flat_map(|member| {

@@ -173,7 +173,7 @@ impl<'b> PersonActReader<'b> {
     }
 
     pub fn finish(mut self) -> PersonActs {
-        self.runs.extend(self.history.stretches(None).into_iter().map(|run| run.act));
+        self.runs.extend(self.history.stretches().into_iter().map(|run| run.act));
         let runs = Summaries::new(self.runs, self.folding);
         for act in self.possible_steps.iter().chain(&self.history.acts).filter(|act| !runs.stand_for(act)) {
             self.acts.add(act);

@@ -99,6 +99,8 @@ pub(crate) struct ActReader<'b> {
     pool_members: HashMap<Id, PoolMember>,
     /// Nodes that went down or were disconnected, and have not been ready since.
     lost_nodes: HashSet<Id>,
+    /// True if a node has registered under another name since somebody last reset this.
+    pub(crate) has_renamed_node: bool,
     links: Links,
     losses: NodeLosses,
     stops: StopOrders,
@@ -144,6 +146,7 @@ impl<'b> ActReader<'b> {
             nodes: HashMap::new(),
             pool_members: HashMap::new(),
             lost_nodes: HashSet::new(),
+            has_renamed_node: false,
             links: Links::default(),
             losses: NodeLosses::default(),
             stops: StopOrders::default(),

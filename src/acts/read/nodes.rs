@@ -23,7 +23,8 @@ impl ActReader<'_> {
 
     pub(super) fn node_register(&mut self, node: &NodeBody<'_>, request: &Request<'_>) {
         let id = Id::new(&node.id);
-        self.nodes.insert(id.clone(), request.text_at(node.at, "Name"));
+        let name = request.text_at(node.at, "Name");
+        self.has_renamed_node |= self.nodes.insert(id.clone(), name.clone()).is_some_and(|earlier| earlier != name);
         let earlier = self.earlier_registration(&id, node, request);
         let [before, after] = [earlier, Some(self.here(node.at))].map(|origin| self.struct_row("Node", origin?));
         let is_back = self.is_back(&id, &node.status);
