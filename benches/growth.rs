@@ -1,4 +1,4 @@
-//! Shows how the cost of commands grows with the cluster: `cargo bench --bench growth`.
+//! Shows how the cost of commands grows with the size and the age of the cluster: `cargo bench --bench growth`.
 //!
 //! Each dimension of a generated cluster grows tenfold in turn, while the others stay small. The log grows at most
 //! tenfold with it, so a command that becomes more than twelve times as slow is marked.
@@ -33,12 +33,12 @@ const COMMANDS: [&[&str]; 4] =
 
 struct Dimension {
     name: &'static str,
-    /// The count in the smaller log. Ten times as many make a big cluster on a bad day.
+    /// The count in the smaller log. Ten times as many make a big cluster on a bad day, or an old one.
     count: usize,
     field: fn(&mut ClusterSize) -> &mut usize,
 }
 
-const DIMENSIONS: [Dimension; 8] = [
+const DIMENSIONS: [Dimension; 11] = [
     Dimension { name: "nodes", count: 500, field: |size| &mut size.nodes },
     Dimension { name: "jobs", count: 500, field: |size| &mut size.jobs },
     Dimension { name: "groups_of_job", count: 30, field: |size| &mut size.groups_of_job },
@@ -47,6 +47,9 @@ const DIMENSIONS: [Dimension; 8] = [
     Dimension { name: "blocked_jobs", count: 100, field: |size| &mut size.blocked_jobs },
     Dimension { name: "crashing_jobs", count: 100, field: |size| &mut size.crashing_jobs },
     Dimension { name: "dead_nodes", count: 100, field: |size| &mut size.dead_nodes },
+    Dimension { name: "runs_with_fault", count: 1000, field: |size| &mut size.runs_with_fault },
+    Dimension { name: "node_losses", count: 500, field: |size| &mut size.node_losses },
+    Dimension { name: "job_restarts", count: 500, field: |size| &mut size.job_restarts },
 ];
 
 fn main() {

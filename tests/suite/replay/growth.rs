@@ -1,5 +1,5 @@
-//! The cost of an entry or a row must not depend on the size of the cluster. These tests count bytes and allocations,
-//! and `benches/growth.rs` measures the time at a large scale.
+//! The cost of an entry or a row must not depend on the size or the age of the cluster. These tests count bytes and
+//! allocations, and `benches/growth.rs` measures the time at a large scale.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -158,4 +158,24 @@ fn a_lost_node_does_not_compare_a_blocked_job_with_all_nodes() {
         median(costs.split_off(costs.len() - 9))
     });
     assert!(many < few * 5 / 4, "a lost node takes {few} bytes among 10 others, and {many} among 100");
+}
+
+/// Returns the bytes that the recorder allocates for a client's report in the middle of a history, and at its end.
+fn report_bytes_by_age(size: ClusterSize) -> [u64; 2] {
+    let costs = recorder_bytes(&cluster_entries(size), CLIENT_UPDATE);
+    [costs.len() / 2, costs.len()].map(|end| median(costs[end - 20..end].to_vec()))
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_report_does_not_judge_the_earlier_restarts_again() {
+    let [middle, end] = report_bytes_by_age(ClusterSize { job_restarts: 100, ..ClusterSize::IDLE });
+    assert!(end < middle * 5 / 4, "a report takes {middle} bytes after 50 restarts, and {end} after 100");
+}
+
+#[test]
+#[ignore = "runs in CI"]
+fn a_report_does_not_describe_the_earlier_shortfalls_again() {
+    let [middle, end] = report_bytes_by_age(ClusterSize { node_losses: 160, ..ClusterSize::IDLE });
+    assert!(end < middle * 5 / 4, "a report takes {middle} bytes after 80 lost nodes, and {end} after 160");
 }

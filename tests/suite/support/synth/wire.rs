@@ -8,6 +8,7 @@ use super::msgpack::{Encode, List, Pairs, Time};
 #[derive(Clone, Copy)]
 pub enum Request {
     NodeRegister = 0,
+    NodeDeregister = 1,
     NodeStatus = 2,
     NodeDrain = 3,
     JobRegister = 4,

@@ -95,6 +95,18 @@ impl Cluster {
         self.report(alloc, "pending");
     }
 
+    /// A user restarts the task, and the client starts it again at once.
+    pub(super) fn restart(&mut self, alloc: &mut Alloc) {
+        let reason = "User requested running tasks to restart";
+        self.add_event(alloc, "Restart Signaled", reason, json!({"RestartReason": reason}));
+        self.exit(alloc, 130);
+        let restarts = alloc.task["Restarts"].as_u64().unwrap() + 1;
+        merge(&mut alloc.task, json!({"Restarts": restarts, "LastRestart": go_time(self.now)}));
+        self.add_event(alloc, "Restarting", "Task restarting in 0s", json!({}));
+        self.report(alloc, "pending");
+        self.start(alloc);
+    }
+
     /// The task exits with 1, and its client gives it up.
     pub(super) fn fail(&mut self, alloc: &mut Alloc) {
         let attempts = &alloc.task["Restarts"];

@@ -2,8 +2,9 @@
 //!
 //! The nodes join and the services are deployed. Then jobs become blocked, and stay blocked while the job `large` is
 //! deployed again, children run, nodes change and die, and jobs crash. The log grows linearly with each field of
-//! [`ClusterSize`], and the same size always gives the same log.
+//! [`ClusterSize`], and the same size always gives the same log. `ageing.rs` can give the cluster a long past.
 
+mod ageing;
 mod clients;
 mod scheduler;
 mod specs;
@@ -53,6 +54,13 @@ pub struct ClusterSize {
     pub crashing_jobs: usize,
     /// The further nodes `dead-N` go down. Each loses an allocation of a service `displaced-N`.
     pub dead_nodes: usize,
+    /// The parent `purged` is purged during its first run, so its count of running children is wrong from then on. It
+    /// is dispatched this many times, once a minute.
+    pub runs_with_fault: usize,
+    /// Every hour, the service `spot` loses its node for good. That happens this many times.
+    pub node_losses: usize,
+    /// Every half hour, somebody restarts both allocations of the service `restarted`. That happens this many times.
+    pub job_restarts: usize,
 }
 
 impl ClusterSize {
@@ -66,9 +74,12 @@ impl ClusterSize {
         blocked_jobs: 0,
         crashing_jobs: 0,
         dead_nodes: 0,
+        runs_with_fault: 0,
+        node_losses: 0,
+        job_restarts: 0,
     };
 
-    /// This cluster has a little of everything.
+    /// This cluster is young, and has a little of everything else.
     pub const SMALL: Self = ClusterSize {
         nodes: 10,
         jobs: 5,
@@ -78,6 +89,7 @@ impl ClusterSize {
         blocked_jobs: 2,
         crashing_jobs: 2,
         dead_nodes: 2,
+        ..Self::IDLE
     };
 }
 
@@ -100,6 +112,9 @@ pub fn cluster_entries(size: ClusterSize) -> Vec<Entry> {
         crashing.push(cluster.run_service(specs::service(&format!("crashing-{number}"), 1, 1)));
     }
     let mut displaced = cluster.fill_doomed_nodes(size.dead_nodes);
+    cluster.run_with_fault(size.runs_with_fault);
+    cluster.lose_node_hourly(size.node_losses);
+    cluster.restart_job(size.job_restarts);
     cluster.wait(3600);
 
     cluster.block_jobs(size.blocked_jobs);
@@ -218,9 +233,7 @@ impl Cluster {
         for first in (0..count).step_by(CHILDREN_AT_ONCE) {
             let mut running = Vec::new();
             for _ in first..count.min(first + CHILDREN_AT_ONCE) {
-                let name = format!("parent/dispatch-{}-{}", self.now / SECOND, &self.dice.id()[..8]);
-                let mut child = parent.clone();
-                merge(&mut child, json!({"ID": name, "Name": name, "ParentID": "parent", "Dispatched": true}));
+                let child = self.child_of(&parent);
                 running.push(self.start_batch(child));
             }
             self.wait(2);
@@ -228,6 +241,14 @@ impl Cluster {
                 self.succeed(alloc);
             }
         }
+    }
+
+    fn child_of(&mut self, parent: &Value) -> Value {
+        let name =
+            format!("{}/dispatch-{}-{}", parent["ID"].as_str().unwrap(), self.now / SECOND, &self.dice.id()[..8]);
+        let mut child = parent.clone();
+        merge(&mut child, json!({"ID": name, "Name": name, "ParentID": parent["ID"], "Dispatched": true}));
+        child
     }
 
     fn start_batch(&mut self, spec: Value) -> Alloc {
@@ -257,13 +278,19 @@ impl Cluster {
     fn lose_nodes(&mut self, services: &mut [Service]) {
         for Service { job, allocs } in services {
             for old in allocs {
-                self.go_down(&old.node);
-                self.evaluate(job, "node-update");
-                let mut lost = self.stopped(old, "alloc is lost since its node is down");
-                lost["ClientStatus"] = json!("lost");
-                self.replace(job, old, json!({"AllocsStopped": [lost]}));
+                let plan = self.lose_node(job, old);
+                self.replace(job, old, plan);
             }
         }
+    }
+
+    /// Takes down the allocation's node, and returns the plan that marks the allocation as lost.
+    fn lose_node(&mut self, job: &mut Job, alloc: &Alloc) -> Value {
+        self.go_down(&alloc.node);
+        self.evaluate(job, "node-update");
+        let mut lost = self.stopped(alloc, "alloc is lost since its node is down");
+        lost["ClientStatus"] = json!("lost");
+        json!({"AllocsStopped": [lost]})
     }
 
     /// Crashes all the services at the same time, so that all are still crashing at the end of the log.

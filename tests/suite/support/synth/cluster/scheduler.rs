@@ -16,6 +16,10 @@ pub struct Job {
 }
 
 impl Job {
+    pub(super) fn eval_id(&self) -> String {
+        self.eval["ID"].as_str().unwrap().to_owned()
+    }
+
     fn groups(&self) -> &[Value] {
         self.spec["TaskGroups"].as_array().unwrap()
     }
