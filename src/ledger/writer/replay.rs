@@ -228,11 +228,13 @@ impl LedgerWriter<'_> {
         if self.states.is_correcting || (found.is_variant() && !kept.is_replayed()) {
             return Ok(RangeActions::REPLACE);
         }
-        if !self.disagreement.has_variant || self.disagreement.is_explained || !kept.is_replayed() {
+        if self.disagreement.is_explained || !kept.is_replayed() {
             return self.sources.planned_actions(&self.run);
         }
         if let Some(difference) = effect::difference(self.run.conn(), entry, kept)? {
-            self.cluster.doubt_entry(row.index);
+            if self.disagreement.has_variant {
+                self.cluster.doubt_entry(row.index);
+            }
             self.disagreement.note_difference(&self.run, entry, kept, difference)?;
             if self.disagreement.is_explained {
                 return self.sources.planned_actions(&self.run);
@@ -241,7 +243,7 @@ impl LedgerWriter<'_> {
         }
         self.cluster.is_likely |= found.is_variant() && row.identifies_cluster();
         // The ledger's acts may have come from JSON, which knows less than a server's own log.
-        if self.run.is_trusted() && !self.run.copy.is_json() {
+        if self.disagreement.has_variant && self.run.is_trusted() && !self.run.copy.is_json() {
             return Ok(RangeActions::REPLACE_ACTS);
         }
         self.sources.planned_actions(&self.run)

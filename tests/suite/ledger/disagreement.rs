@@ -126,6 +126,29 @@ fn other_bytes_are_named_at_the_entry_where_their_effect_shows() {
 }
 
 #[test]
+fn the_same_bytes_after_another_snapshot_are_named_too() {
+    let log = RecordedLog::open("compacted/parts/busy.tar.xz");
+    let folder = Folder::new();
+    let earlier = log.part(|index| (900..=1050).contains(&index), &[915]);
+    folder.add(&[earlier.path().to_str().unwrap()]);
+    // A damaged entry before the next snapshot would have left such rows.
+    let change = "UPDATE job_row SET dead = dead + 7 WHERE job = 'twice' AND idx > 1000";
+    Connection::open(folder.path("ledger.db")).unwrap().execute(change, []).unwrap();
+    let later = log.part(|index| (1033..=1050).contains(&index), &[1033]);
+    let warnings = folder.add(&[later.path().to_str().unwrap()]);
+    assert!(warnings.contains("disagrees with the ledger") && warnings.contains("job twice"), "{warnings}");
+}
+
+#[test]
+fn a_refuted_cause_does_not_explain_the_rest_of_its_fault() {
+    let folder = Folder::new();
+    folder.add(&[&folder.write("long.json", &story())]);
+    folder.add(&[&folder.write("short.json", &story_without_purge()[..=PURGE])]);
+    let rules = "[.faults[] | .causes[].rule, .findings[].cause.rule] | unique";
+    assert_eq!(run_to(1, &["audit", "--jq", rules, &folder.path("ledger.db")]).json(), json!(["base"]));
+}
+
+#[test]
 fn a_changed_entry_before_the_cluster_id_is_named_too() {
     let folder = Folder::new();
     let mut entries = story();

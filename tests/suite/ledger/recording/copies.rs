@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use rusqlite::Connection;
 
-use super::{CHILDREN, GAPS, TestLedger};
+use super::{CHILDREN, DISPUTED, GAPS, TestLedger};
 use crate::follow::recordings::Playback;
 use crate::ledger::queries;
 use crate::support::dice::{Dice, seed};
@@ -17,7 +17,8 @@ use crate::support::dice::{Dice, seed};
 const SERVERS: [&str; 3] = ["servers/copies/s1.tar.xz", "servers/copies/s2.tar.xz", "servers/copies/s3.tar.xz"];
 
 /// These queries must give the same rows on both ledgers.
-const SAME: [&str; 11] = [
+const SAME: [&str; 12] = [
+    DISPUTED,
     GAPS,
     CHILDREN,
     "SELECT * FROM v_negative",

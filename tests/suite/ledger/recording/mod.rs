@@ -32,6 +32,7 @@ use crate::support::memo::Memo;
 /// Every event that stands for one entry.
 const ACTS: &str = "SELECT idx, term, time, kind, done_by, accessor, namespace, job, object, text, scope
                       FROM event WHERE until_idx IS NULL ORDER BY idx, id";
+const DISPUTED: &str = "SELECT value FROM meta WHERE key GLOB 'disputed_*'";
 const GAPS: &str = "SELECT first_idx, last_idx FROM gap ORDER BY 1";
 const TIMELINE: &str = "SELECT * FROM v_timeline ORDER BY idx, namespace, job";
 const CHILDREN: &str = "SELECT * FROM v_children ORDER BY from_idx, namespace, parent";
