@@ -59,12 +59,13 @@ impl Authority {
         self.states.iter().any(|range| range.side == side)
     }
 
-    /// Returns true if it does not count what `side` says of the state after this entry.
+    /// Returns true if the account that `side` gives of the state after this entry is replaced or withdrawn.
     pub fn overrules(&self, side: Side, index: Index) -> bool {
         self.is_withdrawn(side, index) || self.side_at(index).is_some_and(|own| own != side)
     }
 
-    /// Returns true if it does not count what `side` says that this entry did. A snapshot alone does not show that.
+    /// Returns true if the account that `side` gives of this entry's effect is replaced or withdrawn. The other side's
+    /// snapshot alone does not replace it.
     pub fn overrules_entry(&self, side: Side, index: Index) -> bool {
         self.is_withdrawn(side, index) || (self.overrules(side, index) && self.side_at(index.prev()).is_some())
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::authority::{Authority, Side};
 use super::merge::state_at;
 use super::periods::MergedPeriod;
-use super::rows::{FaultRow, FindingRow, TableRow};
+use super::rows::{FaultRow, FindingRow, MergedRow};
 use crate::audit::fault::FaultCause;
 use crate::audit::finding::{Cause, Finding, FindingKind, Rule};
 use crate::audit::restore;
@@ -17,7 +17,7 @@ pub(super) fn is_known(cause: &Cause) -> bool {
     cause.rule != Rule::Base || restore::is_at(&cause.at)
 }
 
-/// Returns the cause of a count that went wrong again in a gap.
+/// Returns the cause of a wrong count whose beginning no copy shows.
 pub(super) fn unknown(index: Index) -> Cause {
     let detail = format!(
         "The count was already wrong at entry {index}. The entry that caused it lies in a gap of the ledger; another \
@@ -27,7 +27,7 @@ pub(super) fn unknown(index: Index) -> Cause {
 }
 
 /// Returns true if a known cause of something that began at `start` stands.
-pub(super) fn counts(cause: &Cause, side: Side, start: Index, authority: &Authority) -> bool {
+pub(super) fn is_upheld(cause: &Cause, side: Side, start: Index, authority: &Authority) -> bool {
     is_known(cause) && !is_refuted(cause.at.index, side, start, authority)
 }
 
@@ -52,7 +52,7 @@ pub(super) fn best_beginning<'r>(
     authority: &Authority,
 ) -> Option<&'r FaultRow> {
     let candidates =
-        merged.heirs_of.iter().filter_map(|number| rows.get(*number)).filter(|row| row.start() == merged.start);
+        merged.predecessors.iter().filter_map(|number| rows.get(*number)).filter(|row| row.start() == merged.start);
     candidates.max_by_key(|row| {
         let is_valid = !authority.overrules_entry(row.side(), merged.start);
         (is_valid, !row.since.at.is_state(), row.since.time.is_some(), row.side() == Side::Ledger)
@@ -63,21 +63,21 @@ pub(super) fn best_beginning<'r>(
 pub(super) fn share_out(faults: &mut [FaultRow], merged: &[MergedPeriod], rows: &[FaultRow], authority: &Authority) {
     for (fault, period) in faults.iter_mut().zip(merged) {
         let seen = period.sightings.iter().map(|sighting| sighting.period);
-        let mut members = Vec::from_iter(BTreeSet::from_iter(seen.chain(period.heirs_of.iter().copied())));
+        let mut members = Vec::from_iter(BTreeSet::from_iter(seen.chain(period.predecessors.iter().copied())));
         // If both sides describe the same entry, the first description stays.
         members.sort_by_key(|number| rows.get(*number).map(|row| Some(row.side()) != authority.side_at(period.start)));
         for (number, row) in members.into_iter().filter_map(|number| Some((number, rows.get(number)?))) {
-            let is_heir = period.heirs_of.contains(&number);
+            let is_predecessor = period.predecessors.contains(&number);
             for cause in row.causes.iter().filter(|cause| is_known(&cause.first)) {
                 let mut entries = cause.entries.clone();
                 entries.retain(|&entry| {
-                    let is_within = period.contains(entry) || (is_heir && entry <= row.start());
+                    let is_within = period.contains(entry) || (is_predecessor && entry <= row.start());
                     is_within && !is_refuted(entry, row.side(), row.start(), authority)
                 });
-                add(&mut fault.causes, cause, entries, if is_heir { unread_entries(cause) } else { 0 });
+                add(&mut fault.causes, cause, entries, if is_predecessor { unread_entries(cause) } else { 0 });
             }
         }
-        for other in period.heirs_of.iter().filter_map(|number| rows.get(*number)).flat_map(|row| &row.causes) {
+        for other in period.predecessors.iter().filter_map(|number| rows.get(*number)).flat_map(|row| &row.causes) {
             for own in fault.causes.iter_mut().filter(|own| adds_sender(&other.first, &own.first)) {
                 own.first = other.first.clone();
                 own.explanation.clone_from(&other.explanation);
@@ -134,10 +134,13 @@ fn unknown_beginning(
     authority: &Authority,
 ) -> Option<FaultCause> {
     let Some(earliest) = best_beginning(period, rows, authority) else {
+        if known.iter().any(|cause| cause.first.at.index <= period.start) {
+            return None;
+        }
         let mut first = unknown(period.start);
         let explanation = std::mem::take(&mut first.detail);
         let entries = BTreeSet::from([period.start]);
-        return period.is_later_part().then_some(FaultCause { first, time: None, times: 1, entries, explanation });
+        return Some(FaultCause { first, time: None, times: 1, entries, explanation });
     };
     let explains_start = |cause: &FaultCause| {
         cause.first.at.index <= period.start

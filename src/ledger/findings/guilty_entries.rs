@@ -24,6 +24,11 @@ pub(in crate::ledger) fn read(conn: &Connection, fault: &mut FaultRow, first: In
     Ok(())
 }
 
+/// Returns true if one of the faults has entries in this table, which can change while its row stays the same.
+pub(super) fn has_unlisted(faults: &[FaultRow]) -> bool {
+    faults.iter().flat_map(|fault| &fault.causes).any(|cause| cause.times > LISTED_ENTRIES)
+}
+
 /// Replaces a job's entries from `first` on with those of its faults.
 pub(super) fn write(conn: &Connection, job: &JobKey, faults: &[FaultRow], first: Index) -> Sqlite<()> {
     let delete = "DELETE FROM guilty_entry WHERE namespace = ? AND job = ? AND idx >= ?";

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::authority::{Authority, Side};
-use super::periods::{self, EndKind, MergedPeriod, Period};
-use super::rows::{FaultRow, FindingRow, STATE, TableRow};
+use super::periods::{self, MergedPeriod, Period, PeriodEndKind};
+use super::rows::{FaultRow, FindingRow, MergedRow, STATE};
 use super::{causes, turns};
 use crate::audit::fault::{DatedEntry, WrongCount};
 use crate::audit::finding::{Finding, FindingKind, Until};
@@ -42,15 +42,15 @@ impl FindingSubject {
 /// at which the run would have seen a fault.
 pub(super) fn merge(rows: &JobRows, judged_at: &[Index], authority: &Authority) -> JobRows {
     let is_found = |index: Index| rows.faults.iter().any(|fault| fault.side() == Side::Run && fault.contains(index));
-    let right_at = &*Vec::from_iter(judged_at.iter().copied().filter(|index| !is_found(*index)));
+    let right_at = Vec::from_iter(judged_at.iter().copied().filter(|index| !is_found(*index)));
     let periods = Vec::from_iter(rows.faults.iter().map(|fault| fault_period(fault, rows, authority)));
-    let mut merged = periods::merge(&periods, right_at, authority);
+    let mut merged = periods::merge(&periods, &right_at, authority);
     let turns = turns::find(&merged, &periods, &rows.findings);
     if !turns.is_empty() {
-        merged = periods::merge(&periods, &[right_at, &turns].concat(), authority);
+        merged = periods::merge(&periods, &[&right_at[..], &turns].concat(), authority);
     }
     let mut faults =
-        Vec::from_iter(merged.iter().filter_map(|one| merged_fault(one, &rows.faults, right_at, authority)));
+        Vec::from_iter(merged.iter().filter_map(|one| merged_fault(one, &rows.faults, &right_at, authority)));
     causes::share_out(&mut faults, &merged, &rows.faults, authority);
 
     let bounds = FaultBounds {
@@ -80,7 +80,7 @@ fn fault_period(fault: &FaultRow, rows: &JobRows, authority: &Authority) -> Peri
         return period;
     }
     for finding in rows.findings.iter().map(FindingRow::period).filter(|finding| finding.side == period.side) {
-        let exact_end = finding.end.filter(|end| end.kind == EndKind::Exact);
+        let exact_end = finding.end.filter(|end| end.kind == PeriodEndKind::Exact);
         period.seen_at.extend(exact_end.map(|end| end.index.prev()).into_iter().chain([finding.start]));
     }
     period.seen_at.extend(causes::guilty_entries(fault));
@@ -95,10 +95,10 @@ fn merged_fault(
     right_at: &[Index],
     authority: &Authority,
 ) -> Option<FaultRow> {
-    let heirs_of = || merged.heirs_of.iter().filter_map(|number| rows.get(*number));
+    let predecessors = || merged.predecessors.iter().filter_map(|number| rows.get(*number));
     let latest = rows.get(merged.last_seen)?;
     let mut fault = FaultRow {
-        id: heirs_of().filter_map(|row| row.id).min(),
+        id: predecessors().filter_map(|row| row.id).min(),
         job: latest.job.clone(),
         since: DatedEntry::from(&state_at(merged.start)),
         right_at: None,
@@ -115,7 +115,7 @@ fn merged_fault(
         fault.leader_change.clone_from(&earliest.leader_change);
     }
     if fault.since.at.is_state() {
-        let known = heirs_of().filter_map(|row| row.right_at).chain(right_at.iter().copied());
+        let known = predecessors().filter_map(|row| row.right_at).chain(right_at.iter().copied());
         fault.right_at = known.filter(|index| *index < merged.start).max();
     }
     if let Some(ended) = merged.ended_with.and_then(|number| rows.get(number)) {
@@ -124,7 +124,7 @@ fn merged_fault(
     if !merged.has_later_numbers {
         fault.counters.clone_from(&latest.counters);
     }
-    for earlier in heirs_of().filter(|row| row.start() < latest.start() && row.start() >= merged.start) {
+    for earlier in predecessors().filter(|row| row.start() < latest.start() && row.start() >= merged.start) {
         for (name, count) in &mut fault.counters {
             keep_worst(count, earlier.counters.get(name));
         }
@@ -163,12 +163,12 @@ fn merge_lasting(rows: &[&FindingRow], bounds: &FaultBounds, authority: &Authori
 }
 
 fn merged_finding(merged: &MergedPeriod, rows: &[&FindingRow], authority: &Authority) -> Option<FindingRow> {
-    let heirs_of = Vec::from_iter(merged.heirs_of.iter().filter_map(|number| rows.get(*number).copied()));
-    let mut row = match beginning_of_finding(merged.start, &heirs_of, authority) {
+    let predecessors = Vec::from_iter(merged.predecessors.iter().filter_map(|number| rows.get(*number).copied()));
+    let mut row = match beginning_of_finding(merged.start, &predecessors, authority) {
         Some(row) => row,
-        None => without_beginning(rows.get(merged.first_seen)?, merged),
+        None => without_beginning(rows.get(merged.first_seen)?, merged, authority),
     };
-    row.id = heirs_of.iter().filter_map(|row| row.id).min();
+    row.id = predecessors.iter().filter_map(|row| row.id).min();
 
     let latest = &rows.get(merged.last_seen)?.finding;
     let finding = &mut row.finding;
@@ -212,7 +212,7 @@ fn beginning_of_finding(start: Index, rows: &[&FindingRow], authority: &Authorit
             best.finding.cause = Some(cause.clone());
             // The detail names the sender of a parent's registration.
             best.finding.detail.clone_from(&other.finding.detail);
-        } else if !own.is_some_and(causes::is_known) && causes::counts(cause, other.side(), start, authority) {
+        } else if !own.is_some_and(causes::is_known) && causes::is_upheld(cause, other.side(), start, authority) {
             best.finding.cause = Some(cause.clone());
         }
     }
@@ -225,10 +225,11 @@ fn surest(one: Option<Committed>, other: Option<Committed>) -> Option<Committed>
         .find(|sure| [one, other].contains(&Some(*sure)))
 }
 
-/// Returns the part of a finding that is known only from the start of `merged` on.
-fn without_beginning(row: &FindingRow, merged: &MergedPeriod) -> FindingRow {
+/// Returns the part of a finding that is known only from the start of `merged` on. It keeps the cause and the first
+/// numbers only if they still stand for that part.
+fn without_beginning(row: &FindingRow, merged: &MergedPeriod, authority: &Authority) -> FindingRow {
     let mut finding = Finding { at: state_at(merged.start), ..row.finding.clone() };
-    if merged.is_later_part() {
+    if merged.is_later_part() || authority.overrules_entry(row.side(), row.start()) {
         finding.cause = finding.cause.map(|_| causes::unknown(merged.start));
         (finding.value, finding.stored, finding.recount, finding.leader_change) = (None, None, None, None);
         if finding.counter.is_some() {

@@ -82,6 +82,7 @@ pub(super) struct MergedJob {
     /// The ledger's rows, followed by the run's.
     pub sources: JobRows,
     pub merged: JobRows,
+    /// True once a row of the job has been written.
     pub has_changed: bool,
 }
 
@@ -131,7 +132,7 @@ pub(super) fn write(conn: &Connection, jobs: &mut [MergedJob], scope: &MergeScop
         store::add_dates(conn, &mut job.merged)?;
         job.has_changed = faults.add(&job.sources.faults, &job.merged.faults);
         if let Some(key) = &job.job
-            && job.has_changed
+            && (job.has_changed || guilty_entries::has_unlisted(&job.merged.faults))
         {
             guilty_entries::write(conn, key, &job.merged.faults, scope.first)?;
         }

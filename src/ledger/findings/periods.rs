@@ -23,11 +23,11 @@ pub(super) struct Period {
 pub(super) struct PeriodEnd {
     /// The first index without the symptom.
     pub index: Index,
-    pub kind: EndKind,
+    pub kind: PeriodEndKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum EndKind {
+pub(super) enum PeriodEndKind {
     Exact,
     AtTheLatest,
     /// The entry replaced the count, and no later state showed the result.
@@ -50,10 +50,10 @@ pub(super) struct MergedPeriod {
     pub end: Option<Index>,
     /// The period whose own end this is. It is `None` if the symptom was only found to be absent.
     pub ended_with: Option<PeriodNumber>,
-    /// These are in order of their first index.
+    /// The sightings are in order of their first index.
     pub sightings: Vec<Sighting>,
     /// The periods that overlap this one, and no earlier one.
-    pub heirs_of: Vec<PeriodNumber>,
+    pub predecessors: Vec<PeriodNumber>,
     /// The period of the first sighting.
     pub first_seen: PeriodNumber,
     /// The period with the latest numbers.
@@ -69,7 +69,7 @@ impl MergedPeriod {
 
     /// Returns true if this is a later part of a period that has been split.
     pub fn is_later_part(&self) -> bool {
-        !self.heirs_of.contains(&self.first_seen)
+        !self.predecessors.contains(&self.first_seen)
     }
 }
 
@@ -77,7 +77,7 @@ impl MergedPeriod {
 /// comes last, so that it never outweighs a sighting.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Proof {
-    Ended(EndKind, PeriodNumber),
+    Ended(PeriodEndKind, PeriodNumber),
     SeenThrough(Index, PeriodNumber),
     Absent,
 }
@@ -95,7 +95,7 @@ impl Period {
                 proofs.push((first, Proof::SeenThrough(last.min(*range.indexes.end()), number)));
             }
         }
-        let has_exact_end = self.end.is_some_and(|end| end.kind == EndKind::Exact);
+        let has_exact_end = self.end.is_some_and(|end| end.kind == PeriodEndKind::Exact);
         for index in self.seen_at.iter().copied().chain([self.start]).chain(has_exact_end.then_some(last)) {
             if authority.side_at(index).is_none() && !authority.overrules(self.side, index) {
                 proofs.push((index, Proof::SeenThrough(index, number)));
@@ -115,7 +115,8 @@ impl Period {
 
     fn is_end_outdated(&self, end: PeriodEnd, authority: &Authority) -> bool {
         let has_later_state = || authority.states_from(end.index).iter().any(|range| range.side != self.side);
-        authority.overrules_entry(self.side, end.index) || (end.kind == EndKind::UnknownResult && has_later_state())
+        authority.overrules_entry(self.side, end.index)
+            || (end.kind == PeriodEndKind::UnknownResult && has_later_state())
     }
 }
 
@@ -130,10 +131,10 @@ pub(super) fn merge(periods: &[Period], absences: &[Index], authority: &Authorit
     let mut merged = follow_proofs(proofs);
     for (number, period) in periods.iter().enumerate() {
         let position = merged.partition_point(|one| one.end.is_some_and(|end| end <= period.start));
-        if let Some(heir) = merged.get_mut(position)
-            && (heir.contains(period.start) || period.contains(heir.start))
+        if let Some(successor) = merged.get_mut(position)
+            && (successor.contains(period.start) || period.contains(successor.start))
         {
-            heir.heirs_of.push(number);
+            successor.predecessors.push(number);
         }
     }
     choose_latest_numbers(&mut merged, periods, authority.latest);
@@ -172,7 +173,7 @@ impl MergedPeriod {
             end: None,
             ended_with: None,
             sightings: vec![sighting],
-            heirs_of: Vec::new(),
+            predecessors: Vec::new(),
             first_seen: sighting.period,
             last_seen: sighting.period,
             has_later_numbers: false,
@@ -193,7 +194,7 @@ fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest
         let last = one.sightings.iter().max_by_key(|seen| (seen.last, Some(seen.period) == one.ended_with));
         one.last_seen = last.map_or(one.first_seen, |seen| seen.period);
         if one.end.is_none() {
-            let mut members = one.sightings.iter().map(|seen| seen.period).chain(one.heirs_of.iter().copied());
+            let mut members = one.sightings.iter().map(|seen| seen.period).chain(one.predecessors.iter().copied());
             one.last_seen = members.find(is_current).unwrap_or(one.last_seen);
         }
         one.has_later_numbers = is_seen_later.get(one.last_seen) == Some(&true);
@@ -208,14 +209,14 @@ fn choose_latest_numbers(merged: &mut [MergedPeriod], periods: &[Period], latest
 #[cfg(test)]
 mod tests {
     use super::super::authority::SideRange;
-    use super::EndKind::{AtTheLatest, Exact, UnknownResult};
+    use super::PeriodEndKind::{AtTheLatest, Exact, UnknownResult};
     use super::Side::{Ledger, Run};
     use super::*;
 
     const END: u64 = u64::MAX;
 
     /// The period has an exact start if it has an `absent_at` just before it.
-    fn period(side: Side, absent_at: Option<u64>, start: u64, end: Option<(u64, EndKind)>) -> Period {
+    fn period(side: Side, absent_at: Option<u64>, start: u64, end: Option<(u64, PeriodEndKind)>) -> Period {
         let end = end.map(|(index, kind)| PeriodEnd { index: Index(index), kind });
         Period { side, start: Index(start), absent_at: absent_at.map(Index), end, seen_at: Vec::new() }
     }

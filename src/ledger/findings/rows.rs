@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::authority::Side;
 use super::guilty_entries::LISTED_ENTRIES;
-use super::periods::{EndKind, Period, PeriodEnd};
+use super::periods::{Period, PeriodEnd, PeriodEndKind};
 use crate::audit::fault::negative::NegativeChildren;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount, counter_named};
 use crate::audit::finding::{Cause, Finding, Rule, UNKNOWN_RESULT, Until};
@@ -26,7 +26,7 @@ pub(super) const STATE: &str = "snapshot";
 
 pub(in crate::ledger) type NamedCounts = BTreeMap<&'static str, WrongCount>;
 
-pub(super) trait TableRow {
+pub(super) trait MergedRow {
     const TABLE: &str;
     /// All columns but `id`.
     const COLUMNS: &str;
@@ -36,7 +36,7 @@ pub(super) trait TableRow {
 
     fn start(&self) -> Index;
 
-    /// Returns the values of [`TableRow::COLUMNS`].
+    /// Returns the values of [`MergedRow::COLUMNS`].
     fn values(&self) -> Vec<Value>;
 
     fn side(&self) -> Side {
@@ -154,7 +154,7 @@ impl FaultRow {
     }
 }
 
-impl TableRow for FaultRow {
+impl MergedRow for FaultRow {
     const TABLE: &str = "fault";
     const COLUMNS: &str = "namespace, job, idx, term, entry, time, time_from, until_idx, until_entry, until_time, lasts,
                            counters, groups, cause_rule, cause_idx, cause_by, explanation, causes, leader_change, right_idx";
@@ -248,7 +248,7 @@ impl FindingRow {
     }
 }
 
-impl TableRow for FindingRow {
+impl MergedRow for FindingRow {
     const TABLE: &str = "finding";
     const COLUMNS: &str =
         "kind, severity, namespace, parent, job, task_group, counter, value, min_value, stored, recount,
@@ -314,9 +314,9 @@ fn index_before_exact(start: &EntryRef) -> Option<Index> {
 
 fn period_end(index: Index, entry: &str) -> PeriodEnd {
     let kind = match entry {
-        STATE => EndKind::AtTheLatest,
-        UNKNOWN_RESULT => EndKind::UnknownResult,
-        _ => EndKind::Exact,
+        STATE => PeriodEndKind::AtTheLatest,
+        UNKNOWN_RESULT => PeriodEndKind::UnknownResult,
+        _ => PeriodEndKind::Exact,
     };
     PeriodEnd { index, kind }
 }

@@ -7,7 +7,7 @@ use rusqlite::{Connection, Result as Sqlite, params, params_from_iter};
 
 use super::guilty_entries;
 use super::merge::JobRows;
-use super::rows::{FaultRow, FindingRow, TableRow};
+use super::rows::{FaultRow, FindingRow, MergedRow};
 use crate::audit::fault::DatedEntry;
 use crate::ledger::job_ids::JobIds;
 use crate::ledger::reader::counts::findings::dated_entry;
@@ -97,7 +97,7 @@ struct RowChange {
 
 impl TableChanges {
     /// Notes how to turn the stored rows among `before` into `after`. Returns true if they differ.
-    pub fn add<R: TableRow>(&mut self, before: &[R], after: &[R]) -> bool {
+    pub fn add<R: MergedRow>(&mut self, before: &[R], after: &[R]) -> bool {
         let earlier_changes = self.statements.len();
         let mut unmatched: HashMap<i64, &R> = before.iter().filter_map(|row| Some((row.id()?, row))).collect();
         for row in after {
@@ -116,7 +116,7 @@ impl TableChanges {
         self.statements.len() > earlier_changes
     }
 
-    pub fn write<R: TableRow>(mut self, conn: &Connection) -> Sqlite<()> {
+    pub fn write<R: MergedRow>(mut self, conn: &Connection) -> Sqlite<()> {
         let (table, columns) = (R::TABLE, R::COLUMNS);
         let values = Vec::from_iter(columns.split(',').map(|_| "?")).join(", ");
         let delete = format!("DELETE FROM {table} WHERE id = ?");

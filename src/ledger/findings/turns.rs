@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::authority::Side;
 use super::merge::FindingSubject;
 use super::periods::{MergedPeriod, Period, Sighting};
-use super::rows::{FindingRow, TableRow};
+use super::rows::{FindingRow, MergedRow};
 use crate::audit::finding::{Counter, Finding, FindingKind};
 use crate::types::Index;
 

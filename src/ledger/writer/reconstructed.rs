@@ -82,7 +82,7 @@ impl DisplacedCounts {
         Ok(DisplacedCounts { rows: read_counts(conn, &range)?, range })
     }
 
-    /// Returns true if that has added a row.
+    /// Writes the counts again wherever the ledger still has no state. Returns true if it has added a row.
     pub fn put_back(self, conn: &Connection) -> Sqlite<bool> {
         let mut has_changed = false;
         for range in stateless::ranges(conn, self.range.start().prev(), *self.range.end())? {

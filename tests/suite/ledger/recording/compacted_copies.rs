@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::TestLedger;
+use super::{DISPUTED, TestLedger};
 use crate::support::commands::{fixture, run_to};
 use crate::support::dice::{Dice, seed};
 use crate::support::parts::RecordedLog;
@@ -80,6 +80,7 @@ fn try_law(log: &RecordedLog, truth: &BTreeSet<String>, copies: &[CompactedCopy]
     assert_eq!(&proven - &together, BTreeSet::new(), "lost with {copies:?}");
     assert_eq!(&together - truth, BTreeSet::new(), "false with {copies:?}");
     assert_eq!(ledger.ask(WRONG_COUNTS), ledger.ask(FAULTS), "{copies:?}");
+    assert_eq!(ledger.ask(DISPUTED), "", "{copies:?}");
     proven.len()
 }
 
@@ -130,7 +131,7 @@ fn an_older_copy_keeps_an_exact_end_and_the_ids() {
     let ledger = ledger_of_fixtures("purge", &["healed"]);
     let faults = "SELECT id, idx, until_idx, until_entry FROM fault WHERE job = 'etl'";
     let problems =
-        || ledger.run(0, &["doctor", "--all", "--jq", ".problems[] | select(.object == \"etl\") | .id"]).stdout;
+        || ledger.run(3, &["doctor", "--all", "--jq", ".problems[] | select(.object == \"etl\") | .id"]).stdout;
     let before = (ledger.ask(faults), problems());
     assert!(before.0.contains("|62|71|ReconcileJobSummaries"), "{before:?}");
     ledger.add(&[&fixture("compacted/purge/raft.tar.xz")]);
@@ -161,6 +162,18 @@ fn a_copy_inside_a_gap_gives_doctor_and_audit_the_later_purge() {
     }
 }
 
+/// Only Dead of `two` is wrong from entry 1130 to 1208.
+#[test]
+fn a_wrong_dead_goes_on_across_a_gap() {
+    let log = RecordedLog::open("compacted/parts/random.tar.xz");
+    let copies = [
+        CompactedCopy { entries: 1038..=1140, snapshot: 1038 },
+        CompactedCopy { entries: 1160..=1207, snapshot: 1207 },
+    ];
+    let ledger = ledger_of(&copies.map(|copy| copy.cut_from(&log)));
+    assert_eq!(ledger.ask("SELECT idx FROM fault WHERE job = 'two' AND lasts"), "1130\n");
+}
+
 /// Running of `cron` is too low in the first copy. A child that lost its parent in the gap leaves it too high.
 #[test]
 fn an_error_with_the_opposite_sign_is_a_new_fault() {
@@ -168,8 +181,7 @@ fn an_error_with_the_opposite_sign_is_a_new_fault() {
     let in_order = ledger_of_fixtures("opposite-errors", &["first"]);
     run_to(1, &["audit", "--db", &in_order.path, "--fail-on", "new", &second]);
     for ledger in [in_order, ledger_of_fixtures("opposite-errors", &["second", "first"])] {
-        let faults = ledger.ask("SELECT lasts, cause_rule FROM fault WHERE job = 'cron' ORDER BY idx");
-        assert!(faults.ends_with("0|parent_recreated\n1|base\n"), "{faults}");
+        assert_eq!(ledger.ask("SELECT idx, lasts FROM fault WHERE job = 'cron' ORDER BY idx"), "166|0\n258|1\n");
         assert!(ledger.run(1, &["audit"]).stdout.contains("periodic-1798920135"));
     }
 }
@@ -182,18 +194,21 @@ fn an_error_with_the_opposite_sign_after_a_hole_is_a_new_fault() {
     log.snapshots.extend(later.snapshots.clone());
     for first_after_hole in [0, 318] {
         let joined = log.part(|index| index <= 227 || index >= first_after_hole, &[225, 317]);
-        let open = "[.faults[] | select(.parent == \"cron\") | .causes[].rule]";
-        assert_eq!(run_to(1, &["audit", "--jq", open, joined.path().to_str().unwrap()]).json(), json!(["base"]));
+        let ends = "[.faults[] | select(.parent == \"cron\") | .wrong_now] | sort";
+        let answer = run_to(1, &["audit", "--jq", ends, joined.path().to_str().unwrap()]);
+        assert_eq!(answer.json(), json!([false, true]));
     }
 }
 
+/// Entries 924 and 925 purge `twice` and register it again, which gives it known counts without a snapshot.
 #[test]
 fn the_counts_after_a_last_hole_are_saved_until_a_whole_copy_replaces_them() {
     let log = RecordedLog::open("compacted/parts/busy.tar.xz");
-    let truth = truth(&log, 220);
-    let ledger = ledger_of([&log.part(|index| index <= 200 && index != 12, &[])]);
-    assert_ne!(ledger.ask("SELECT count(*) FROM v_children WHERE from_idx > 12"), "0\n");
+    let part = |hole| log.part(|index| (900..=940).contains(&index) && index != hole, &[915]);
+    let truth = facts(&ledger_of([&part(0)]));
+    let ledger = ledger_of([&part(920)]);
+    assert_eq!(ledger.ask("SELECT running FROM v_children WHERE parent = 'twice' AND from_idx = 932"), "-1\n");
     assert_eq!(&facts(&ledger) - &truth, BTreeSet::new());
-    add(&ledger, &log.part(|index| index <= 220, &[]));
+    add(&ledger, &part(0));
     assert_eq!(facts(&ledger), truth);
 }

@@ -172,7 +172,7 @@ fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
 #[test]
 fn a_recorder_that_runs_into_a_gap_counts_as_a_new_one_does() {
     let playback = Playback::of(&["compacted/parts/busy.tar.xz"]);
-    let snapshot = *playback.snapshots.range(200..).next().unwrap().0;
+    let snapshot = *playback.snapshots.range(1000..).next().unwrap().0;
     let (stalled, restarted) = (TestLedger::new(), TestLedger::new());
     let (dir, mut server) = server(Backend::Bolt);
     let log = dir.path().to_str().unwrap();
@@ -182,14 +182,10 @@ fn a_recorder_that_runs_into_a_gap_counts_as_a_new_one_does() {
     command.args(["record", "--rules", "1.11.3", &stalled.path, log]);
     let recorder = Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
     wait_for(&stalled, 20);
-    playback.install(&mut server, snapshot, snapshot - 25, snapshot + 5);
+    playback.install(&mut server, snapshot, 120, snapshot + 5);
     wait_for(&stalled, snapshot + 5);
     recorder.terminate();
-    restarted.add(&[
-        "--rules",
-        "1.11.3",
-        playback.compacted(snapshot, snapshot - 25, snapshot + 5).path().to_str().unwrap(),
-    ]);
+    restarted.add(&["--rules", "1.11.3", playback.compacted(snapshot, 120, snapshot + 5).path().to_str().unwrap()]);
     assert_ne!(stalled.ask(&format!("SELECT count(*) FROM v_negative WHERE idx < {snapshot}")), "0\n");
     stalled.assert_like(&restarted, &[CHILDREN, FAULTS, "SELECT * FROM v_negative"]);
 }
