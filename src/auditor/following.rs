@@ -40,10 +40,10 @@ impl Auditor<'_> {
             Some(changed) => self.audit.changed_results(changed, state),
             None => self.audit.results_so_far(state),
         };
-        if self.request.plan.fail_on == FailOn::New {
-            recorder.mark_known(&mut results.audited);
-        }
         let complete_from = self.audit.forgotten().before;
+        if self.request.plan.fail_on == FailOn::New {
+            recorder.mark_known_from(&mut results.audited, complete_from);
+        }
         let batch =
             FindingBatch { complete_from, changed, ..FindingBatch::whole(&mut results.audited, &results.children) };
         recorder.commit_batch(state, Some(batch), notes)?;

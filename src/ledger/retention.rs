@@ -93,9 +93,10 @@ const REMOVE: &[&str] = &[
          OR (namespace, job) NOT IN (
              SELECT namespace, job FROM job_row WHERE idx <= (SELECT idx FROM base)
              UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))",
+    "DELETE FROM guilty_entry WHERE (namespace, job, idx) IN (
+         SELECT namespace, job, guilty.idx FROM fault CROSS JOIN guilty_entry AS guilty USING (namespace, job)
+          WHERE lasts = 0 AND until_idx <= ?1 AND guilty.idx < until_idx)",
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
-    "DELETE FROM guilty_entry AS old WHERE idx <= ?1 AND NOT EXISTS (
-         SELECT 1 FROM fault WHERE namespace = old.namespace AND job = old.job AND idx <= old.idx)",
     // The new base was replayed past any unreadable entry, so the last such finding stays as a warning. A count that is
     // still wrong keeps the first time that it went below zero, and the first for which the children are known.
     "DELETE FROM finding AS old WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1 AND id IS NOT (

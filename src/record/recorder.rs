@@ -248,6 +248,10 @@ impl<'b> Recorder<'b> {
         self.writer.mark_known(audited);
     }
 
+    pub(crate) fn mark_known_from(&mut self, audited: &mut Audited, first: Index) {
+        self.writer.mark_known_from(audited, first);
+    }
+
     /// Saves what the replay has shown since the last commit; it has come to `state`.
     ///
     /// `audited` is `None` if no finding has changed. Otherwise it has every finding that reaches the entry

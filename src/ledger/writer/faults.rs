@@ -15,7 +15,7 @@ use crate::ledger::findings::{self, FaultRow, FindingBatch, MergedJob, Side};
 use crate::ledger::handover::CountHandover;
 use crate::ledger::job_ids::JobIds;
 use crate::ledger::reader::gaps::state_before;
-use crate::types::Version;
+use crate::types::{Index, Version};
 
 #[derive(Default)]
 pub(super) struct FindingWriter {
@@ -36,8 +36,9 @@ impl FindingWriter {
         Ok(())
     }
 
-    /// Marks what an earlier run has saved and reported.
-    pub fn mark_known(&self, run: &Run<'_>, audited: &mut Audited) -> Sqlite<()> {
+    /// Marks what an earlier run has saved and reported. `audited` can lack the findings that do not reach the entry
+    /// `complete_from`.
+    pub fn mark_known(&self, run: &Run<'_>, audited: &mut Audited, complete_from: Index) -> Sqlite<()> {
         let last = run.ranges.ledger_last.unwrap_or_default();
         // Only the merging shows whether a fault without a beginning continues a stored one.
         let may_continue =
@@ -46,7 +47,7 @@ impl FindingWriter {
         let mut merged = Vec::new();
         if !jobs.is_empty() {
             let children = NegativeChildren::default();
-            let batch = FindingBatch::whole(audited, &children);
+            let batch = FindingBatch { complete_from, ..FindingBatch::whole(audited, &children) };
             let scope = merge_scope(run, &batch, &self.handover)?;
             merged = findings::merge(run.conn(), &batch, &JobIds::of(jobs.into_iter()), &scope)?;
         }

@@ -224,7 +224,12 @@ impl<'b> LedgerWriter<'b> {
 
     /// Marks what an audit of the same replay found and the ledger knew before.
     pub fn mark_known(&mut self, audited: &mut Audited) {
-        self.attempt(|writer| Ok(writer.findings.mark_known(&writer.run, audited)?));
+        self.mark_known_from(audited, Index(0));
+    }
+
+    /// Does what [`LedgerWriter::mark_known`] does, if `audited` has only the findings that reach the entry `first`.
+    pub(crate) fn mark_known_from(&mut self, audited: &mut Audited, first: Index) {
+        self.attempt(|writer| Ok(writer.findings.mark_known(&writer.run, audited, first)?));
     }
 
     /// With the `version` of Nomad, this also saves the problems that `doctor` makes of the faults.
