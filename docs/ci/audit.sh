@@ -51,7 +51,10 @@ if [ -e "$reports/ledger.db-wal" ] || [ -e "$reports/ledger.db-shm" ] || [ -e "$
 else
     copy_ledger
     audit --db "$reports/ledger.new" "$@" >"$reports/audit.txt" || code=$?
-    mv "$reports/ledger.new" "$reports/ledger.db"
+    # A killed run leaves a ledger that is whole only with those files, so the old one stays.
+    if [ ! -e "$reports/ledger.new-wal" ] && [ ! -e "$reports/ledger.new-journal" ]; then
+        mv "$reports/ledger.new" "$reports/ledger.db"
+    fi
 fi
 cat "$reports/audit.txt"
 exit "$code"
