@@ -21,7 +21,8 @@ const JOB_STARTED: &str = "
     SELECT min(idx) FROM health
      WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND object = ?3 AND condition != 'idle'";
 
-/// A run that begins at a snapshot has no row of health for a job that is gone by then.
+/// A run that begins at a snapshot has no row of health for a job that is gone by then. If the ledger has all entries
+/// before that snapshot, and nobody has changed the job in them, it was collected and not stopped.
 const JOB_STOPPED: &str = "
     SELECT min(idx) FROM (
         SELECT min(idx) AS idx FROM health
@@ -30,7 +31,11 @@ const JOB_STOPPED: &str = "
          UNION ALL
         SELECT min(idx) FROM snapshot
          WHERE idx > ?1 AND role IN ('base', 'gap') AND NOT EXISTS (
-               SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL))";
+               SELECT 1 FROM job_row WHERE job_row.idx = snapshot.idx AND namespace = ?2 AND job = ?3 AND status NOT NULL)
+           AND (idx >= (SELECT min(first_idx) FROM gap WHERE last_idx > ?1) OR idx >= (
+                SELECT min(idx) FROM event
+                 WHERE idx > ?1 AND object_kind = 'job' AND namespace = ?2 AND job = ?3 AND object IS NULL
+                   AND scope = 'cluster')))";
 
 /// A batch job has no number of wanted allocations, and works as soon as it is under way again.
 const JOB_WORKS: &str = "

@@ -117,3 +117,19 @@ fn an_outage_that_the_later_copy_shows_to_be_repaired_ends_at_the_gap() {
     }
     assert_eq!(ledger.ask("SELECT idx, until_idx FROM problem WHERE object = 'picky'"), "172|433\n");
 }
+
+#[test]
+fn only_good_news_in_a_later_copy_ends_a_problem_in_either_order() {
+    let playback = Playback::of(&["reports/ends-between-copies/raft.tar.xz"]);
+    let (earlier, later) = (playback.compacted(0, 0, 54), playback.compacted(63, 20, 75));
+    for copies in [[&earlier, &later], [&later, &earlier]] {
+        let ledger = TestLedger::new();
+        for copy in copies {
+            ledger.add(&[copy.path().to_str().unwrap()]);
+        }
+        assert_eq!(
+            ledger.ask("SELECT object, lasts FROM problem ORDER BY object"),
+            "broken|1\ncollected|1\nmended|0\npay|0\npurged|0\n"
+        );
+    }
+}
